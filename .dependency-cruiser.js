@@ -2,15 +2,16 @@
 export const FLOORS = [
   ['base'],
   ['files'],
+  ['identity'],
   ['formats', 'config', 'observe', 'procfs', 'wal'],
   ['audit', 'etcd', 'bbolt', 'mesh', 'supervisor', 'schedule', 'remote', 'sealing'],
-  ['mvcc', 'discovery'],
+  ['mvcc', 'discovery', 'invitation'],
   ['snapshot', 'restored-member'],
   ['history', 'member-data', 'temporary-etcd', 'offsite'],
   ['assessment'],
   ['backup', 'restore', 'restore-keys', 'membership'],
   ['test-restore', 'doctor', 'install', 'release'],
-  ['http'],
+  ['http', 'page'],
   ['agent'],
   ['cli'],
 ];
@@ -87,6 +88,11 @@ export default {
     owns('one-door-to-cron', 'node-cron', '^src/schedule/'),
     owns('one-door-to-hash-wasm', 'hash-wasm', '^src/base/(bcrypt|crc32c)[.]ts$'),
     owns('age-in-sealing', 'age-encryption', '^src/sealing/'),
+    owns(
+      'certificates-in-identity',
+      '@peculiar/[^/]+|reflect-metadata',
+      '^src/identity/make-certificate[.]ts$',
+    ),
     owns('one-logger', 'pino', '^src/observe/'),
     owns('one-metrics-library', 'prom-client', '^src/observe/'),
     owns('schemas-in-two-rooms', 'zod', '^src/(formats|config)/'),
@@ -132,6 +138,13 @@ export default {
       to: { path: '^src/', pathNot: '^src/(http|base|formats|observe)/' },
     },
     {
+      name: 'page-runs-in-browsers',
+      comment: 'Browsers have no Node.js modules, and the page has no packages: it must stay small.',
+      severity: 'error',
+      from: { path: '^src/page/' },
+      to: { dependencyTypes: ['core', 'npm'] },
+    },
+    {
       name: 'decisions-are-pure',
       comment: 'These files decide; they never read a clock, a disk, a socket or a process.',
       severity: 'error',
@@ -142,10 +155,11 @@ export default {
     },
     {
       name: 'inner-rooms-are-private',
-      comment: 'A folder inside a room (etcd/generated/) belongs to that room alone.',
+      comment:
+        'A subfolder (etcd/generated/) is private, except in base/ and formats/, which all layers share.',
       severity: 'error',
       from: { path: '^src/([^/]+)/' },
-      to: { path: '^src/[^/]+/[^/]+/', pathNot: '^src/$1/' },
+      to: { path: '^src/[^/]+/[^/]+/', pathNot: '^src/($1|base|formats)/' },
     },
     {
       name: 'no-barrels',

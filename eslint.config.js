@@ -10,6 +10,10 @@ const restrictedSyntax = [
     selector: "CallExpression[callee.name='setInterval']",
     message: 'Loops wait: run, then sleep until the next turn.',
   },
+  {
+    selector: "ImportDeclaration[source.value='zod'] > ImportSpecifier[imported.name='z']",
+    message: 'Use `import * as z`. Otherwise the bundle has all of zod, and each command starts later.',
+  },
 ];
 
 const dateNow = {

@@ -1,5 +1,7 @@
+import { isBuiltin } from 'node:module';
 import { gzipSync } from 'node:zlib';
-import { build, type OutputFile } from 'esbuild';
+import { build, type OutputFile, type Plugin } from 'esbuild';
+import { bundlePage } from './bundle-page.ts';
 import { collectLicenses } from './collect-licenses.ts';
 
 export interface Bundle {
@@ -23,10 +25,27 @@ const COMMON = {
   logLevel: 'warning',
 } as const;
 
-/** Bundles the program and its thread programs into one file. Keeps names and lines for readable stack traces. */
+/**
+ * Loads the modules of Node at their first use. With `import` in the single file, each command would load all that the
+ * agent needs, and Node 24 would load its HTTP client for `fetch` with `node:http`.
+ */
+const NODE_MODULES_AT_USE: Plugin = {
+  name: 'node-modules-at-use',
+  setup: (bundle) => {
+    bundle.onResolve({ filter: /^[a-z:_/0-9]+$/ }, ({ path, kind }) =>
+      kind === 'import-statement' && isBuiltin(path) ? { path, namespace: 'node' } : undefined,
+    );
+    bundle.onLoad({ filter: /^/, namespace: 'node' }, ({ path }) => ({
+      contents: `module.exports = require(${JSON.stringify(path)})`,
+    }));
+  },
+};
+
+/** Bundles the program, its thread programs and its web page into one file. Keeps names and lines for readable stack traces. */
 export async function bundleAgent(root: string, release: string): Promise<Bundle> {
   const thread = await bundleThread(root, 'thread');
   const remoteThread = await bundleThread(root, 'remote-thread');
+  const page = await bundlePage(root);
   const { outputFiles, metafile } = await build({
     ...COMMON,
     absWorkingDir: root,
@@ -34,16 +53,18 @@ export async function bundleAgent(root: string, release: string): Promise<Bundle
     outfile: 'lifeboat.mjs',
     format: 'esm',
     banner: { js: REQUIRE },
+    plugins: [NODE_MODULES_AT_USE],
     define: {
       LIFEBOAT_RELEASE: JSON.stringify(release),
       LIFEBOAT_THREAD: packed(thread.text),
       LIFEBOAT_REMOTE_THREAD: packed(remoteThread.text),
+      LIFEBOAT_PAGE: packed(JSON.stringify(page.files)),
     },
   });
   // Node is named by whoever starts it.
-  const text = onlyText(outputFiles).replace(/^#!.*\n/, '');
-  const sources = [...new Set([...Object.keys(metafile.inputs), ...thread.sources, ...remoteThread.sources])];
-  return { text, licenses: await collectLicenses(root, sources) };
+  const text = asAscii(onlyText(outputFiles).replace(/^#!.*\n/, ''));
+  const sources = [Object.keys(metafile.inputs), thread.sources, remoteThread.sources, page.sources].flat();
+  return { text, licenses: await collectLicenses(root, [...new Set(sources)]) };
 }
 
 /** Returns a thread program as a CommonJS module, because Node.js runs source text only in that format. */
@@ -63,9 +84,17 @@ export async function bundleThread(
   return { text: onlyText(outputFiles), sources: Object.keys(metafile.inputs) };
 }
 
-/** Returns a literal for `thread-program.ts`. */
+/** Returns a literal for `thread-program.ts` and `page-files.ts`. */
 function packed(text: string): string {
   return JSON.stringify(gzipSync(text).toString('base64'));
+}
+
+/** esbuild escapes other characters in code, but not in comments. With one of them, V8 needs two bytes for each character. */
+function asAscii(code: string): string {
+  return code.replaceAll(
+    /[\u0080-\uffff]/g,
+    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }
 
 function onlyText(files: readonly OutputFile[]): string {

@@ -1,7 +1,6 @@
 import { COPY_JOBS } from './backup/copy-state.ts';
-import { serveThreadJob } from './base/serve-thread-job.ts';
+import { serveThreadJob } from './base/threads/serve-thread-job.ts';
 import { MEMBER_JOBS } from './restored-member/build-member.ts';
-import { SEALING_JOBS } from './sealing/sealing-jobs.ts';
 import { VERIFICATION_JOBS } from './snapshot/verification-jobs.ts';
 
-serveThreadJob({ ...VERIFICATION_JOBS, ...MEMBER_JOBS, ...COPY_JOBS, ...SEALING_JOBS });
+serveThreadJob({ ...VERIFICATION_JOBS, ...MEMBER_JOBS, ...COPY_JOBS });

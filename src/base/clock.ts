@@ -1,8 +1,5 @@
 import { setTimeout as timeout } from 'node:timers/promises';
 
-/** Two clocks, or one clock before and after a correction, normally differ by less. */
-export const MAX_CLOCK_DIFFERENCE_MS = 60_000;
-
 /** The time source of the agent. Tests replace it. */
 export interface Clock {
   /** Milliseconds since the Unix epoch. */

@@ -24,6 +24,11 @@ export const ERROR_CODES = {
     hint: 'Try again. The file may be intact: a worker thread stopped before it had read all of it, for example because memory ran out.',
   },
   USAGE: { retryable: false, exitStatus: 2, hint: 'Run the command with `--help`.' },
+  ID_AMBIGUOUS: {
+    retryable: false,
+    exitStatus: 2,
+    hint: 'Nothing was changed. Type more characters, or the whole ID.',
+  },
   CONFIG_INVALID: {
     retryable: false,
     exitStatus: 2,
@@ -32,7 +37,7 @@ export const ERROR_CODES = {
   CANCELLED: {
     retryable: true,
     exitStatus: 1,
-    hint: 'Run the command again when you are ready. A cancelled snapshot leaves no file.',
+    hint: 'Run the command again when you are ready.',
   },
   TIMED_OUT: { retryable: true, exitStatus: 1, hint: "Check the agent's log for the cause, then try again." },
   COMMAND_FAILED: {
@@ -125,6 +130,16 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'Nothing was installed. Read the requirements and the alternatives in docs/install.md.',
   },
+  SETUP_REFUSED: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Write a configuration with `lifeboat config init --write` and complete it. Then run `lifeboat init` again.',
+  },
+  AGENT_NOT_STARTED: {
+    retryable: true,
+    exitStatus: 1,
+    hint: 'Correct the cause, then run the same command again. The log of the agent: `journalctl -u lifeboat.service`.',
+  },
   UNINSTALL_REFUSED: {
     retryable: true,
     exitStatus: 3,
@@ -171,7 +186,7 @@ export const ERROR_CODES = {
   ETCD_NOT_FOUND: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Start etcd, or name its unit or its process: `--unit etcd.service` or `--pid 1234`.',
+    hint: 'Name the unit of etcd, which can be stopped: `--unit etcd.service`. Do not start etcd on a host that has lost its data.',
   },
   ETCD_AMBIGUOUS: {
     retryable: false,
@@ -318,7 +333,7 @@ export const ERROR_CODES = {
   IDENTITY_REJECTED: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Use the secret key of one of the recipients in `snapshots.offsite.encryptTo`. `age-keygen -y FILE` prints the recipient of a key.',
+    hint: 'Use `--identity-file FILE` with the secret key of one of the recipients in `snapshots.offsite.encryptTo`. `age-keygen -y FILE` prints the recipient of a key.',
   },
   EXPORT_TARGET_EXISTS: { retryable: false, exitStatus: 3, hint: 'Choose a path that does not exist yet.' },
   EXPORT_TARGET_UNWRITABLE: {
@@ -335,11 +350,6 @@ export const ERROR_CODES = {
     retryable: false,
     exitStatus: 3,
     hint: 'Nothing was removed. Check the list again: `lifeboat restore clean --dry-run`.',
-  },
-  SET_ASIDE_UNKNOWN: {
-    retryable: false,
-    exitStatus: 1,
-    hint: 'List the set-aside data on this host: `lifeboat restore clean --dry-run`.',
   },
   PRE_STOP_FAILED: {
     retryable: false,
@@ -384,6 +394,11 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'Compare the certificates or the secret files of both hosts: `lifeboat doctor`.',
   },
+  JOIN_REFUSED: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Run `lifeboat invite` on a host of the cluster, and use the line that it prints. It is valid for one hour and one host.',
+  },
   PROTOCOL_MISMATCH: {
     retryable: false,
     exitStatus: 1,
@@ -426,10 +441,15 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'Check the credentials and their permissions for the bucket of `snapshots.offsite`. Agents need to list, read and write, but not to delete.',
   },
+  REMOTE_REMOVAL_REFUSED: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Use credentials that may delete: `lifeboat snapshot prune --offsite --credentials-file PATH`. docs/offsite.md lists the permissions. The hosts themselves should not have them.',
+  },
   REMOTE_CREDENTIALS_MISSING: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Set `snapshots.offsite.s3.credentialsFile`, or give this host a role with access to the bucket.',
+    hint: "Set `snapshots.offsite.s3.credentialsFile` to a file that the agent's user can read, or give this host a role with access to the bucket.",
   },
   REMOTE_MISCONFIGURED: {
     retryable: false,
@@ -588,12 +608,12 @@ export const ERROR_CODES = {
   UNDO_REFUSED: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Restore from a snapshot instead: `lifeboat restore plan`. Only the newest restore can be undone.',
+    hint: 'Only the newest restore can be undone, and only once. If the message names no next step, restore from a snapshot: `lifeboat restore plan --snapshot ID --discard-current`.',
   },
   UNDO_INCOMPLETE: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Restore the remaining set-aside data, on the host that has it: `lifeboat restore plan --file DATA_DIR/member.before-OPERATION/snap/db --skip-hash-check --reason TEXT`.',
+    hint: 'If a host still has old data, restore it from there: `lifeboat restore plan --file DATA_DIR/member.before-OPERATION/snap/db --skip-hash-check --reason TEXT --discard-current`.',
   },
   GUARD_CHANGED: {
     retryable: true,
@@ -670,7 +690,7 @@ export const ERROR_CODES = {
   MEMBER_FORK: {
     retryable: false,
     exitStatus: 5,
-    hint: 'Compare the hosts with `lifeboat status`. Then restore all of them from the right snapshot: `lifeboat restore plan`.',
+    hint: 'Compare the hosts with `lifeboat status`. Then restore all of them from the right snapshot: `lifeboat restore plan --snapshot ID --discard-current`.',
   },
   MEMBER_AHEAD: {
     retryable: false,

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   agentName,
   etcdId,
@@ -136,6 +136,8 @@ export const auditEvent = z.discriminatedUnion('event', [
     requestedBy: requestedBy.optional(),
     /** True if it was the newest verified snapshot. */
     force: z.boolean(),
+    /** True for a copy outside of the hosts. */
+    offsite: z.literal(true).optional(),
   }),
   /** An operator pinned a snapshot. Without a reason, the pin was removed. */
   z.strictObject({
@@ -143,6 +145,8 @@ export const auditEvent = z.discriminatedUnion('event', [
     snapshot: snapshotId,
     requestedBy,
     reason: reason.optional(),
+    /** True for a copy outside of the hosts. */
+    offsite: z.literal(true).optional(),
   }),
   restoreKeysEvent,
   z.strictObject({
@@ -164,6 +168,18 @@ export const auditEvent = z.discriminatedUnion('event', [
     memberId: etcdId.optional(),
     clusterId: etcdId.optional(),
     requestedBy: requestedBy.optional(),
+    reason: reason.optional(),
+  }),
+  /** A token was issued or used, or a peer announced another agent or another key. */
+  z.strictObject({
+    event: z.literal('agent-key'),
+    action: z.enum(['invited', 'joined', 'refused', 'learned', 'forgotten']),
+    /** The agent whose key it is. Missing for a token that any new host can use. */
+    agent: agentName.optional(),
+    certificateSha256: sha256Hex.optional(),
+    /** The user who issued the token or removed the agent, or the peer. */
+    by: requestedBy.optional(),
+    replacesKey: z.boolean().optional(),
     reason: reason.optional(),
   }),
   /** A peer read data of this host or changed the cluster through it. */

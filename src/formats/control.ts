@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   absolutePath,
   agentName,
@@ -12,11 +12,13 @@ import {
   snapshotId,
 } from './identifiers.ts';
 import { auditHead, restoreKeysNote } from './audit-record.ts';
+import { clusterStatus } from './cluster-status.ts';
 import { doctorCheck, doctorReport } from './doctor-report.ts';
 import { releaseParams, releaseResult } from './host-release.ts';
 import { joinPlan, joinRequest } from './membership.ts';
-import { OFFSITE_METHODS } from './offsite-methods.ts';
+import { OFFSITE_METHODS } from './offsite/offsite-methods.ts';
 import { operationView } from './operation-view.ts';
+import { planHashBeginning } from './plan-hash.ts';
 import { planRequest } from './plan-request.ts';
 import { takeoverOrder } from './restore-journal.ts';
 import { operatorRequest } from './restore-messages.ts';
@@ -135,8 +137,10 @@ export const agentStatus = z.object({
     .object({
       /** When the newest copy was stored, or last had all data of this host. */
       newestAt: isoTime.optional(),
-      /** Why no newer copy was stored. */
-      problem: z.string().optional(),
+      /** The upload that is running. `at`: when it last made progress. */
+      running: progress.extend({ at: isoTime }).optional(),
+      /** Why the newest copy is not newer. `since`: the first failed attempt. */
+      waiting: z.object({ problem: z.string(), since: isoTime, nextAttemptAt: isoTime }).optional(),
       staleAfterSeconds: z.int(),
     })
     .optional(),
@@ -202,9 +206,18 @@ const cleanResult = z.object({
   ),
 });
 
+/** `snapshots-anywhere`: also the newest ones on other hosts. `copies`: those outside of the hosts. */
+export const idKind = z.enum(['snapshots', 'snapshots-anywhere', 'copies', 'operations']);
+export type IdKind = z.infer<typeof idKind>;
+
 /** The methods of the control socket, with their parameters and results. */
 export const CONTROL_METHODS = {
   status: { params: noFields, result: agentStatus },
+  'agent.name': { params: noFields, result: z.object({ agent: agentName }) },
+  /** All IDs that the operator can mean with a shortened one. */
+  'ids.list': { params: z.strictObject({ of: idKind }), result: z.object({ ids: z.array(z.string()) }) },
+  /** The state of all hosts, and the next commands. */
+  'cluster.status': { params: noFields, result: clusterStatus },
   /** `all`: also run the checks on all peers. */
   doctor: { params: z.strictObject({ all: z.boolean() }), result: doctorReport },
   'snapshot.save': {
@@ -261,7 +274,7 @@ export const CONTROL_METHODS = {
    * operation continues if the client disconnects.
    */
   'restore.run': {
-    params: z.strictObject({ planHash: sha256Hex, requestedBy: z.string().max(256) }),
+    params: z.strictObject({ planHash: planHashBeginning, requestedBy: z.string().max(256) }),
     result: operationView,
   },
   /** Follows a running operation. */
@@ -306,6 +319,24 @@ export const CONTROL_METHODS = {
       requestedBy: z.string().max(256),
     }),
     result: cleanResult,
+  },
+  /**
+   * Issues a token for one new host, which can then run `lifeboat join ADDRESS TOKEN`.
+   *
+   * `name`: only this agent can use it. `replaceKey`: it may replace the key of this agent.
+   */
+  'mesh.invite': {
+    params: z.strictObject({
+      name: agentName.optional(),
+      replaceKey: z.boolean(),
+      requestedBy: z.string().max(256),
+    }),
+    result: z.object({ token: z.string().max(256), address: z.string().max(300), expiresAt: isoTime }),
+  },
+  /** Ends the trust in the key of an agent whose host left the cluster, on all hosts. */
+  'mesh.forget': {
+    params: z.strictObject({ name: agentName, requestedBy: z.string().max(256) }),
+    result: z.object({ name: agentName }),
   },
   /** Starts etcd on this host. `newCluster`: also without data, although it is unknown whether the host had data. */
   'member.start': {

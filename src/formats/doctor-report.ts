@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentName, isoTime } from './identifiers.ts';
 
 const status = z.enum(['ok', 'warn', 'fail', 'skipped']);

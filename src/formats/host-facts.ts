@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { generation, knownMember, memberIdentity } from './generation.ts';
 import {
   agentName,

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentName, etcdId, failure, isoTime, operationId, sha256Hex } from './identifiers.ts';
 import { ballotDecision, epoch } from './restore-journal.ts';
 

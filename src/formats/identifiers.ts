@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The name of an agent, as in the DNS names of its certificate. */
 export const agentName = z

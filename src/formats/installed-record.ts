@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * `PREFIX/lib/etcd-lifeboat/installed.json`: the files from `lifeboat install`. `uninstall` removes

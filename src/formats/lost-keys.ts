@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { revision } from './identifiers.ts';
 
 /** Parameters of `host.changes`: counts the keys that changed after this revision. Read-only. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { STOP_AT_FIRST_ERROR } from './parse-message.ts';
 
 export interface ProtocolRange {

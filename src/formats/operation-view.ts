@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   agentName,
   etcdId,
@@ -19,6 +19,8 @@ import {
   takeoverOrder,
 } from './restore-journal.ts';
 
+const sentence = z.string().max(8192);
+
 /** The public view of an operation: `restore run|status -o json`, one object per change. */
 export const operationView = z.object({
   operation: operationId,
@@ -35,7 +37,7 @@ export const operationView = z.object({
   endedAt: isoTime.optional(),
   failure: failure.optional(),
   /** Hosts that the operator declared dead. */
-  without: z.array(agentName).optional(),
+  without: z.array(agentName).max(64).optional(),
   /** The decision of the operator without a majority. Set on the host that received the command. */
   forced: takeoverOrder.optional(),
   snapshot: z.object({ id: snapshotId, revision, sizeBytes }).optional(),
@@ -48,23 +50,27 @@ export const operationView = z.object({
   /** The loss: as planned, and after the restore from the data of the stopped members. See `restore-plan.ts`. */
   lostRevisions: z.int().nonnegative().optional(),
   lostAtMost: z.int().nonnegative().optional(),
-  lossUnknown: z.string().optional(),
+  lossUnknown: sentence.optional(),
   commit: ballotDecision.optional(),
   acceptance: ballotDecision.optional(),
-  hosts: z.array(
-    z.object({
-      agent: agentName,
-      phase: participantPhase.optional(),
-      reachable: z.boolean(),
-      step: z.string().optional(),
-      bytes: sizeBytes.optional(),
-      totalBytes: sizeBytes.optional(),
-      failure: failure.optional(),
-      setAside: z.array(z.string()).optional(),
-    }),
-  ),
+  hosts: z
+    .array(
+      z.object({
+        agent: agentName,
+        phase: participantPhase.optional(),
+        reachable: z.boolean(),
+        step: z.string().max(256).optional(),
+        bytes: sizeBytes.optional(),
+        totalBytes: sizeBytes.optional(),
+        failure: failure.optional(),
+        setAside: z.array(z.string().max(4096)).max(64).optional(),
+      }),
+    )
+    .max(64),
   /** The pending conditions or findings of the acceptance gate. */
-  gate: z.array(z.string()),
+  gate: z.array(sentence).max(256),
+  /** When the first etcd was told to stop. */
+  stoppedAt: isoTime.optional(),
   /** Time from the first stop of an etcd to the first linearizable read in the new cluster. */
   downtimeMs: z.int().nonnegative().optional(),
   result: z
@@ -81,11 +87,12 @@ export const operationView = z.object({
         /** Missing for `preStop`. */
         after: operationEnd.optional(),
         state: z.enum(['due', 'running', 'done', 'failed']),
-        reason: z.string().optional(),
+        reason: sentence.optional(),
       }),
     )
+    .max(64)
     .optional(),
   /** The commands that the operator can run next. */
-  next: z.array(z.string()),
+  next: z.array(sentence).max(64),
 });
 export type OperationView = z.infer<typeof operationView>;

@@ -1,5 +1,6 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { clockAnswer, hostReport } from './doctor-report.ts';
+import { hostFingerprint, hostSummary } from './cluster-status.ts';
 import { generationExchange } from './generation.ts';
 import {
   hostFacts,
@@ -18,6 +19,7 @@ import {
   memberChangeRequest,
   memberFacts,
 } from './membership.ts';
+import { operationView } from './operation-view.ts';
 import {
   advanceRequest,
   gateFacts,
@@ -28,6 +30,7 @@ import {
   participantReport,
   promiseRequest,
 } from './restore-messages.ts';
+import { agentList } from './new-host.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 
 const nothing = z.object({});
@@ -37,12 +40,18 @@ const nothing = z.object({});
  * list must have a maximum, because a peer can send anything.
  */
 export const PEER_METHODS = {
+  /** The agents that each side knows by their keys. */
+  'agents.exchange': { params: agentList, result: agentList },
   'generation.exchange': { params: generationExchange, result: generationExchange },
   'host.changes': { params: changesRequest, result: lostKeys },
   'host.clock': { params: nothing, result: clockAnswer },
   'host.doctor': { params: nothing, result: hostReport },
   'host.facts': { params: nothing, result: hostFacts },
+  'host.fingerprint': { params: nothing, result: hostFingerprint },
+  /** The operation that runs or is stuck on the host, or else the newest one that ended within a day. */
+  'host.operation': { params: nothing, result: z.object({ operation: operationView.optional() }) },
   'host.probe': { params: probeRequest, result: probeResponse },
+  'host.summary': { params: nothing, result: hostSummary },
   'host.set-aside': { params: setAsideRequest, result: setAsideFacts },
   'member.add': { params: memberAddRequest, result: memberAddResponse },
   /** Whether the host would accept `lifeboat member rejoin` now. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentName, failure, isoTime, operationId } from './identifiers.ts';
 import { operationPlan } from './restore-plan.ts';
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { generation } from './generation.ts';
 import {
   absolutePath,
@@ -65,6 +65,8 @@ const planSnapshot = z.strictObject({
   etcdVersion: versionText.optional(),
   /** Number of live keys at `revision`, if known. */
   keyCount: z.int().nonnegative().optional(),
+  /** Whether etcd requires a login with this data, if known. */
+  authEnabled: z.boolean().optional(),
   /** Present if the snapshot has all entries of a member's log. */
   logEnd: logEnd.optional(),
 });
@@ -202,7 +204,7 @@ export type UndoDecision = z.infer<typeof undoDecided>;
 export type OperationDecision = PlanDecision | UndoDecision;
 
 /** One possible action for the operator. */
-const proposal = z.strictObject({
+export const proposal = z.strictObject({
   /** `decide`: two clusters have quorum, and only one can stay. */
   action: z.enum(['nothing', 'start', 'rejoin', 'restore', 'decide']),
   /** The hosts on which to run the action. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { AgentError, messageOf } from '../base/agent-error.ts';
 
 const count = z.int().nonnegative();

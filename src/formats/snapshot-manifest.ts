@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { alarm, etcdId, isoTime, memberName, sha256Hex, versionText } from './identifiers.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { isoTime, sizeBytes } from './identifiers.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 

@@ -2,7 +2,7 @@ import { getPriority } from 'node:os';
 import { readdir } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { AgentError } from '../../../src/base/agent-error.ts';
-import { runInThread, type ThreadOptions } from '../../../src/base/run-in-thread.ts';
+import { runInThread, type ThreadOptions } from '../../../src/base/threads/run-in-thread.ts';
 import { threadFromSource } from '../../support/thread-programs.ts';
 
 const PROGRAM = threadFromSource(new URL('./thread-jobs.ts', import.meta.url));

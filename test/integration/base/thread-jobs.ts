@@ -1,7 +1,7 @@
 import { getPriority } from 'node:os';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import type { OnBytes } from '../../../src/base/hash-file.ts';
-import { serveThreadJob } from '../../../src/base/serve-thread-job.ts';
+import { serveThreadJob } from '../../../src/base/threads/serve-thread-job.ts';
 
 serveThreadJob({
   double: ({ number }: { number: number }) => number * 2,

@@ -4,7 +4,7 @@ import {
   parseCopyManifest,
   textToSign,
   type CopyManifest,
-} from '../../../src/formats/copy-manifest.ts';
+} from '../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const COPY: CopyManifest = {

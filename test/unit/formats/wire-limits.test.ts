@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { CONTROL_METHODS } from '../../../src/formats/control.ts';
 import { meshFrame, ticketParams, ticketResult } from '../../../src/formats/mesh-frame.ts';
 import { parseMessage } from '../../../src/formats/parse-message.ts';

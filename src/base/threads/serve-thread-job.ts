@@ -1,7 +1,7 @@
 import { setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
 import { packError } from './packed-error.ts';
-import type { OnBytes } from './hash-file.ts';
+import type { OnBytes } from '../hash-file.ts';
 import type { ThreadJob, ThreadMessage } from './run-in-thread.ts';
 
 /** Runs a job with the parameters from `runInThread`. Can block, because the thread has only this job. */

@@ -1,7 +1,7 @@
-import { z } from 'zod';
-import { canonicalJson } from './canonical-json.ts';
-import { agentName, isoTime, sha256Hex, sizeBytes } from './identifiers.ts';
-import { parseManifestAs, snapshotManifest, type ParsedManifest } from './snapshot-manifest.ts';
+import * as z from 'zod';
+import { canonicalJson } from '../canonical-json.ts';
+import { agentName, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
+import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot-manifest.ts';
 
 const compression = z.enum(['zstd', 'gzip']);
 export type Compression = z.infer<typeof compression>;
@@ -19,7 +19,7 @@ const base64 = z
   .max(2048);
 const MAX_CERTIFICATES_CHARS = 64 << 10;
 
-const agentSignature = z.discriminatedUnion('method', [
+export const agentSignature = z.discriminatedUnion('method', [
   z.strictObject({
     method: z.literal('certificate'),
     value: base64,
@@ -52,6 +52,17 @@ export const copyManifest = snapshotManifest.extend({
 });
 export type CopyManifest = z.infer<typeof copyManifest>;
 
+/** `booted.json` beside a manifest. It is signed, because the newest booted copy lets older ones expire. */
+export const bootedMark = z.strictObject({
+  format: z.literal(1),
+  /** Of the snapshot that a test restore booted. */
+  bootedSha256: sha256Hex,
+  by: agentName,
+  at: isoTime,
+  /** See `textToSign`. */
+  signature: agentSignature,
+});
+
 export function parseCopyManifest(text: string): ParsedManifest<CopyManifest> {
   return parseManifestAs(copyManifest, text);
 }
@@ -62,9 +73,9 @@ export function formatCopyManifest(manifest: CopyManifest): string {
 }
 
 /**
- * Returns the text that the signature covers: all other fields, as canonical JSON. `jq -cjS
+ * Returns the text that the `signature` of a document covers: all other fields, as canonical JSON. `jq -cjS
  * 'del(.signature)'` prints the same.
  */
-export function textToSign({ signature: _, ...manifest }: CopyManifest): string {
-  return canonicalJson(manifest);
+export function textToSign({ signature: _, ...signed }: Readonly<Record<string, unknown>>): string {
+  return canonicalJson(signed);
 }

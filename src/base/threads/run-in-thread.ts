@@ -1,9 +1,9 @@
 import { setTimeout as timeout } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { AgentError, messageOf } from './agent-error.ts';
-import { countBlockedThread } from './directory-access.ts';
+import { AgentError, messageOf } from '../agent-error.ts';
+import { countBlockedThread } from '../directory-access.ts';
 import { unpackError, type PackedError } from './packed-error.ts';
-import type { OnBytes } from './hash-file.ts';
+import type { OnBytes } from '../hash-file.ts';
 
 /** The code that a thread runs. See `serveThreadJob`. */
 export interface ThreadProgram {

@@ -1,0 +1,64 @@
+import * as z from 'zod';
+import { agentName, isoTime, revision } from './identifiers.ts';
+import { operationView } from './operation-view.ts';
+import { proposal } from './restore-plan.ts';
+import { activity, timeline } from './timeline.ts';
+
+/** Result of `host.summary`: what a person wants to know first about one host. */
+export const hostSummary = z.object({
+  agent: agentName,
+  /** `no quorum`: etcd runs, but has no leader or cannot reach a majority. */
+  member: z.enum([
+    'leader',
+    'follower',
+    'learner',
+    'no quorum',
+    'no answer',
+    'fenced',
+    'starting',
+    'stopped',
+    'failed',
+  ]),
+  revision: revision.optional(),
+  /** When the newest snapshots on this host were taken. */
+  newestVerifiedAt: isoTime.optional(),
+  newestBootedAt: isoTime.optional(),
+  /** Which snapshots and copies exist, although the age of their data is unknown. */
+  undated: z
+    .array(z.enum(['verified', 'booted', 'offsite']))
+    .max(3)
+    .optional(),
+  /** The time of the data in the newest copy outside of the hosts. */
+  offsiteDataAt: isoTime.optional(),
+  /** The snapshots that this host took, by hour and day. */
+  activity: activity.optional(),
+});
+export type HostSummary = z.infer<typeof hostSummary>;
+
+/** Result of `host.fingerprint`: cheap to compute, so that others can ask often. */
+export const hostFingerprint = z.object({
+  agent: agentName,
+  /** Changes when `host.summary` or `host.facts` would change, except for revisions. */
+  fingerprint: z.string().max(1024),
+  revision: revision.optional(),
+});
+export type HostFingerprint = z.infer<typeof hostFingerprint>;
+
+/** Result of `cluster.status`, from the facts of all hosts. */
+export const clusterStatus = z.object({
+  at: isoTime,
+  /** One sentence, for example `The cluster works: 2 of 3 members serve.` */
+  headline: z.string(),
+  quorum: z.enum(['yes', 'no', 'unknown']),
+  /** One sentence about what would be lost with all disks. */
+  offsite: z.string(),
+  hosts: z.array(hostSummary.omit({ activity: true })),
+  /** The restore or undo that runs or is stuck, or else the newest one that ended within a day. */
+  operation: operationView.optional(),
+  timeline,
+  /** Hosts whose agent does not respond. */
+  silent: z.array(z.object({ agent: agentName, message: z.string() })),
+  /** What to do next, the least destructive action first. */
+  proposals: z.array(proposal),
+});
+export type ClusterStatus = z.infer<typeof clusterStatus>;

@@ -1,0 +1,43 @@
+import * as z from 'zod';
+import { MAX_LIST_CHARS } from '../identity/known-agents.ts';
+import { agentName, isoTime, sha256Hex } from './identifiers.ts';
+
+/** The body of `POST /v1/join`. The certificate of the new host is that of its TLS connection. */
+export const newHostRequest = z.strictObject({
+  /** The secret of the token: 128 bits. */
+  secret: z
+    .string()
+    .regex(/^[0-9a-f]{32}$/)
+    .max(32),
+  name: agentName,
+  /** Where the agents reach the new host. */
+  url: z.string().max(300),
+});
+export type NewHostRequest = z.infer<typeof newHostRequest>;
+
+/** All agents of the cluster, as `formatAgents` writes them. */
+export const agentList = z.object({ agents: z.string().max(MAX_LIST_CHARS) });
+
+/** The answer to `POST /v1/join`: the list of agents, or why the host was refused. */
+export const newHostAnswer = z.union([agentList, z.object({ refused: z.string().max(1024) })]);
+
+/** A permission to join. It has no secret, only the hash of one. */
+const invitation = z.strictObject({
+  secretSha256: sha256Hex,
+  expiresAt: isoTime,
+  /** The only agent that may use it. */
+  name: agentName.exactOptional(),
+  /** Whether it may replace the key of this agent. */
+  replacesKey: z.boolean(),
+  /** SHA-256 of the certificate that used it. The same host may repeat its request. */
+  usedBy: sha256Hex.exactOptional(),
+  /** How many times the secret was presented. */
+  attempts: z.int().nonnegative(),
+});
+export type Invitation = z.infer<typeof invitation>;
+
+/** `identity/invitations.json` */
+export const invitationFile = z.strictObject({
+  version: z.literal(1),
+  invitations: z.array(invitation).max(256),
+});

@@ -1,0 +1,72 @@
+import * as z from 'zod';
+import { copyManifest } from './copy-manifest.ts';
+import { isoTime, snapshotId } from '../identifiers.ts';
+import { snapshotManifest } from '../snapshot-manifest.ts';
+import { pruneResult } from '../snapshot-results.ts';
+
+/** A snapshot ID, `latest`, or text that the agent rejects. */
+const id = z.string().max(256);
+
+const requestedBy = z.string().max(256);
+
+/** Used instead of those of the agent, which only keeps them in memory. */
+const credentials = z
+  .strictObject({
+    accessKeyId: z.string().max(1024),
+    secretAccessKey: z.string().max(1024),
+    sessionToken: z.string().max(16_384).exactOptional(),
+  })
+  .optional();
+
+/** The methods of the control socket for copies outside of the hosts. */
+export const OFFSITE_METHODS = {
+  'snapshot.list-offsite': {
+    params: z.strictObject({}),
+    result: z.object({
+      /** The best copy for a restore comes first. */
+      copies: z.array(
+        copyManifest.omit({ signature: true }).extend({
+          /** Why nothing proves that a host of this cluster made the copy. Restores never use it then. */
+          signatureProblem: z.string().optional(),
+          /** When a host marked it, because no rule keeps it. */
+          expiredAt: isoTime.optional(),
+          /** Why an operator pinned the copy after it was stored. */
+          pinReason: z.string().optional(),
+        }),
+      ),
+      damaged: z.array(z.object({ id: z.string(), message: z.string() })),
+    }),
+  },
+  'snapshot.push': {
+    params: z.strictObject({ id }),
+    /** `isNew`: false if the store already had a copy. */
+    result: z.object({ manifest: copyManifest, isNew: z.boolean() }),
+  },
+  'snapshot.fetch': {
+    /** `identities`: secret keys of age. The agent only keeps them in memory. */
+    params: z.strictObject({ id, identities: z.array(z.string().max(256)).max(100) }),
+    result: z.object({
+      manifest: snapshotManifest,
+      path: z.string(),
+      /** For `latest`: a copy of another cluster with a higher revision. */
+      higherId: z.string().optional(),
+      /** For `latest`: a newer copy that is damaged or not signed. */
+      unusableId: z.string().optional(),
+    }),
+  },
+  /** Removes the copies that no rule keeps. With `dryRun`, only returns the decisions. */
+  'snapshot.prune-offsite': {
+    params: z.strictObject({ dryRun: z.boolean(), credentials, requestedBy }),
+    result: pruneResult,
+  },
+  /** Pins a copy. Without a reason, removes its pin. */
+  'snapshot.pin-offsite': {
+    params: z.strictObject({
+      id: snapshotId,
+      reason: snapshotManifest.shape.pin.unwrap().shape.reason.optional(),
+      credentials,
+      requestedBy,
+    }),
+    result: z.object({ id: snapshotId }),
+  },
+} as const;
