@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import type { ThreadProgram } from '../base/run-in-thread.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { EtcdClient } from '../etcd/client.ts';
 import type { SnapshotManifest, SnapshotTrigger } from '../formats/snapshot-manifest.ts';
 import type { Log } from '../observe/log.ts';

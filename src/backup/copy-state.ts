@@ -1,23 +1,23 @@
-import { createHash } from 'node:crypto';
-import { constants, fdatasyncSync, fsyncSync, readSync, writeSync } from 'node:fs';
+import { createHash, type Hash } from 'node:crypto';
+import { constants, fsyncSync, readSync, writeSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { AgentError, withFileSystemCode } from '../base/agent-error.ts';
 import { atPath } from '../base/file-system-error.ts';
 import type { OnBytes } from '../base/hash-file.ts';
-import type { RunJob } from '../base/serve-thread-job.ts';
+import type { RunJob } from '../base/threads/serve-thread-job.ts';
+import type { KeptState } from '../bbolt/page-file.ts';
 import { tryReflink } from '../files/copy-file.ts';
+import { allocateAligned, DirectWriter } from '../files/direct-writer.ts';
 import { makePrivate } from '../files/durable-file.ts';
-import { SYNC_STEP_BYTES, writeFully } from '../files/write-fully.ts';
+import { writeFully } from '../files/write-fully.ts';
 
 /** One state of a database file that etcd keeps unchanged during the copy. */
-export interface StateToCopy {
+export interface StateToCopy extends KeptState {
   readonly from: string;
   /** Must not exist. */
   readonly to: string;
-  /** The meta pages of the state. They replace the first two pages of the file. */
-  readonly metaPages: Uint8Array;
-  /** The size of the state. Pages after it belong to later transactions. */
-  readonly sizeBytes: number;
+  /** Keep the copy in the page cache, because somebody reads it next. */
+  readonly isReadNext: boolean;
 }
 
 export interface HashedFile {
@@ -37,7 +37,8 @@ export interface StateCopy {
 }
 
 /** Small enough to stay in the cache of a core between read, hash and write. */
-const BLOCK_BYTES = 64 << 10;
+const BLOCK_BYTES = 256 << 10;
+
 /**
  * Clones the database file and makes it one state. Takes milliseconds, so it needs no thread.
  *
@@ -107,7 +108,7 @@ async function appendTrailer({ path, bodyBytes }: FileToHash, onBytes: OnBytes):
   try {
     await using file = await open(path, 'r+');
     const hash = createHash('sha256');
-    for (const { bytes, end } of blocksOf({ path, file, from: 0, until: bodyBytes })) {
+    for (const { bytes, end } of blocksOf({ path, file, until: bodyBytes })) {
       hash.update(bytes);
       onBytes(end);
     }
@@ -126,30 +127,21 @@ export const COPY_JOBS = {
 async function copyBlocks(
   source: FileHandle,
   target: FileHandle,
-  state: StateToCopy,
+  { from, to, metaPages, sizeBytes, isReadNext }: StateToCopy,
   onBytes: OnBytes,
 ): Promise<HashedFile> {
-  const { metaPages, sizeBytes } = state;
-  const hash = createHash('sha256').update(metaPages);
-  writeAll(target, metaPages, 0);
-  let syncedBytes = 0;
-  const range = { path: state.from, file: source, from: metaPages.length, until: sizeBytes };
-  for (const { bytes, end } of blocksOf(range)) {
+  const hash = createHash('sha256');
+  using writer = new DirectWriter(to, { usesCache: isReadNext });
+  for (const { bytes, end } of blocksOf({ path: from, file: source, until: sizeBytes })) {
+    if (end === bytes.length) bytes.set(metaPages);
     hash.update(bytes);
-    writeAll(target, bytes, end - bytes.length);
+    writer.write(bytes, end - bytes.length);
     onBytes(end);
-    if (end - syncedBytes < SYNC_STEP_BYTES) continue;
-    fdatasyncSync(target.fd);
-    syncedBytes = end;
   }
   return await finish(target, hash, sizeBytes);
 }
 
-async function finish(
-  file: FileHandle,
-  hash: ReturnType<typeof createHash>,
-  bodyBytes: number,
-): Promise<HashedFile> {
+async function finish(file: FileHandle, hash: Hash, bodyBytes: number): Promise<HashedFile> {
   // Removes an incomplete trailer from before a crash.
   await file.truncate(bodyBytes);
   const trailer = hash.copy().digest();
@@ -159,17 +151,16 @@ async function finish(
   return { sizeBytes: bodyBytes + trailer.length, sha256: hash.update(trailer).digest('hex') };
 }
 
-interface ByteRange {
+interface FileStart {
   readonly path: string;
   readonly file: FileHandle;
-  readonly from: number;
   readonly until: number;
 }
 
-/** Reads a range in order. Each block is valid until the next one. */
-function* blocksOf({ path, file, from, until }: ByteRange): Generator<{ bytes: Buffer; end: number }> {
-  const memory = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  for (let position = from; position < until;) {
+/** Reads the file up to `until`. Each block is valid until the next one. */
+function* blocksOf({ path, file, until }: FileStart): Generator<{ bytes: Buffer; end: number }> {
+  const memory = allocateAligned(BLOCK_BYTES);
+  for (let position = 0; position < until;) {
     const wantedBytes = Math.min(memory.length, until - position);
     let bytesRead: number;
     try {

@@ -1,7 +1,8 @@
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { OnBytes } from '../base/hash-file.ts';
-import { runInThread, type ThreadJob, type ThreadProgram } from '../base/run-in-thread.ts';
+import { runInThread, type ThreadJob, type ThreadProgram } from '../base/threads/run-in-thread.ts';
+import type { KeptState } from '../bbolt/page-file.ts';
 import { decodeMetaPages, type MetaPages } from '../bbolt/meta-pages.ts';
 import type { SnapshotChunk } from '../etcd/snapshot-chunk.ts';
 import type { SnapshotStream } from '../etcd/snapshot-stream.ts';
@@ -20,6 +21,11 @@ export interface PinnedCopyOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly onBytes: OnBytes;
+}
+
+export interface PinnedStateOptions<T> extends PinnedCopyOptions {
+  /** Called after the copy, while etcd still keeps the state. */
+  readonly readState: (state: KeptState) => Promise<T>;
 }
 
 /**
@@ -47,11 +53,11 @@ export const MIN_PINNED_BYTES = 2 * IN_FLIGHT_BYTES;
  *   smaller than `MIN_PINNED_BYTES`; `SNAPSHOT_STALLED` or `ETCD_…` if there is no stream; the
  *   errors of the job `copy-state`.
  */
-export async function copyPinned(
+export async function copyPinned<T>(
   stream: SnapshotStream,
-  files: Pick<StateToCopy, 'from' | 'to'>,
-  options: PinnedCopyOptions,
-): Promise<StateCopy> {
+  files: Omit<StateToCopy, keyof KeptState>,
+  options: PinnedStateOptions<T>,
+): Promise<{ readonly copy: StateCopy; readonly read: T }> {
   const pin = new Pin(stream);
   const stalled = { ...options, what: 'the snapshot stream sent no data' };
   try {
@@ -60,8 +66,9 @@ export async function copyPinned(
     const copy =
       (await cloneState(params)) ?? ((await runJob({ job: 'copy-state', params }, options)) as StateCopy);
     options.onBytes(copy.bodyBytes);
+    const read = await options.readState(state);
     await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.confirm()));
-    return copy;
+    return { copy, read };
   } finally {
     pin.release();
   }
@@ -101,7 +108,7 @@ class Pin {
   }
 
   /** Reads only the meta pages. `sizeBytes` is the size of the state according to etcd. */
-  async hold(): Promise<Pick<StateToCopy, 'metaPages' | 'sizeBytes'>> {
+  async hold(): Promise<KeptState> {
     const { blob, remainingBytes } = await this.#next();
     const sizeBytes = blob.length + remainingBytes;
     let head = blob;

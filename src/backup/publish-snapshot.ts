@@ -1,6 +1,7 @@
 import { AgentError, asAgentError } from '../base/agent-error.ts';
 import type { KeyValueHash, MemberStatus } from '../etcd/maintenance.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
+import type { KeyspaceVerification } from '../mvcc/verify-keyspace.ts';
 import { requireSound } from '../snapshot/check-structure.ts';
 import { verifiedFacts, type VerifiedFacts } from '../snapshot/database-facts.ts';
 import type { Catalog } from '../snapshot/catalog.ts';
@@ -19,6 +20,8 @@ export interface WrittenFile {
   readonly bodyBytes: number;
   /** Missing if the file has no trailer yet. */
   readonly hashed?: HashedFile;
+  /** Missing if the file was not verified yet. */
+  readonly keyspace?: KeyspaceVerification | undefined;
 }
 
 export interface WrittenSnapshot
@@ -59,10 +62,12 @@ export async function publishSnapshot(
         ...(await hashedFile(context, written, { signal, onProgress })),
       };
       const reading = { totalBytes: file.sizeBytes, signal, onProgress };
-      const verification = await verifyTaken(context, reading, (options) =>
-        context.verifier.verifyKeyspace(draft.path, options),
-      );
-      const facts = verifiedFacts(requireSound('the new snapshot', verification));
+      const keyspace =
+        written.keyspace ??
+        (await verifyTaken(context, reading, (options) =>
+          context.verifier.verifyKeyspace(draft.path, options),
+        ));
+      const facts = verifiedFacts(requireSound('the new snapshot', keyspace));
       if (status !== undefined) await requireRevision(context, facts, status, signal);
       const isCompared = status !== undefined && (await compareHash(context, facts, status, signal));
       onProgress({ phase: 'publishing', bytes: file.sizeBytes });

@@ -1,6 +1,8 @@
 import { AgentError } from '../base/agent-error.ts';
+import type { KeptState } from '../bbolt/page-file.ts';
 import type { MemberStatus } from '../etcd/maintenance.ts';
 import type { SnapshotManifest, SnapshotTrigger } from '../formats/snapshot-manifest.ts';
+import type { KeyspaceVerification } from '../mvcc/verify-keyspace.ts';
 import { TRAILER_BYTES } from '../snapshot/trailer-hash.ts';
 import type { BackupContext, OnBackupProgress, SnapshotRequest } from './backup-context.ts';
 import { databasePath } from './copy-database.ts';
@@ -8,6 +10,7 @@ import { copyPinned } from './pinned-copy.ts';
 import { keepDraft, orDiscard, publishSnapshot, type WrittenFile } from './publish-snapshot.ts';
 import { chooseSaveMethod } from './save-method.ts';
 import { saveStream } from './save-stream.ts';
+import { verifyTaken } from './verify-taken.ts';
 
 /** The database may grow before the stream starts. */
 const GROWTH = 1.05;
@@ -53,18 +56,32 @@ export async function saveSnapshot(
 type WriteFile = (
   context: BackupContext,
   path: string,
-  options: { readonly signal: AbortSignal; readonly report: OnBackupProgress },
+  options: {
+    readonly signal: AbortSignal;
+    readonly report: OnBackupProgress;
+    /** Somebody waits for the file only, not for its verification. */
+    readonly isUrgent: boolean;
+  },
 ) => Promise<WrittenFile>;
 
-const copied: WriteFile = async (context, path, { signal, report }) => {
+const copied: WriteFile = async (context, path, { signal, report, isUrgent }) => {
   const { etcd, settings, clock, threadProgram } = context;
-  const files = { from: databasePath(settings.dataDir), to: path };
+  const files = { from: databasePath(settings.dataDir), to: path, isReadNext: isUrgent };
   const onBytes = (bytes: number): void => {
     report({ phase: 'copying', bytes });
   };
-  const options = { threadProgram, stallMs: settings.stallMs, clock, signal, onBytes };
-  const { reflinked, ...copy } = await copyPinned(etcd.snapshot(signal), files, options);
-  return { ...copy, origin: { kind: 'copied', method: 'pinned-copy', reflinked } };
+  // The pages of etcd are in memory, and those of the copy are not.
+  const readState = async (state: KeptState): Promise<KeyspaceVerification | undefined> => {
+    if (isUrgent) return undefined;
+    const reading = { totalBytes: state.sizeBytes, signal, onProgress: report };
+    return await verifyTaken(context, reading, (watched) =>
+      context.verifier.verifyKeyspace(files.from, { ...watched, state }),
+    );
+  };
+  const options = { threadProgram, stallMs: settings.stallMs, clock, signal, onBytes, readState };
+  const { copy, read } = await copyPinned(etcd.snapshot(signal), files, options);
+  const { reflinked, ...file } = copy;
+  return { ...file, keyspace: read, origin: { kind: 'copied', method: 'pinned-copy', reflinked } };
 };
 
 function streamed(reason: string): WriteFile {
@@ -94,7 +111,9 @@ async function save(
   const report: OnBackupProgress = (progress) => {
     onProgress({ ...progress, totalBytes });
   };
-  const written = await orDiscard(draft, () => write(context, draft.path, { signal, report }));
+  const written = await orDiscard(draft, () =>
+    write(context, draft.path, { signal, report, isUrgent: onDurable !== undefined }),
+  );
   const taken = { ...written, draft, status, trigger, startedMs };
   if (onDurable !== undefined) {
     await orDiscard(draft, () => keepDraft(taken));

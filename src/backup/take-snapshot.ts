@@ -32,6 +32,9 @@ type Trigger = 'schedule' | 'manual' | 'restore';
 
 /** Takes snapshots of the local member, one at a time. */
 export interface Backup {
+  /** Whether one of the functions below runs, including its post-snapshot command. */
+  readonly isRunning: boolean;
+
   /**
    * Saves the present state of the running member. With `skipUnchanged`, does nothing if the
    * newest verified snapshot of this agent has the same cluster and revision.
@@ -72,9 +75,12 @@ export interface Backup {
  * steps.
  */
 export function createBackup(options: BackupOptions): Backup {
-  const oneAtATime = singleFlight();
+  const { oneAtATime, isRunning } = singleFlight();
   const hooks = new OneAtATime();
   return {
+    get isRunning() {
+      return isRunning();
+    },
     save: ({ trigger, skipUnchanged = false, onDurable }, signal, onProgress = ignore) =>
       oneAtATime(async (release) => {
         onProgress({ phase: 'connecting', bytes: 0 });
@@ -136,21 +142,31 @@ async function store<T, R extends Pick<SnapshotRequest, 'signal' | 'onProgress'>
 }
 
 /** Runs one function at a time. The next one can begin when it calls `release` or ends. */
-function singleFlight(): <T>(take: (release: () => void) => Promise<T>) => Promise<T> {
+function singleFlight(): {
+  readonly oneAtATime: <T>(take: (release: () => void) => Promise<T>) => Promise<T>;
+  /** Whether a function has not ended, also after it called `release`. */
+  readonly isRunning: () => boolean;
+} {
   let running: symbol | undefined;
-  return async (take) => {
-    if (running !== undefined)
-      throw new AgentError('SNAPSHOT_RUNNING', 'another snapshot is being taken on this host');
-    const own = Symbol('snapshot');
-    running = own;
-    const release = (): void => {
-      if (running === own) running = undefined;
-    };
-    try {
-      return await take(release);
-    } finally {
-      release();
-    }
+  const unfinished = new Set<symbol>();
+  return {
+    isRunning: () => unfinished.size > 0,
+    oneAtATime: async (take) => {
+      if (running !== undefined)
+        throw new AgentError('SNAPSHOT_RUNNING', 'another snapshot is being taken on this host');
+      const own = Symbol('snapshot');
+      running = own;
+      unfinished.add(own);
+      const release = (): void => {
+        if (running === own) running = undefined;
+      };
+      try {
+        return await take(release);
+      } finally {
+        release();
+        unfinished.delete(own);
+      }
+    },
   };
 }
 

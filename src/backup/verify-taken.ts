@@ -1,4 +1,4 @@
-import type { ThreadOptions } from '../base/run-in-thread.ts';
+import type { ThreadOptions } from '../base/threads/run-in-thread.ts';
 import type { BackupContext, OnBackupProgress } from './backup-context.ts';
 import { whileProgressing } from './progress-watch.ts';
 

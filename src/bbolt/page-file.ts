@@ -11,6 +11,14 @@ import { allocatePageBytes, TreePage, type PageBytes } from './tree-page.ts';
  */
 const MAX_PAGE_BYTES = 256 << 20;
 
+/** One state of a database that etcd keeps unchanged, while it writes newer ones to the same file. */
+export interface KeptState {
+  /** Replace the first two pages of the file. */
+  readonly metaPages: Uint8Array;
+  /** Pages after it belong to later transactions. */
+  readonly sizeBytes: number;
+}
+
 /**
  * A database file, opened read-only. All methods are synchronous, because each read depends on the
  * one before. So use it only in worker threads, and in commands that do nothing else. Ignores bytes
@@ -23,11 +31,12 @@ export class PageFile {
   readonly #fd: number;
 
   /** Use `openPageFile`. */
-  constructor(path: string, fd: number) {
+  constructor(path: string, fd: number, state?: KeptState) {
     this.path = path;
     this.#fd = fd;
-    this.sizeBytes = fstatSync(fd).size;
-    this.metaPages = this.#readMetaPages();
+    this.sizeBytes = state?.sizeBytes ?? fstatSync(fd).size;
+    this.metaPages =
+      state === undefined ? this.#readMetaPages() : decodeHead(Buffer.from(state.metaPages), path);
     this.#requireLength();
   }
 
@@ -173,9 +182,10 @@ export class PageFile {
  * Opens a database file for reading, and verifies that it contains all its pages. The caller closes
  * it.
  *
+ * @param state - Read this state instead of the newest one.
  * @throws {AgentError} `FILE_UNREADABLE`, `SNAPSHOT_NOT_A_DATABASE` or `SNAPSHOT_DAMAGED`.
  */
-export function openPageFile(path: string): PageFile {
+export function openPageFile(path: string, state?: KeptState): PageFile {
   let fd: number;
   try {
     fd = openSync(path, 'r');
@@ -183,7 +193,7 @@ export function openPageFile(path: string): PageFile {
     throw new AgentError('FILE_UNREADABLE', `cannot open ${path}: ${messageOf(cause)}`, { cause });
   }
   try {
-    return new PageFile(path, fd);
+    return new PageFile(path, fd, state);
   } catch (error) {
     closeSync(fd);
     throw error;

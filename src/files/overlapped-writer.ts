@@ -1,7 +1,8 @@
 import type { FileHandle } from 'node:fs/promises';
 import { SYNC_STEP_BYTES, writeFully } from './write-fully.ts';
 
-const BUFFER_BYTES = 1 << 20;
+/** With buffers of 1 MiB, a restore took a tenth longer. */
+const MAX_BUFFER_BYTES = 4 << 20;
 
 export interface WriterOptions {
   /** The size of the file. Default: 0. */
@@ -11,8 +12,8 @@ export interface WriterOptions {
 }
 
 /**
- * Appends to a file through two buffers: one is written while the other fills. At most one sync runs
- * at a time, in parallel with the next writes.
+ * Appends to a file through three buffers: one is written while the others fill. At most one sync
+ * runs at a time, in parallel with the next writes.
  *
  * Copies the data and keeps no reference to it. When message buffers were kept, they were freed
  * late, and memory grew with the size of the file.
@@ -20,8 +21,10 @@ export interface WriterOptions {
 export class OverlappedWriter {
   readonly #file: FileHandle;
   readonly #onBlock: (block: Buffer) => unknown;
-  #filling = Buffer.allocUnsafeSlow(BUFFER_BYTES);
-  #spare = Buffer.allocUnsafeSlow(BUFFER_BYTES);
+  #filling: Buffer;
+  /** Takes what no longer fits into `#filling`. */
+  #next: Buffer;
+  #written: Buffer;
   readonly #syncStepBytes: number;
   #filledBytes = 0;
   #position: number;
@@ -30,7 +33,7 @@ export class OverlappedWriter {
   #syncing: Promise<void> = Promise.resolve();
 
   /**
-   * @param onBlock - Called with all bytes in order, up to 1 MiB at a time. The buffer is reused
+   * @param onBlock - Called with all bytes in order, up to 4 MiB at a time. The buffer is reused
    *   afterwards.
    */
   constructor(
@@ -42,6 +45,8 @@ export class OverlappedWriter {
     this.#onBlock = onBlock;
     this.#position = position;
     this.#syncStepBytes = syncStepBytes;
+    const allocate = (): Buffer => Buffer.allocUnsafeSlow(Math.min(syncStepBytes, MAX_BUFFER_BYTES));
+    [this.#filling, this.#next, this.#written] = [allocate(), allocate(), allocate()];
   }
 
   /** Size of the file with all appended bytes, whether written or not. */
@@ -57,23 +62,15 @@ export class OverlappedWriter {
   append(bytes: Buffer): Promise<void> | undefined {
     const copied = bytes.copy(this.#filling, this.#filledBytes);
     this.#filledBytes += copied;
-    if (this.#filledBytes < BUFFER_BYTES) return undefined;
-    return this.#flushAndAppend(Buffer.from(bytes.subarray(copied)));
+    if (this.#filledBytes < this.#filling.length) return undefined;
+    const nextBytes = bytes.copy(this.#next, 0, copied);
+    const rest = bytes.subarray(copied + nextBytes);
+    return this.#flushAndAppend(nextBytes, rest.length === 0 ? undefined : Buffer.from(rest));
   }
 
   /** Starts writing the current buffer. Afterwards `onBlock` has received all appended bytes. */
   async flush(): Promise<void> {
-    // Frees the spare buffer, and throws the error of the previous write.
-    await this.#writing;
-    if (this.#filledBytes === 0) return;
-    const block = this.#filling.subarray(0, this.#filledBytes);
-    this.#writing = this.#write(block, this.#position);
-    // The next flush throws the error. This handler prevents an unhandled rejection.
-    this.#writing.catch(() => undefined);
-    this.#onBlock(block);
-    this.#position += block.length;
-    this.#filledBytes = 0;
-    [this.#filling, this.#spare] = [this.#spare, this.#filling];
+    await this.#flush(0);
   }
 
   /** Writes the remaining bytes and syncs the file. */
@@ -93,9 +90,24 @@ export class OverlappedWriter {
     await Promise.allSettled([this.#syncing]);
   }
 
-  async #flushAndAppend(rest: Buffer): Promise<void> {
-    await this.flush();
-    await this.append(rest);
+  /** @param nextBytes - The number of bytes in `#next`. */
+  async #flush(nextBytes: number): Promise<void> {
+    // Throws the error of the previous write.
+    await this.#writing;
+    if (this.#filledBytes === 0) return;
+    const block = this.#filling.subarray(0, this.#filledBytes);
+    this.#writing = this.#write(block, this.#position);
+    // The next flush throws the error. This handler prevents an unhandled rejection.
+    this.#writing.catch(() => undefined);
+    this.#onBlock(block);
+    this.#position += block.length;
+    this.#filledBytes = nextBytes;
+    [this.#filling, this.#next, this.#written] = [this.#next, this.#written, this.#filling];
+  }
+
+  async #flushAndAppend(nextBytes: number, rest: Buffer | undefined): Promise<void> {
+    await this.#flush(nextBytes);
+    if (rest !== undefined) await this.append(rest);
   }
 
   async #write(block: Buffer, position: number): Promise<void> {

@@ -3,7 +3,6 @@ import { lstat, open, rm, stat, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { AgentError, systemCodeOf } from '../base/agent-error.ts';
-import { runCheckedCommand } from '../base/run-command.ts';
 
 const REMOVE_TIMEOUT_MS = 10 * 60_000;
 
@@ -70,6 +69,8 @@ export async function removeTree(path: string): Promise<void> {
     return;
   }
   const options = { signal: new AbortController().signal, timeoutMs: REMOVE_TIMEOUT_MS };
+  // Most commands of the user never start a program.
+  const { runCheckedCommand } = await import('../base/run-command.ts');
   await runCheckedCommand('rm', ['-rf', '--', path], options);
 }
 

@@ -1,8 +1,5 @@
 import type { FileHandle } from 'node:fs/promises';
 
-/** Larger writes used two to four times as much CPU time for the same data (Linux 6.18, ext4). */
-const WRITE_BYTES = 128 << 10;
-
 /**
  * Writers of large files sync after this many bytes, because etcd waits for each sync on the same
  * disk: with steps of 32 MiB, its slowest puts took 89 ms, with 1 MiB 6 ms (docs/benchmarks.md).
@@ -15,7 +12,6 @@ export const LARGE_SYNC_STEP_BYTES = 32 << 20;
 /** Writes all bytes at `position`. */
 export async function writeFully(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
   for (let written = 0; written < bytes.length;) {
-    const length = Math.min(WRITE_BYTES, bytes.length - written);
-    written += (await file.write(bytes, written, length, position + written)).bytesWritten;
+    written += (await file.write(bytes, written, bytes.length - written, position + written)).bytesWritten;
   }
 }

@@ -3,7 +3,7 @@ import { createCrc32c, type Crc32c } from '../base/crc32c.ts';
 import type { OnBytes } from '../base/hash-file.ts';
 import { checkDatabase } from '../bbolt/check-database.ts';
 import type { Finding, Findings } from '../bbolt/finding.ts';
-import { openPageFile, type PageFile } from '../bbolt/page-file.ts';
+import { openPageFile, type KeptState, type PageFile } from '../bbolt/page-file.ts';
 import type { TreePage } from '../bbolt/tree-page.ts';
 import { readCompactionState, type CompactionState } from './compaction-state.ts';
 import { etcdBucket } from './etcd-bucket.ts';
@@ -41,6 +41,8 @@ interface VerifyOptions {
   readonly revision?: number;
   /** Also computes the values of `snapshot status`. */
   readonly withStatus?: boolean;
+  /** Verify this state of the file. Default: the newest one. */
+  readonly state?: KeptState | undefined;
   readonly onBytes?: OnBytes;
 }
 
@@ -56,7 +58,7 @@ export async function verifyKeyspace(
   path: string,
   options: VerifyOptions = {},
 ): Promise<KeyspaceVerification> {
-  using file = openPageFile(path);
+  using file = openPageFile(path, options.state);
   const preparation = prepare(file, options);
   const verification = await walk(file, preparation, { ...options, excludeSuperseded: true });
   if (verification.keyCount !== 0 || verification.excluded === 0) return withoutCounter(verification);

@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../base/agent-error.ts';
 import { syncDirectory, writeDurably } from '../files/durable-file.ts';
-import type { RunJob } from '../base/serve-thread-job.ts';
+import type { RunJob } from '../base/threads/serve-thread-job.ts';
 import { openPageFile } from '../bbolt/page-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';

@@ -1,4 +1,4 @@
-import { runInThread, type ThreadProgram } from '../base/run-in-thread.ts';
+import { runInThread, type ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { BuiltMember, MemberToBuild } from './build-member.ts';
 import type { MembershipToKeep } from './keep-membership.ts';
 

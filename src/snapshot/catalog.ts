@@ -131,6 +131,11 @@ export class Catalog {
     return this.#snapshots.pathOf(id);
   }
 
+  /** The directory of `incomingPath`. */
+  get incomingDirectory(): string {
+    return this.#snapshots.incomingDirectory;
+  }
+
   /**
    * Returns the path for the download of a snapshot from another host. Pass the complete file to
    * `adoptFile`.

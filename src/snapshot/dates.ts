@@ -1,4 +1,4 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../base/clock.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../base/age.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 
 // Dates of snapshots come from the clock of the host that took them, which can be wrong.

@@ -21,6 +21,7 @@ export interface RetentionRule {
 
 /** A reason to keep snapshots, of which each is the only one with its data. */
 const HIGHEST_REVISION = 'highest revision of its cluster';
+export const HAS_LOST_DATA = 'has data that its cluster has lost';
 
 /**
  * Decides for each snapshot of a host whether to keep it, in the order of the list. `applyKeepRules`
@@ -120,9 +121,12 @@ function pinnedReason({ pin }: SnapshotManifest): string | undefined {
   return pin === undefined ? undefined : `pinned: ${pin.reason}`;
 }
 
-/** An imported file is often old, and must not disappear at the next scheduled run. */
-function uncountedReason(manifest: SnapshotManifest): string | undefined {
-  if (manifest.endsHistory === true) return 'has data that its cluster has lost';
+/**
+ * Returns why a snapshot stays in any case, without a slot of a rule. An imported file is often old, and
+ * must not disappear at the next scheduled run.
+ */
+export function uncountedReason(manifest: SnapshotManifest): string | undefined {
+  if (manifest.endsHistory === true) return HAS_LOST_DATA;
   return pinnedReason(manifest) ?? (manifest.trigger === 'import' ? 'imported' : undefined);
 }
 

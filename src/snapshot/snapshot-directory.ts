@@ -62,11 +62,16 @@ export class SnapshotDirectoryReader {
     this.path = path;
   }
 
+  /** Returns the IDs of all stored snapshots, in no particular order. */
+  async ids(): Promise<string[]> {
+    return (await lookAt(this.path, () => readdir(this.path))).filter(isSnapshotId);
+  }
+
   /** Returns all stored snapshots, in no particular order. */
   async list(): Promise<SnapshotEntry[]> {
     const entries: SnapshotEntry[] = [];
-    for (const name of await lookAt(this.path, () => readdir(this.path))) {
-      const entry = await this.read(name);
+    for (const id of await this.ids()) {
+      const entry = await this.read(id);
       if (entry !== undefined) entries.push(entry);
     }
     return entries;
@@ -238,6 +243,11 @@ export class SnapshotDirectory extends SnapshotDirectoryReader {
     );
   }
 
+  /** The directory of `incomingPath`. */
+  get incomingDirectory(): string {
+    return join(this.path, INCOMING);
+  }
+
   /**
    * Returns the path for the download of a snapshot from another host. A partial download stays
    * there for a day, so that it can continue after a restart of the agent. Pass the complete file
@@ -247,7 +257,7 @@ export class SnapshotDirectory extends SnapshotDirectoryReader {
    */
   incomingPath(id: string): string {
     this.requireId(id);
-    return join(this.path, INCOMING, id + PARTIAL_SUFFIX);
+    return join(this.incomingDirectory, id + PARTIAL_SUFFIX);
   }
 
   /**

@@ -1,5 +1,5 @@
-import type { RunJob } from '../base/serve-thread-job.ts';
-import { openPageFile, type PageFile } from '../bbolt/page-file.ts';
+import type { RunJob } from '../base/threads/serve-thread-job.ts';
+import { openPageFile, type KeptState, type PageFile } from '../bbolt/page-file.ts';
 import { readLiveFile } from '../bbolt/read-live-file.ts';
 import { countChangedKeys, type ChangesToCount } from '../mvcc/changed-keys.ts';
 import { readKeyspaceFacts } from '../mvcc/keyspace-facts.ts';
@@ -15,13 +15,14 @@ interface FileToRead {
 export interface FileToVerify extends FileToRead {
   /** Also compute the values that `etcdutl snapshot status` prints. */
   readonly withStatus: boolean;
+  readonly state?: KeptState | undefined;
 }
 
 /** The jobs that run in worker threads. They use blocking reads. */
 export const VERIFICATION_JOBS = {
   'hash-file': ({ path }: FileToRead, onBytes) => hashFileAndTrailer(path, onBytes),
-  'verify-keyspace': ({ path, withStatus }: FileToVerify, onBytes) =>
-    verifyKeyspace(path, { withStatus, onBytes }),
+  'verify-keyspace': ({ path, ...extent }: FileToVerify, onBytes) =>
+    verifyKeyspace(path, { ...extent, onBytes }),
   'read-facts': ({ path }: FileToRead) => readLiveFile(path, unchanged(readKeyspaceFacts)),
   'read-membership': ({ path }: FileToRead) => readLiveFile(path, unchanged(readMembership)),
   'count-changed-keys': ({ path, ...changes }: FileToRead & ChangesToCount) =>

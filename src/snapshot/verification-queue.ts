@@ -1,4 +1,4 @@
-import type { ThreadOptions } from '../base/run-in-thread.ts';
+import type { ThreadOptions } from '../base/threads/run-in-thread.ts';
 import type { Verifier } from './verifier.ts';
 
 interface Waiting {
@@ -31,7 +31,9 @@ export class VerificationQueue {
   #verifierOf(verifier: Verifier, isUrgent: boolean): Verifier {
     return {
       verifyKeyspace: (path, options) =>
-        this.#runInTurn(isUrgent, options, (watched) => verifier.verifyKeyspace(path, watched)),
+        this.#runInTurn(isUrgent, options, (watched) =>
+          verifier.verifyKeyspace(path, { ...options, ...watched }),
+        ),
       verifyFile: (path, options) =>
         this.#runInTurn(isUrgent, options, (watched) =>
           verifier.verifyFile(path, { ...options, ...watched }),

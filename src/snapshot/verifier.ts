@@ -1,7 +1,8 @@
 import { AgentError } from '../base/agent-error.ts';
 import type { ErrorCode } from '../base/error-codes.ts';
 import type { OnBytes } from '../base/hash-file.ts';
-import { runInThread, type ThreadOptions, type ThreadProgram } from '../base/run-in-thread.ts';
+import { runInThread, type ThreadOptions, type ThreadProgram } from '../base/threads/run-in-thread.ts';
+import type { KeptState } from '../bbolt/page-file.ts';
 import type { EtcdLogin } from '../etcd/read-login.ts';
 import type { ChangedKeys } from '../formats/lost-keys.ts';
 import type { ChangesToCount } from '../mvcc/changed-keys.ts';
@@ -18,6 +19,8 @@ type ResultOf<J extends keyof Jobs> = Awaited<ReturnType<Jobs[J]>>;
 interface VerificationExtent {
   /** Also compute the values that `etcdutl snapshot status` prints. */
   readonly withStatus?: boolean;
+  /** Verify this state of a file to which etcd writes. */
+  readonly state?: KeptState;
 }
 
 /** The raw result of a verification. `checkFile` and `checkStoredFile` evaluate it. */
@@ -44,7 +47,10 @@ export interface Verifier {
    *
    * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`
    */
-  verifyKeyspace(path: string, options: ThreadOptions): Promise<KeyspaceVerification>;
+  verifyKeyspace(
+    path: string,
+    options: ThreadOptions & Pick<VerificationExtent, 'state'>,
+  ): Promise<KeyspaceVerification>;
   /** Like `verifyKeyspace`, and checks SHA-256 and trailer in a second thread. */
   verifyFile(path: string, options: ThreadOptions & VerificationExtent): Promise<FileVerification>;
   /**
@@ -119,8 +125,8 @@ export function openVerifier(program: ThreadProgram): Verifier {
   };
 }
 
-function paramsOf(path: string, { withStatus = false }: VerificationExtent): FileToVerify {
-  return { path, withStatus };
+function paramsOf(path: string, { withStatus = false, state }: VerificationExtent): FileToVerify {
+  return { path, withStatus, state };
 }
 
 /** Returns an error that means a damaged file. Throws any other error again. */

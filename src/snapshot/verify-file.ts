@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { AgentError, systemCodeOf } from '../base/agent-error.ts';
-import type { ThreadOptions } from '../base/run-in-thread.ts';
+import type { ThreadOptions } from '../base/threads/run-in-thread.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import type { KeyspaceVerification } from '../mvcc/verify-keyspace.ts';
 import { verifiedFacts, type VerifiedFacts } from './database-facts.ts';

@@ -174,13 +174,14 @@ test('a member that dies during the copy did not pin its state, and the copy is 
 
   const copying = copyPinned(
     stream,
-    { from: databasePath(member.dataDir), to: join(its.scratch, 'copy') },
+    { from: databasePath(member.dataDir), to: join(its.scratch, 'copy'), isReadNext: false },
     {
       threadProgram: bundledThread,
       stallMs: 10_000,
       clock: systemClock,
       signal: NEVER,
       onBytes: () => undefined,
+      readState: () => Promise.resolve(undefined),
     },
   );
 

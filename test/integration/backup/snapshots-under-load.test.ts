@@ -2,13 +2,14 @@ import { expect, test } from 'vitest';
 import type { TakenResult } from '../../../src/backup/take-snapshot.ts';
 import { connectEtcd } from '../../../src/etcd/client.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { labelsIn, RecordedWrites } from '../../support/recorded-writes.ts';
 import { startRestored } from '../../support/restore-snapshot.ts';
 import { backupOf } from './backup-of.ts';
 
 const NEVER = new AbortController().signal;
-const SNAPSHOTS = process.env['LIFEBOAT_ALL_CASES'] === undefined ? 4 : 20;
+const SNAPSHOTS = RUNS_ALL ? 20 : 4;
 
 test(
   `${SNAPSHOTS} snapshots during writes and compactions contain every key of their revision, and etcd accepts their hash`,

@@ -9,11 +9,12 @@ import { findBucket, rootBucket } from '../../../src/bbolt/bucket.ts';
 import { entries } from '../../../src/bbolt/cursor.ts';
 import { openPageFile } from '../../../src/bbolt/page-file.ts';
 import { verifyKeyspace, type KeyspaceVerification } from '../../../src/mvcc/verify-keyspace.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { snapshotStatus } from '../../support/restore-snapshot.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const FIXTURE = join(import.meta.dirname, '..', '..', 'fixtures', 'etcd-3.6.16', 'copied.db.gz');
-const CHANGES = 20_000;
+const CHANGES = RUNS_ALL ? 20_000 : 5000;
 const TOOL_CHANGES = 200;
 const PAGE_BYTES = 4096;
 const REFUSALS = ['SNAPSHOT_DAMAGED', 'SNAPSHOT_NOT_A_DATABASE'];
@@ -87,7 +88,7 @@ test(`of ${CHANGES} changed bytes none crashes the verification, and every chang
   }
   expect({ seed, missed: seen.get('missed') }).toEqual({ seed, missed: undefined });
   for (const outcome of ['found', 'by HashKV', 'by hash', 'no content'] as const) {
-    expect(seen.get(outcome)?.length ?? 0).toBeGreaterThan(100);
+    expect(seen.get(outcome)?.length ?? 0).toBeGreaterThan(CHANGES / 200);
   }
   expect(await verifyKeyspace(path, { withStatus: true })).toEqual(sound);
 }, 180_000);

@@ -103,6 +103,8 @@ async function restoreTwice(restoring: Restoring): Promise<WholeMember[]> {
     await build({ dataDir, walDir, name, cluster, raiseRevisionTo }, NEVER);
     results.push(await wholeMember(dataDir, walDir));
   }
+  // Fails unless `Tx.Check` of bbolt is clean, which is also what `bbolt check` runs.
+  await snapshotStatus(join(dataDir, 'member', 'snap', 'db'));
   return results;
 }
 

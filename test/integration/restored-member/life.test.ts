@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connectEtcd } from '../../../src/etcd/client.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { etcdctl } from '../../support/etcd-process.ts';
 import { startMembers, type EtcdMember, type EtcdMembers } from '../../support/etcd-members.ts';
 import { randomFrom, writeAtRandom } from './random-writes.ts';
@@ -53,15 +54,17 @@ function idIn(listed: string, { peerUrl }: EtcdMember): string {
   return /^\w+/.exec(listed.split('\n').find((line) => line.includes(peerUrl)) ?? '')?.[0] ?? '';
 }
 
-test.each([
-  { what: 'with its revision', raisedBy: 0 },
-  { what: 'with a higher revision', raisedBy: 1_000_000_000 },
-])(
-  'a restored cluster $what lives on, and a member that replaces another gets all data',
-  async ({ raisedBy }) => {
+const DATABASES = Array.from({ length: RUNS_ALL ? 5 : 2 }, (_, index) => ({
+  seeds: [0, 1, 2].map((step) => index * 10 + step),
+  raisedBy: index % 2 === 0 ? 0 : 1_000_000_000,
+}));
+
+test.each(DATABASES)(
+  'a restored cluster works, and a member that replaces another gets all data (seeds $seeds, revision + $raisedBy)',
+  async ({ seeds, raisedBy }) => {
     await using cluster = await startMembers(3, 1);
     const { first, second, third, spare } = namedMembers(cluster);
-    for (const seed of [1, 2, 3]) await writeAtRandom(first.endpoint, randomFrom(seed));
+    for (const seed of seeds) await writeAtRandom(first.endpoint, randomFrom(seed));
     await etcdctl(first.endpoint, ['alarm', 'disarm']);
     await etcdctl(first.endpoint, ['put', 'last', 'write']);
     const [before = ''] = await hashes([first]);

@@ -119,7 +119,7 @@ const prune: Prune = (listed, policy, { lineageOf }) => {
 };
 
 /** Two pruners list the same store at once, and remove what each of them chose. */
-function expectNewestStay(pruneOf: (pruner: 0 | 1) => Prune, numRuns: number): void {
+function expectNewestStay(pruneOf: (pruner: 0 | 1) => Prune, runs: fc.Parameters<[Scene]>): void {
   fc.assert(
     fc.property(anyScene, (scene) => {
       const { stored, policies } = scene;
@@ -135,7 +135,7 @@ function expectNewestStay(pruneOf: (pruner: 0 | 1) => Prune, numRuns: number): v
         if (newest !== undefined) expect(removed).not.toContain(newest.id);
       }
     }),
-    { numRuns },
+    runs,
   );
 }
 
@@ -143,9 +143,12 @@ test(
   'two pruners with any clocks and policies leave the newest verified and the newest booted snapshot',
   { timeout: 120_000 },
   () => {
-    expectNewestStay(() => prune, 10_000);
+    expectNewestStay(() => prune, { numRuns: 10_000 });
   },
 );
+
+// The rarest mistake shows in one of about 3,000 scenes.
+const UNTIL_FOUND = { numRuns: 200_000, endOnFailure: true };
 
 test.each<[string, Prune]>([
   [
@@ -170,6 +173,6 @@ test.each<[string, Prune]>([
   ],
 ])('the test above fails if one of the pruners %s', { timeout: 120_000 }, (_mistake, wrong) => {
   expect(() => {
-    expectNewestStay((pruner) => (pruner === 0 ? prune : wrong), 10_000);
+    expectNewestStay((pruner) => (pruner === 0 ? prune : wrong), UNTIL_FOUND);
   }).toThrow('Property failed');
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import type { ThreadOptions } from '../../../src/base/run-in-thread.ts';
+import type { ThreadOptions } from '../../../src/base/threads/run-in-thread.ts';
 import { VerificationQueue } from '../../../src/snapshot/verification-queue.ts';
 import type { Verifier } from '../../../src/snapshot/verifier.ts';
 
