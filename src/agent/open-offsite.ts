@@ -1,11 +1,12 @@
 import { AgentError } from '../base/agent-error.ts';
-import type { ThreadProgram } from '../base/run-in-thread.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { Config } from '../config/config-schema.ts';
 import { keepCopyNew, type CopyState } from '../offsite/keep-copy-new.ts';
 import type { OffsiteContext } from '../offsite/offsite-context.ts';
 import { RemoteCalls } from '../remote/remote-calls.ts';
-import type { RemoteSettings } from '../remote/remote-settings.ts';
+import type { RemoteSettings, S3Credentials } from '../remote/remote-settings.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
+import { keepPolicyOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 type Parts = Pick<AgentParts, 'config' | 'catalog' | 'clock' | 'history' | 'operations' | 'log'>;
@@ -13,20 +14,27 @@ type Parts = Pick<AgentParts, 'config' | 'catalog' | 'clock' | 'history' | 'oper
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export function openOffsite(
   { config, catalog, clock, history, operations, log }: Parts,
-  { threadProgram, remoteProgram }: Readonly<Record<'threadProgram' | 'remoteProgram', ThreadProgram>>,
+  { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Offsite | undefined {
   const { agent, mesh, snapshots } = config;
   const { offsite } = snapshots;
   if (offsite === undefined) return undefined;
+  const settings = settingsOf(offsite);
+  const keep = keepPolicyOf(offsite.keep);
+  const openStore = (credentials: S3Credentials | undefined): RemoteCalls =>
+    new RemoteCalls(
+      remoteProgram,
+      credentials !== undefined && 's3' in settings ? { s3: { ...settings.s3, credentials } } : settings,
+    );
   const context = {
-    store: new RemoteCalls(remoteProgram, settingsOf(offsite)),
+    store: openStore(undefined),
     identity: { self: agent.name, ...mesh },
     lineage: (manifest) => history.relationOf(manifest),
     recipients: offsite.encryptTo,
     catalog,
     clock,
-    threadProgram,
+    threadProgram: remoteProgram,
   } satisfies OffsiteContext;
   const state: CopyState = {};
   const hosts = [agent.name, ...mesh.peers.map(({ name }) => name)].sort();
@@ -34,6 +42,7 @@ export function openOffsite(
     everyMs: offsite.everyMinutes * 60_000,
     place: hosts.indexOf(agent.name),
     isRestoring: () => operations.active !== undefined,
+    keep,
   };
   const stopping = new AbortController();
   const ended = keepCopyNew({ ...context, log }, schedule, { state, signal: stopping.signal });
@@ -41,7 +50,7 @@ export function openOffsite(
     stopping.abort();
     await ended;
   });
-  return { context, state, staleAfterSeconds: 2 * offsite.everyMinutes * 60 };
+  return { context, keep, openStore, state, staleAfterSeconds: 2 * offsite.everyMinutes * 60 };
 }
 
 function settingsOf({ s3, directory }: NonNullable<Config['snapshots']['offsite']>): RemoteSettings {

@@ -1,7 +1,7 @@
 import { AgentError } from '../base/agent-error.ts';
-import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
+import { isSnapshotId, type SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import { isVerified } from '../snapshot/grade.ts';
-import type { OffsiteCopies, OffsiteCopy } from './list-copies.ts';
+import { isTrusted, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
 
 /**
  * Returns the copy to fetch. Never one without a valid signature.
@@ -10,18 +10,22 @@ import type { OffsiteCopies, OffsiteCopy } from './list-copies.ts';
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `COPY_UNSIGNED`, or `SNAPSHOT_DAMAGED` for a copy without a
  *   usable manifest or file.
  */
-export function chooseCopy({ copies, damaged }: OffsiteCopies, which: string): OffsiteCopy['manifest'] {
+export function chooseCopy(
+  { copies, damaged }: Pick<OffsiteCopies, 'copies' | 'damaged'>,
+  which: string,
+): OffsiteCopy['manifest'] {
   if (which === 'latest') {
-    const best = copies.find((copy) => copy.signatureProblem === undefined && isVerified(copy.manifest));
+    const best = copies.find((copy) => isTrusted(copy) && isVerified(copy.manifest));
     if (best !== undefined) return best.manifest;
-    const found = `none of the ${copies.length + damaged.length} copies is whole, verified and signed by a host of this cluster`;
+    const found = `none of the ${copies.length + damaged.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
     throw new AgentError('SNAPSHOT_UNKNOWN', found);
   }
   const copy = copies.find(({ manifest }) => manifest.id === which);
   if (copy === undefined) {
     const problem = damaged.find(({ id }) => id === which)?.problem;
     if (problem !== undefined) throw new AgentError('SNAPSHOT_DAMAGED', `the copy of ${which}: ${problem}`);
-    throw new AgentError('SNAPSHOT_UNKNOWN', `there is no copy of ${JSON.stringify(which.slice(0, 150))}`);
+    const unknown = `there is no copy of ${JSON.stringify(which.slice(0, 150))}`;
+    throw new AgentError('SNAPSHOT_UNKNOWN', `${unknown}. List them: \`lifeboat snapshot list --offsite\``);
   }
   if (copy.signatureProblem === undefined) return copy.manifest;
   throw new AgentError('COPY_UNSIGNED', `the copy of ${which}: ${copy.signatureProblem}`);
@@ -32,10 +36,29 @@ export function chooseCopy({ copies, damaged }: OffsiteCopies, which: string): O
  * history of this host prefers another cluster, for example an empty one that began after all hosts
  * were lost.
  */
-export function findHigherRevision({ copies }: OffsiteCopies, latest: SnapshotManifest): string | undefined {
+export function findHigherRevision(
+  { copies }: Pick<OffsiteCopies, 'copies'>,
+  latest: SnapshotManifest,
+): string | undefined {
   const higher = copies
-    .filter(({ signatureProblem, manifest }) => signatureProblem === undefined && isVerified(manifest))
+    .filter((copy) => isTrusted(copy) && isVerified(copy.manifest))
     .filter(({ manifest }) => manifest.revision > latest.revision)
     .toSorted((a, b) => b.manifest.revision - a.manifest.revision);
   return higher[0]?.manifest.id;
+}
+
+/**
+ * Returns the ID of the newest copy that is damaged or not signed, if it is newer than this one. Its data may be newer,
+ * too: the operator must know that `latest` is not the last copy that was stored.
+ */
+export function findNewerUnusable(
+  { copies, damaged }: Pick<OffsiteCopies, 'copies' | 'damaged'>,
+  latest: SnapshotManifest,
+): string | undefined {
+  const untrusted = copies.filter((copy) => !isTrusted(copy)).map(({ manifest }) => manifest.id);
+  // IDs sort by time.
+  return [...untrusted, ...damaged.map(({ id }) => id)]
+    .filter((id) => isSnapshotId(id) && id > latest.id)
+    .sort()
+    .at(-1);
 }

@@ -1,11 +1,13 @@
 import { rm } from 'node:fs/promises';
 import { AgentError } from '../base/agent-error.ts';
-import type { CopyManifest } from '../formats/copy-manifest.ts';
-import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
+import { OneAtATime } from '../base/one-at-a-time.ts';
+import type { CopyManifest } from '../formats/offsite/copy-manifest.ts';
+import { isSnapshotId, type SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
-import { chooseCopy, findHigherRevision } from './choose-copy.ts';
+import { isVerified } from '../snapshot/grade.ts';
+import { chooseCopy, findHigherRevision, findNewerUnusable } from './choose-copy.ts';
 import { dataNameOf } from './copy-names.ts';
-import { listCopies } from './list-copies.ts';
+import { isTrusted, listCopies, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
@@ -20,12 +22,17 @@ export interface FetchedCopy {
   readonly manifest: SnapshotManifest;
   /** For `latest`: see `findHigherRevision`. */
   readonly higherId?: string;
+  /** For `latest`: see `findNewerUnusable`. */
+  readonly unusableId?: string;
 }
+
+/** Two downloads of the same copy would write the same file. */
+const downloads = new OneAtATime();
 
 /**
  * Downloads a copy, decrypts it, and adds it to the snapshots of this host. Does nothing if the host
  * has the snapshot. Checks the signature of the copy, and the SHA-256 of the stored file and of the
- * snapshot.
+ * snapshot. Waits for other downloads of this process.
  *
  * After a failure, the download stays for a day, and the next call continues it. A damaged one is removed.
  *
@@ -37,11 +44,35 @@ export async function fetchCopy(
   { which, identities }: CopyToFetch,
   options: TransferOptions,
 ): Promise<FetchedCopy> {
-  const listed = await listCopies(context, options.signal);
+  const listed = await listCopies(context, options.signal, isSnapshotId(which) ? which : undefined);
   const copy = chooseCopy(listed, which);
-  const higherId = which === 'latest' ? findHigherRevision(listed, copy) : undefined;
-  const manifest = await fetchUnlessPresent(context, { copy, identities }, options);
-  return { manifest, ...(higherId === undefined ? {} : { higherId }) };
+  const isLatest = which === 'latest';
+  const higherId = isLatest ? findHigherRevision(listed, copy) : undefined;
+  const unusableId = isLatest ? findNewerUnusable(listed, copy) : undefined;
+  options.onProgress({ phase: 'waiting for another download' });
+  try {
+    const manifest = await downloads.run(() => fetchUnlessPresent(context, { copy, identities }, options));
+    return {
+      manifest,
+      ...(higherId === undefined ? {} : { higherId }),
+      ...(unusableId === undefined ? {} : { unusableId }),
+    };
+  } catch (error) {
+    throw withOtherCopy(error, listed, copy.id);
+  }
+}
+
+/** The next call would choose the same damaged copy. So the error names the best other one. */
+function withOtherCopy(error: unknown, { copies }: OffsiteCopies, damagedId: string): unknown {
+  if (!(error instanceof AgentError) || error.code !== 'SNAPSHOT_DAMAGED') return error;
+  const other = copies.find(
+    (copy) => isTrusted(copy) && isVerified(copy.manifest) && copy.manifest.id !== damagedId,
+  )?.manifest;
+  if (other === undefined) return error;
+  const found = `fetch the copy with revision ${other.revision}, taken at ${other.takenAt}`;
+  const proposals = [`${found}: lifeboat snapshot fetch ${other.id} --identity-file PATH`];
+  const message = `the copy of ${damagedId}: ${error.message}`;
+  return new AgentError(error.code, message, { cause: error, details: { ...error.details, proposals } });
 }
 
 async function fetchUnlessPresent(

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import type { ThreadProgram } from '../base/run-in-thread.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import type { MeshIdentity } from '../mesh/agent-signature.ts';
 import type { RemoteCalls } from '../remote/remote-calls.ts';
@@ -13,8 +13,12 @@ export interface OffsiteContext {
   readonly identity: MeshIdentity;
   /** The relation of a snapshot to the cluster of this host. */
   readonly lineage: (manifest: SnapshotManifest) => Lineage;
+  /** See `remoteThreadProgram`. */
   readonly threadProgram: ThreadProgram;
   /** See `FileToSeal`. */
   readonly recipients: readonly string[];
   readonly clock: Clock;
 }
+
+/** What is enough to list, mark and remove copies. */
+export type StoreContext = Pick<OffsiteContext, 'store' | 'identity' | 'lineage' | 'clock'>;

@@ -1,20 +1,23 @@
-import type { ThreadOptions } from '../base/run-in-thread.ts';
+import type { ThreadOptions } from '../base/threads/run-in-thread.ts';
+
+export interface TransferProgress {
+  readonly phase: string;
+  readonly bytes?: number;
+  readonly totalBytes?: number;
+}
 
 export interface TransferOptions {
   readonly signal: AbortSignal;
-  readonly onProgress: (progress: {
-    readonly phase: string;
-    readonly bytes: number;
-    readonly totalBytes: number;
-  }) => void;
+  readonly onProgress: (progress: TransferProgress) => void;
 }
 
-/** Returns the options for a thread that does one phase of a transfer. */
+/** Reports that one phase of a transfer begins, and returns the options for its thread. */
 export function threadOptions(
   { signal, onProgress }: TransferOptions,
   phase: string,
   totalBytes: number,
 ): ThreadOptions {
+  onProgress({ phase, bytes: 0, totalBytes });
   return {
     signal,
     onBytes: (bytes) => {

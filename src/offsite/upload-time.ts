@@ -1,5 +1,5 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../base/clock.ts';
-import type { CopyManifest } from '../formats/copy-manifest.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../base/age.ts';
+import type { CopyManifest } from '../formats/offsite/copy-manifest.ts';
 
 /** The first host needs some time until the others see its copy. */
 const FIRST_STEP_MS = 20_000;

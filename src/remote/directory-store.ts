@@ -40,7 +40,7 @@ export class DirectoryStore implements RemoteStore {
     return await this.#at(name, signal, async (path) => {
       await makeDirectoryBelow(this.location, dirname(path));
       if (await pathExists(path)) return false;
-      const written = join(dirname(path), `.${randomBytes(8).toString('hex')}`);
+      const written = join(dirname(path), `.${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
       await writeDurably(written, (file) => file.writeFile(content));
       try {
         return await publishUnlessTaken(written, path);
@@ -109,12 +109,12 @@ export class DirectoryStore implements RemoteStore {
     });
   }
 
-  async removeUnfinishedUploads(signal: AbortSignal): Promise<string[]> {
+  async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {
     const storeNow = this.#clock.now() + (await this.clockOffsetMs(signal));
     const removed: string[] = [];
     for (const { name, storedAtMs } of await this.#walk(signal)) {
       const file = basename(name);
-      if (!file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
+      if (!name.startsWith(prefix) || !file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
       if (storeNow - storedAtMs < UNFINISHED_UPLOAD_MS) continue;
       await rm(join(this.location, name), { force: true });
       removed.push(join(dirname(name), file.slice(1, -PARTIAL_SUFFIX.length)));
@@ -140,6 +140,10 @@ export class DirectoryStore implements RemoteStore {
     // Writes a file and removes it.
     await this.clockOffsetMs(signal);
     return true;
+  }
+
+  keepsVersions(): Promise<boolean> {
+    return Promise.resolve(false);
   }
 
   async #at<T>(name: string, signal: AbortSignal, work: (path: string) => Promise<T>): Promise<T> {

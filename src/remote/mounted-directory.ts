@@ -56,12 +56,33 @@ async function deviceOf(path: string): Promise<number | undefined> {
  * @throws {AgentError} `PATH_FORBIDDEN`
  */
 export async function makeDirectoryBelow(root: string, path: string): Promise<void> {
-  const created = await mkdir(path, { recursive: true, mode: 0o700 });
+  const created = await makeMissing(path);
   await requireNoLink(root, path);
   if (created === undefined) return;
   for (let parent = path; parent.length >= created.length; parent = dirname(parent)) {
     await syncDirectory(dirname(parent));
   }
+}
+
+/**
+ * Creates a directory and its missing parents. Not only with the option `recursive`: on a read-only file system, Node
+ * then reports a missing path (Node 20 and 24).
+ *
+ * @returns The highest new directory, or `undefined` if the path exists.
+ */
+async function makeMissing(path: string): Promise<string | undefined> {
+  try {
+    await mkdir(path, { mode: 0o700 });
+    return path;
+  } catch (error) {
+    const code = systemCodeOf(error);
+    if (code === 'EEXIST') return undefined;
+    if (code !== 'ENOENT' || path === '/') throw error;
+  }
+  const highest = await makeMissing(dirname(path));
+  // Another host can create it at the same time.
+  await mkdir(path, { recursive: true, mode: 0o700 });
+  return highest ?? path;
 }
 
 /** @throws {AgentError} `PATH_FORBIDDEN` if a part of `directory` below `root` is a symbolic link. */

@@ -1,5 +1,5 @@
 import { changeIn } from '../base/directory-access.ts';
-import { runInThread, type ThreadOptions, type ThreadProgram } from '../base/run-in-thread.ts';
+import { runInThread, type ThreadOptions, type ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type {
   FilesToList,
   FilesToPublish,
@@ -59,8 +59,13 @@ export class RemoteCalls {
   }
 
   /** See `RemoteStore.removeUnfinishedUploads`. */
-  async removeUnfinishedUploads(options: ThreadOptions): Promise<string[]> {
-    return (await this.#run('remove-unfinished-uploads', {}, options)) as string[];
+  async removeUnfinishedUploads(prefix: string, options: ThreadOptions): Promise<string[]> {
+    return (await this.#run('remove-unfinished-uploads', { prefix }, options)) as string[];
+  }
+
+  /** Returns the time of the store, in milliseconds since 1970. */
+  async timeMs(signal: AbortSignal): Promise<number> {
+    return (await this.#run('time', {}, { signal })) as number;
   }
 
   /** Checks that this host may store files. See `RemoteStore.checkAccess`. */

@@ -7,9 +7,12 @@ export interface StoreJob {
 }
 
 export interface FilesToList extends StoreJob {
-  readonly prefix: string;
+  /** Files whose names begin with one of them. */
+  readonly prefixes: readonly string[];
   /** Files whose text is returned, too. Without their directory: `manifest.json`. */
   readonly textNames: readonly string[];
+  /** Full names of other files whose text is returned if they exist. */
+  readonly alsoRead?: readonly string[];
 }
 
 export interface ListedFiles {
@@ -36,6 +39,8 @@ export interface FileToDownload extends StoreJob {
 export interface StoreAccess {
   readonly location: string;
   readonly canRemove: boolean;
+  /** See `RemoteStore.keepsVersions`. */
+  readonly keepsVersions: boolean | undefined;
   /** See `RemoteStore.clockOffsetMs`. */
   readonly clockOffsetMs: number;
 }

@@ -3,7 +3,7 @@ import { AgentError, withFileSystemCode } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
 import { atPath } from '../base/file-system-error.ts';
 import type { OnBytes } from '../base/hash-file.ts';
-import type { RunJob } from '../base/serve-thread-job.ts';
+import type { RunJob } from '../base/threads/serve-thread-job.ts';
 import { openRemoteStore } from './open-remote-store.ts';
 import type {
   FilesToList,
@@ -14,7 +14,7 @@ import type {
   StoreAccess,
   StoreJob,
 } from './remote-job-types.ts';
-import type { RemoteStore } from './remote-store.ts';
+import type { RemoteFile, RemoteStore } from './remote-store.ts';
 
 /** Manifests and signatures are much smaller. */
 const MAX_TEXT_BYTES = 256 << 10;
@@ -29,16 +29,14 @@ const { signal } = new AbortController();
 export const REMOTE_JOBS = {
   'list-files': async (job: FilesToList): Promise<ListedFiles> => {
     const store = await openStore(job);
-    const files = await store.list(job.prefix, signal);
+    const files: RemoteFile[] = [];
+    for (const prefix of job.prefixes) files.push(...(await store.list(prefix, signal)));
     const toRead = files.filter(
       ({ name, sizeBytes }) => sizeBytes <= MAX_TEXT_BYTES && job.textNames.includes(lastPartOf(name)),
     );
     return {
       files,
-      texts: await readTexts(
-        store,
-        toRead.map(({ name }) => name),
-      ),
+      texts: await readTexts(store, [...toRead.map(({ name }) => name), ...(job.alsoRead ?? [])]),
     };
   },
   'publish-files': async (job: FilesToPublish, onBytes): Promise<boolean[]> => {
@@ -64,10 +62,18 @@ export const REMOTE_JOBS = {
   'check-access': async (job: StoreJob): Promise<StoreAccess> => {
     const store = await openStore(job);
     const canRemove = await store.checkAccess(signal);
-    return { location: store.location, canRemove, clockOffsetMs: await store.clockOffsetMs(signal) };
+    const keepsVersions = await store.keepsVersions(signal);
+    return {
+      location: store.location,
+      canRemove,
+      keepsVersions,
+      clockOffsetMs: await store.clockOffsetMs(signal),
+    };
   },
-  'remove-unfinished-uploads': async (job: StoreJob): Promise<string[]> =>
-    await (await openStore(job)).removeUnfinishedUploads(signal),
+  time: async (job: StoreJob): Promise<number> =>
+    systemClock.now() + (await (await openStore(job)).clockOffsetMs(signal)),
+  'remove-unfinished-uploads': async (job: StoreJob & { readonly prefix: string }): Promise<string[]> =>
+    await (await openStore(job)).removeUnfinishedUploads(job.prefix, signal),
 } as const satisfies Record<string, RunJob>;
 
 async function openStore({ store }: StoreJob): Promise<RemoteStore> {

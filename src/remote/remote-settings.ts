@@ -1,3 +1,11 @@
+/** An access key of AWS, or of another server. */
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  /** Only for temporary keys. */
+  readonly sessionToken?: string;
+}
+
 /** A bucket of S3 or of a server with the same protocol. */
 export interface S3Settings {
   readonly bucket: string;
@@ -13,6 +21,8 @@ export interface S3Settings {
   readonly caFile?: string;
   /** In the format of `~/.aws/credentials`. If unset, the AWS SDK searches for credentials. */
   readonly credentialsFile?: string;
+  /** Used instead of `credentialsFile`. */
+  readonly credentials?: S3Credentials;
   /** The server encrypts with this key of AWS KMS. */
   readonly kmsKeyId?: string;
 }

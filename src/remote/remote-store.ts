@@ -3,6 +3,9 @@ import type { OnBytes } from '../base/hash-file.ts';
 /** A host that uploads a file tries again much earlier. */
 export const UNFINISHED_UPLOAD_MS = 24 * 60 * 60 * 1000;
 
+/** Dates from a clock that differs more from the one of the store are not usable. */
+export const MAX_CLOCK_OFFSET_MS = 5 * 60_000;
+
 /** A file in a remote store. */
 export interface RemoteFile {
   /** Relative to the root of the store, with `/` between its parts: `snapshots/ID/manifest.json`. */
@@ -63,9 +66,10 @@ export interface RemoteStore {
   /**
    * Removes the parts of uploads that began more than a day ago and did not end.
    *
+   * @param prefix - Of the names. Other programs can use the same store.
    * @returns The names of these uploads.
    */
-  removeUnfinishedUploads(signal: AbortSignal): Promise<string[]>;
+  removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]>;
 
   /** Returns how far the clock of the store is ahead of the clock of this host, in milliseconds. */
   clockOffsetMs(signal: AbortSignal): Promise<number>;
@@ -76,6 +80,9 @@ export interface RemoteStore {
    * @returns Whether this host may also remove files.
    */
   checkAccess(signal: AbortSignal): Promise<boolean>;
+
+  /** Whether a replaced or removed file can be brought back. `undefined` if the store does not say. */
+  keepsVersions(signal: AbortSignal): Promise<boolean | undefined>;
 }
 
 export interface UploadOptions {

@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises';
+import { access, constants, readFile } from 'node:fs/promises';
 import { S3Client } from '@aws-sdk/client-s3';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
-import { withFileSystemCode } from '../base/agent-error.ts';
+import { AgentError, messageOf, withFileSystemCode } from '../base/agent-error.ts';
 import type { S3Settings } from './remote-settings.ts';
 
 const CONNECTION_TIMEOUT_MS = 10_000;
@@ -12,19 +12,21 @@ const MAX_ATTEMPTS = 5;
 /**
  * Creates a client for one bucket.
  *
- * @throws {AgentError} If `caFile` cannot be read.
+ * @throws {AgentError} If `caFile` or `credentialsFile` cannot be read.
  */
 export async function openS3Client(settings: S3Settings, silenceTimeoutMs: number): Promise<S3Client> {
-  const { region, endpoint, credentialsFile, caFile } = settings;
+  const { region, endpoint, credentialsFile, credentials, caFile } = settings;
   disableReleaseWarning();
+  if (credentials === undefined && credentialsFile !== undefined) await requireReadable(credentialsFile);
   return new S3Client({
     // Other servers accept any region. AWS refuses a wrong one.
     ...(region === undefined ? (endpoint === undefined ? {} : { region: 'us-east-1' }) : { region }),
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(credentialsFile === undefined ? {} : { credentials: fromIni({ filepath: credentialsFile }) }),
+    ...(credentials === undefined ? {} : { credentials }),
     forcePathStyle: settings.pathStyle ?? false,
     maxAttempts: MAX_ATTEMPTS,
-    // Some servers refuse newer checksum headers, or store them as data. Each request has a Content-MD5 instead.
+    // Some servers refuse newer checksum headers, or store them as data. The signature has the SHA-256 of the body.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {
@@ -34,6 +36,16 @@ export async function openS3Client(settings: S3Settings, silenceTimeoutMs: numbe
       httpsAgent: caFile === undefined ? {} : { ca: await readCertificates(caFile) },
     },
   });
+}
+
+/** The SDK ignores a file that it cannot read, and then only reports that there are no credentials. */
+async function requireReadable(file: string): Promise<void> {
+  try {
+    await access(file, constants.R_OK);
+  } catch (cause) {
+    const message = `the agent cannot read ${file}: ${messageOf(cause)}`;
+    throw new AgentError('REMOTE_CREDENTIALS_MISSING', message, { cause });
+  }
 }
 
 async function readCertificates(file: string): Promise<string> {

@@ -3,6 +3,7 @@ import {
   AbortMultipartUploadCommand,
   CreateMultipartUploadCommand,
   DeleteObjectCommand,
+  GetBucketVersioningCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   PutObjectCommand,
@@ -23,7 +24,7 @@ import {
 import { contentMd5, S3Bucket } from './s3-bucket.ts';
 import { openS3Client, SILENCE_TIMEOUT_MS } from './s3-client.ts';
 import { readObject } from './s3-read.ts';
-import { PART_BYTES, uploadInParts } from './s3-upload.ts';
+import { abortUpload, firstPartTime, PART_BYTES, uploadInParts } from './s3-upload.ts';
 import { watchServerClock } from './server-clock.ts';
 
 /** Copies in a bucket of S3, or of a server with the same protocol. Only `remove` needs the permission to delete. */
@@ -114,17 +115,15 @@ export class S3Store implements RemoteStore {
     );
   }
 
-  async removeUnfinishedUploads(signal: AbortSignal): Promise<string[]> {
+  async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {
     const removed: string[] = [];
-    const uploads = await this.#unfinishedUploads(signal);
+    const uploads = await this.#unfinishedUploads(prefix, signal);
     const storeNow = this.#clock.now() + (this.#clockOffsetMs() ?? 0);
-    for (const { Key = '', UploadId, Initiated } of uploads) {
-      if (Initiated === undefined || storeNow - Initiated.getTime() < UNFINISHED_UPLOAD_MS) continue;
-      const name = Key.slice(this.#bucket.prefix.length);
-      await this.#bucket.call(`abort the upload of ${name}`, signal, (client, options) =>
-        client.send(new AbortMultipartUploadCommand({ Bucket: this.#bucket.name, Key, UploadId }), options),
-      );
-      removed.push(name);
+    for (const { Key = '', UploadId = '', Initiated } of uploads) {
+      const upload = { name: Key.slice(this.#bucket.prefix.length), uploadId: UploadId };
+      const isOld = (beganAt: Date): boolean => storeNow - beganAt.getTime() >= UNFINISHED_UPLOAD_MS;
+      if (await this.#removeUploadIf(isOld, { ...upload, beganAt: Initiated }, signal))
+        removed.push(upload.name);
     }
     return removed;
   }
@@ -155,6 +154,37 @@ export class S3Store implements RemoteStore {
       return status !== 403;
     }
     return true;
+  }
+
+  async keepsVersions(signal: AbortSignal): Promise<boolean | undefined> {
+    try {
+      const { Status } = await this.#bucket.call('ask for versioning', signal, (client, options) =>
+        client.send(new GetBucketVersioningCommand({ Bucket: this.#bucket.name }), options),
+      );
+      return Status === 'Enabled';
+    } catch (error) {
+      // This host lacks the permission, or the server does not know the request.
+      if (answerOf(error) === undefined) throw error;
+      return undefined;
+    }
+  }
+
+  async #removeUploadIf(
+    isOld: (beganAt: Date) => boolean,
+    upload: { readonly name: string; readonly uploadId: string; readonly beganAt: Date | undefined },
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    try {
+      // Some servers do not say when an upload began.
+      const beganAt = upload.beganAt ?? (await firstPartTime(this.#bucket, upload, signal));
+      if (beganAt === undefined || !isOld(beganAt)) return false;
+      await abortUpload(this.#bucket, upload, signal);
+      return true;
+    } catch (error) {
+      // Another host removed or completed it.
+      if (answerOf(error)?.name === 'NoSuchUpload') return false;
+      throw error;
+    }
   }
 
   async #put(
@@ -203,13 +233,13 @@ export class S3Store implements RemoteStore {
     );
   }
 
-  async #unfinishedUploads(signal: AbortSignal): Promise<MultipartUpload[]> {
+  async #unfinishedUploads(prefix: string, signal: AbortSignal): Promise<MultipartUpload[]> {
     const uploads: MultipartUpload[] = [];
     let marker: { KeyMarker?: string | undefined; UploadIdMarker?: string | undefined } | undefined = {};
     while (marker !== undefined) {
       const command: ListMultipartUploadsCommand = new ListMultipartUploadsCommand({
         Bucket: this.#bucket.name,
-        Prefix: this.#bucket.prefix,
+        Prefix: this.#bucket.prefix + prefix,
         ...marker,
       });
       const page = await this.#bucket.call('list the unfinished uploads', signal, (client, options) =>

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { open, type FileHandle } from 'node:fs/promises';
 import {
+  AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
   CreateMultipartUploadCommand,
   ListMultipartUploadsCommand,
@@ -9,7 +10,7 @@ import {
   type CompletedPart,
   type Part,
 } from '@aws-sdk/client-s3';
-import { AgentError } from '../base/agent-error.ts';
+import { AgentError, asAgentError } from '../base/agent-error.ts';
 import type { UploadOptions } from './remote-store.ts';
 import { contentMd5, type S3Bucket } from './s3-bucket.ts';
 
@@ -26,6 +27,8 @@ interface Upload {
   readonly file: FileHandle;
   readonly sizeBytes: number;
   readonly partBytes: number;
+  /** See `sendPart`. */
+  needsMd5: boolean;
 }
 
 /**
@@ -45,7 +48,7 @@ export async function uploadInParts(
   const uploadId =
     (await findUpload(bucket, name, options.signal)) ?? (await beginUpload(bucket, name, options.signal));
   const partBytes = Math.max(PART_BYTES, Math.ceil(sizeBytes / MAX_PARTS));
-  const upload = { bucket, name, uploadId, file, sizeBytes, partBytes };
+  const upload = { bucket, name, uploadId, file, sizeBytes, partBytes, needsMd5: false };
   const parts = await sendParts(upload, options);
   await bucket.call(`complete ${name}`, options.signal, (client, call) =>
     client.send(
@@ -90,7 +93,8 @@ async function sendParts(upload: Upload, { signal, onBytes }: UploadOptions): Pr
     while (next <= count) {
       const number = next++;
       const bytes = await readPart(upload, buffer, number);
-      const etag = await sendPart(upload, { number, bytes, stored: stored.get(number) }, either);
+      const etag =
+        etagIfEqual(stored.get(number), bytes) ?? (await sendPart(upload, { number, bytes }, either));
       done.push({ PartNumber: number, ETag: etag });
       onBytes?.((sentBytes += bytes.length));
     }
@@ -108,8 +112,31 @@ async function sendParts(upload: Upload, { signal, onBytes }: UploadOptions): Pr
   return done.toSorted((a, b) => (a.PartNumber ?? 0) - (b.PartNumber ?? 0));
 }
 
+/** Returns when the first part of an unfinished upload was stored, or `undefined` if there is none. */
+export async function firstPartTime(
+  bucket: S3Bucket,
+  upload: Pick<Upload, 'name' | 'uploadId'>,
+  signal: AbortSignal,
+): Promise<Date | undefined> {
+  const parts = [...(await listParts({ bucket, ...upload }, signal)).values()];
+  return parts
+    .flatMap(({ LastModified }) => LastModified ?? [])
+    .toSorted((a, b) => a.getTime() - b.getTime())[0];
+}
+
+/** Removes the parts of an unfinished upload. */
+export async function abortUpload(
+  bucket: S3Bucket,
+  { name, uploadId }: Pick<Upload, 'name' | 'uploadId'>,
+  signal: AbortSignal,
+): Promise<void> {
+  await bucket.call(`abort the upload of ${name}`, signal, (client, call) =>
+    client.send(new AbortMultipartUploadCommand({ ...bucket.object(name), UploadId: uploadId }), call),
+  );
+}
+
 async function listParts(
-  { bucket, name, uploadId }: Upload,
+  { bucket, name, uploadId }: Pick<Upload, 'bucket' | 'name' | 'uploadId'>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<number, Part>> {
   const parts = new Map<number, Part>();
@@ -139,25 +166,36 @@ async function readPart(upload: Upload, buffer: Buffer, number: number): Promise
   return buffer.subarray(0, length);
 }
 
-/** Returns the ETag of the part. */
+/** Returns the ETag of a stored part if it has these bytes. */
+function etagIfEqual(stored: Part | undefined, bytes: Buffer): string | undefined {
+  if (stored?.Size !== bytes.length) return undefined;
+  return stored.ETag === `"${createHash('md5').update(bytes).digest('hex')}"` ? stored.ETag : undefined;
+}
+
+/**
+ * Returns the ETag of the part. The server compares the SHA-256 of the part, which is in the signature of the request.
+ * An MD5 takes longer than all other work, so only a server that refuses a part without it gets one. Buckets with
+ * object lock do that.
+ */
 async function sendPart(
-  { bucket, name, uploadId }: Upload,
-  { number, bytes, stored }: { number: number; bytes: Buffer; stored: Part | undefined },
+  upload: Upload,
+  part: { readonly number: number; readonly bytes: Buffer },
   signal: AbortSignal,
-): Promise<string> {
-  const etag = `"${createHash('md5').update(bytes).digest('hex')}"`;
-  if (stored?.ETag === etag && stored.Size === bytes.length) return etag;
-  const { ETag } = await bucket.call(`send part ${number} of ${name}`, signal, (client, call) =>
-    client.send(
-      new UploadPartCommand({
-        ...bucket.object(name),
-        UploadId: uploadId,
-        PartNumber: number,
-        Body: bytes,
-        ContentMD5: contentMd5(bytes),
-      }),
-      call,
-    ),
-  );
-  return ETag ?? etag;
+): Promise<string | undefined> {
+  const { bucket, name, uploadId, needsMd5 } = upload;
+  const command = new UploadPartCommand({
+    ...bucket.object(name),
+    UploadId: uploadId,
+    PartNumber: part.number,
+    Body: part.bytes,
+    ContentMD5: needsMd5 ? contentMd5(part.bytes) : undefined,
+  });
+  try {
+    const action = `send part ${part.number} of ${name}`;
+    return (await bucket.call(action, signal, (client, call) => client.send(command, call))).ETag;
+  } catch (error) {
+    if (needsMd5 || asAgentError(error).code !== 'REMOTE_REFUSED') throw error;
+    upload.needsMd5 = true;
+    return await sendPart(upload, part, signal);
+  }
 }

@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
 import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
-import type { Compression } from '../formats/copy-manifest.ts';
+import type { Compression } from '../formats/offsite/copy-manifest.ts';
 
 /** Node has these functions since 22.15. */
 interface ZstdFunctions {

@@ -16,14 +16,19 @@ export interface HashedBytes {
  */
 export class HashedFile implements Disposable {
   readonly #path: string;
+  readonly #isSynced: boolean;
   readonly #descriptor: number;
   readonly #hash = createHash('sha256');
   #sizeBytes = 0;
   #syncedBytes = 0;
 
-  /** @param path - Must not exist. */
-  constructor(path: string) {
+  /**
+   * @param path - Must not exist.
+   * @param isSynced - Whether the file survives a power failure.
+   */
+  constructor(path: string, { isSynced }: { readonly isSynced: boolean }) {
     this.#path = path;
+    this.#isSynced = isSynced;
     this.#descriptor = openSync(path, 'wx', 0o600);
   }
 
@@ -38,16 +43,16 @@ export class HashedFile implements Disposable {
         written += writeSync(this.#descriptor, bytes, written, bytes.length - written);
       }
       this.#sizeBytes += bytes.length;
-      if (this.#sizeBytes - this.#syncedBytes < SYNC_INTERVAL_BYTES) return;
+      if (!this.#isSynced || this.#sizeBytes - this.#syncedBytes < SYNC_INTERVAL_BYTES) return;
       fdatasyncSync(this.#descriptor);
       this.#syncedBytes = this.#sizeBytes;
     });
   }
 
-  /** Syncs the file. Call this once, at the end. */
+  /** Call this once, at the end. */
   finish(): HashedBytes {
     this.#atPath(() => {
-      fsyncSync(this.#descriptor);
+      if (this.#isSynced) fsyncSync(this.#descriptor);
     });
     return { sizeBytes: this.#sizeBytes, sha256: this.#hash.digest('hex') };
   }

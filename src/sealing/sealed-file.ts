@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { runInThread, type ThreadOptions, type ThreadProgram } from '../base/run-in-thread.ts';
+import { runInThread, type ThreadOptions, type ThreadProgram } from '../base/threads/run-in-thread.ts';
 import { PARTIAL_SUFFIX, renameDurably } from '../files/durable-file.ts';
 import type { FileToOpen, FileToSeal, SealedFile } from './sealing-jobs.ts';
 
@@ -7,8 +7,8 @@ import type { FileToOpen, FileToSeal, SealedFile } from './sealing-jobs.ts';
  * Compresses a snapshot, and encrypts it to the recipients of the operator, in a worker thread. This
  * host cannot decrypt the result: see `CopyEncoding`.
  *
- * @param file - An existing file at `to` is replaced. `to` appears durably and completely, or not at
- *   all.
+ * @param file - An existing file at `to` is replaced. `to` appears completely, or not at all. After a
+ *   power failure, it can be damaged.
  * @returns Size and SHA-256 of the new file.
  * @throws {AgentError} `SNAPSHOT_HASH_MISMATCH` if the snapshot does not have the expected SHA-256,
  *   `NO_SPACE`, the other codes of the file system, and `THREAD_DIED`. Rejects with the reason of an

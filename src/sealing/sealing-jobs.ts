@@ -2,8 +2,8 @@ import { createHash, type Hash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { AgentError, withFileSystemCode } from '../base/agent-error.ts';
 import type { OnBytes } from '../base/hash-file.ts';
-import type { RunJob } from '../base/serve-thread-job.ts';
-import type { CopyEncoding } from '../formats/copy-manifest.ts';
+import type { RunJob } from '../base/threads/serve-thread-job.ts';
+import type { CopyEncoding } from '../formats/offsite/copy-manifest.ts';
 import { makeHeader, type AgeHeader, MAX_HEADER_BYTES, openHeader } from './age-header.ts';
 import { decryptPayload, ENCRYPTED_CHUNK_BYTES, encryptPayload, NONCE_BYTES } from './age-payload.ts';
 import { COMPRESSION, compressFrame, decompressFrames, FRAME_CONTENT_BYTES } from './compression.ts';
@@ -44,7 +44,8 @@ async function sealFile(
   { from, content, to, recipients }: FileToSeal,
   onBytes: OnBytes,
 ): Promise<SealedFile> {
-  using target = new HashedFile(to);
+  // etcd waits for each sync on the same disk, and the file is removed after the upload.
+  using target = new HashedFile(to, { isSynced: false });
   const hash = createHash('sha256');
   const blocks = readBlocks({ path: from, endByte: content.sizeBytes, blockBytes: FRAME_CONTENT_BYTES });
   const frames = compressed(hashed(blocks, hash, onBytes));
@@ -74,7 +75,7 @@ async function openSealed(file: FileToOpen, onBytes: OnBytes): Promise<void> {
     throw damaged(`the copy has ${size} bytes, expected ${sealed.sizeBytes}`);
   }
   const hash = createHash('sha256');
-  using target = new HashedFile(to);
+  using target = new HashedFile(to, { isSynced: true });
   await decompressFrames(sealed.encoding[0], await readFrames(file, hash, onBytes), (part) => {
     // The content could otherwise fill the disk.
     if (target.sizeBytes + part.length > content.sizeBytes) {

@@ -1,7 +1,9 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import { makeCertificates } from '../support/certificates.ts';
 import { MOUNTED } from '../support/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../support/s3-server.ts';
@@ -12,6 +14,7 @@ import {
   openHealthyScene,
   plan,
   putKeys,
+  refused,
   run,
   save,
   threeOf,
@@ -20,12 +23,15 @@ import {
 interface Store extends AsyncDisposable {
   /** Keys of `snapshots.offsite`. */
   readonly settings: object;
+  /** The directory with the copies. Whoever can write to the store can change it. */
+  readonly copies: string;
 }
 
 async function openDirectory(): Promise<Store> {
   const directory = await temporaryDirectory(MOUNTED);
   return {
     settings: { directory: { path: join(directory.path, 'copies') } },
+    copies: join(directory.path, 'copies', 'snapshots'),
     [Symbol.asyncDispose]: () => directory[Symbol.asyncDispose](),
   };
 }
@@ -34,15 +40,21 @@ async function openBucket(): Promise<Store> {
   const server = await startS3Server();
   return {
     settings: { s3: { ...server.settings, prefix: 'prod' } },
+    copies: join(server.bucketDirectory, 'prod', 'snapshots'),
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   };
 }
 
-test('three wiped hosts get every key back from a copy in a mounted directory', async () => {
-  await expectDataBackFrom(openDirectory);
-});
-
 const noServer = whyNoS3Server();
+
+// The stores differ only in what the contract tests compare.
+test.runIf(noServer !== undefined || RUNS_ALL)(
+  'three wiped hosts get every key back from a copy in a mounted directory',
+  async () => {
+    await expectDataBackFrom(openDirectory);
+  },
+);
+
 test.skipIf(noServer !== undefined)(
   `three wiped hosts get every key back from a copy in a bucket${noServer === undefined ? '' : ` (${noServer})`}`,
   async () => {
@@ -80,6 +92,7 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
   const held = await contentsOf(scene, h1);
   const saved = await save(scene, h1);
   await lab.json(h1, 'snapshot', 'push');
+  const forgedId = await forgeCopy(store.copies, saved);
 
   for (const host of scene.hosts) {
     await lab.stopAgent(host, 'SIGTERM');
@@ -88,7 +101,24 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
   await Promise.all([h1, h2, h3].map((host) => lab.startAgent(host)));
   // The empty hosts start a new cluster.
   await lab.untilHealthy();
-  await lab.json(h2, 'snapshot', 'fetch', 'latest', '--identity-file', identityFile);
+  const fetch = ['snapshot', 'fetch', 'latest', '--identity-file', identityFile];
+  expect((await lab.cli(h2, 'snapshot', 'list', '--offsite')).stdout).toContain(
+    `not trusted: ${forgedId.slice(-6)}`,
+  );
+  expect(await refused(scene, h2, 'snapshot', 'fetch', forgedId)).toMatchObject({ code: 'COPY_UNSIGNED' });
+  const { stderr } = await lab.cli(h2, 'restore', 'plan', '--discard-current');
+  expect(stderr).toContain(`lifeboat snapshot fetch ${saved.id}`);
+  expect(stderr).not.toContain(forgedId);
+  const [manifest = '', data = ''] = await filesOf(join(store.copies, saved.id));
+  await withChangedByte(manifest, async () => {
+    const { stdout } = await lab.cli(h2, 'snapshot', 'list', '--offsite');
+    expect(stdout).toMatch(new RegExp(`(not trusted|damaged): ${saved.id.slice(-6)}`));
+    expect(await refused(scene, h2, ...fetch)).toMatchObject({ code: 'SNAPSHOT_UNKNOWN' });
+  });
+  await withChangedByte(data, async () => {
+    expect(await refused(scene, h2, ...fetch)).toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
+  });
+  await lab.json(h2, ...fetch);
   const made = await plan(scene, h2, '--discard-current');
   const { exitCode, view } = await run(scene, h2, made);
 
@@ -100,4 +130,30 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
     expect(await lab.agentLog(host)).not.toContain(identity);
     expect(await readFile(host.configFile, 'utf8')).not.toContain(identity);
   }
+}
+
+/** Adds a copy with a higher revision, as somebody without the key of a host can. Returns its ID. */
+async function forgeCopy(copies: string, { id, revision }: SnapshotManifest): Promise<string> {
+  const forgedId = id.replace(/.{6}$/, 'f00000');
+  await cp(join(copies, id), join(copies, forgedId), { recursive: true });
+  const [manifest = ''] = await filesOf(join(copies, forgedId));
+  const copied = JSON.parse(await readFile(manifest, 'utf8')) as object;
+  await writeFile(manifest, JSON.stringify({ ...copied, id: forgedId, revision: revision + 1000 }));
+  return forgedId;
+}
+
+/** Returns the manifest and the encrypted file of a copy. */
+async function filesOf(directory: string): Promise<string[]> {
+  const names = await readdir(directory);
+  return names.sort((a) => (a === 'manifest.json' ? -1 : 1)).map((name) => join(directory, name));
+}
+
+async function withChangedByte(file: string, check: () => Promise<void>): Promise<void> {
+  const bytes = await readFile(file);
+  const changed = Buffer.from(bytes);
+  const middle = bytes.length >> 1;
+  changed[middle] = (changed[middle] ?? 0) ^ 1;
+  await writeFile(file, changed);
+  await check();
+  await writeFile(file, bytes);
 }

@@ -9,8 +9,8 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 export interface RemoteStoreFixture extends AsyncDisposable {
   /** Opens the same store, as another host does. */
   open(clock?: Clock): Promise<RemoteStore>;
-  /** Lets all unfinished uploads begin earlier, by the clock of the store. */
-  ageUnfinishedUploads(hours: number): Promise<void>;
+  /** Lets all unfinished uploads begin earlier, by the clock of the store. Not every store allows this. */
+  readonly ageUnfinishedUploads?: (hours: number) => Promise<void>;
 }
 
 interface Kind {
@@ -112,8 +112,8 @@ export function describeRemoteStore({ kind, skipped, openFixture }: Kind): void 
       expect(await store.list('', signal)).toEqual([]);
       await store.uploadFile('snapshots/a/data', path, { signal });
       expect((await contentOf(store, 'snapshots/a/data')).equals(bytes)).toBe(true);
-      await fixture.ageUnfinishedUploads(25);
-      expect(await store.removeUnfinishedUploads(signal)).toEqual([]);
+      await fixture.ageUnfinishedUploads?.(25);
+      expect(await store.removeUnfinishedUploads('', signal)).toEqual([]);
     });
 
     test('a stored file is not sent again', async () => {
@@ -127,19 +127,25 @@ export function describeRemoteStore({ kind, skipped, openFixture }: Kind): void 
       expect(await store.list('data', signal)).toEqual([before]);
     });
 
-    test('unfinished uploads are removed after a day, by the clock of the store', async () => {
+    test('unfinished uploads are removed after a day, by the clock of the store', async ({ skip }) => {
       await using fixture = await openFixture();
+      const { ageUnfinishedUploads = () => skip('the time of an upload cannot be changed') } = fixture;
       await using directory = await temporaryDirectory();
       const { path } = await makeFile(directory.path, FILE_BYTES);
       await beginUpload(await fixture.open(), 'snapshots/a/data', path);
       const farAhead: Clock = { ...systemClock, now: () => systemClock.now() + 48 * 3_600_000 };
-      await fixture.ageUnfinishedUploads(23);
-      expect(await (await fixture.open(farAhead)).removeUnfinishedUploads(signal)).toEqual([]);
-      await fixture.ageUnfinishedUploads(25);
-      expect(await (await fixture.open(farAhead)).removeUnfinishedUploads(signal)).toEqual([
-        'snapshots/a/data',
-      ]);
-      expect(await (await fixture.open()).removeUnfinishedUploads(signal)).toEqual([]);
+      await ageUnfinishedUploads(23);
+      expect(await (await fixture.open(farAhead)).removeUnfinishedUploads('', signal)).toEqual([]);
+      await ageUnfinishedUploads(25);
+      expect(await (await fixture.open(farAhead)).removeUnfinishedUploads('other/', signal)).toEqual([]);
+      // A server can complete a part after the abort, which makes the upload new again.
+      await expect
+        .poll(async () => {
+          await ageUnfinishedUploads(25);
+          return await (await fixture.open(farAhead)).removeUnfinishedUploads('', signal);
+        })
+        .toEqual(['snapshots/a/data']);
+      expect(await (await fixture.open()).removeUnfinishedUploads('', signal)).toEqual([]);
     });
 
     test('a list has the files of a prefix, sorted, with size and time', async () => {

@@ -18,6 +18,7 @@ export interface S3Server extends AsyncDisposable {
   /** For a store in its bucket. */
   readonly settings: S3Settings & { readonly endpoint: string; readonly credentialsFile: string };
   readonly port: number;
+  readonly pid: number;
   /** The directory of the bucket. An object is a file with the name of its key. */
   readonly bucketDirectory: string;
   /** Creates a user with these permissions for the bucket. Returns its file with credentials. */
@@ -34,23 +35,32 @@ export function whyNoS3Server(): string | undefined {
   return isS3ServerBuilt(server) ? undefined : 'no S3 server: npm run s3:build';
 }
 
-/** Starts versitygw with an empty bucket on loopback. Disposing stops it and deletes its files. */
-export async function startS3Server(tls?: CertificateFiles): Promise<S3Server> {
-  const directory = await temporaryDirectory();
+/**
+ * Starts versitygw with an empty bucket on loopback. Disposing stops it and deletes its files.
+ *
+ * @param parent - For its directory. Default: that of the system for temporary files.
+ */
+export async function startS3Server(tls?: CertificateFiles, parent?: string): Promise<S3Server> {
+  const directory = await temporaryDirectory(parent);
   const [port = 0] = await freePorts(1);
   const [data, credentialsFile] = [join(directory.path, 'data'), join(directory.path, 'credentials')];
   const bucketDirectory = join(data, BUCKET);
   await mkdir(bucketDirectory, { recursive: true });
   await writeFile(credentialsFile, credentialsText(ROOT));
   const iam = join(directory.path, 'iam');
-  await mkdir(iam);
+  const versions = join(directory.path, 'versions');
+  for (const path of [iam, versions]) await mkdir(path);
   const listen = ['--port', `127.0.0.1:${port}`, '--keep-alive', '--quiet', '--iam-dir', iam];
   const certificates = tls === undefined ? [] : ['--cert', tls.certFile, '--key', tls.keyFile];
-  const child = execa(programFile(), [...listen, ...certificates, 'posix', data], {
-    env: { ROOT_ACCESS_KEY: ROOT.accessKeyId, ROOT_SECRET_KEY: ROOT.secretAccessKey },
-    all: true,
-    reject: false,
-  });
+  const child = execa(
+    programFile(),
+    [...listen, ...certificates, 'posix', '--versioning-dir', versions, data],
+    {
+      env: { ROOT_ACCESS_KEY: ROOT.accessKeyId, ROOT_SECRET_KEY: ROOT.secretAccessKey },
+      all: true,
+      reject: false,
+    },
+  );
   const stop = async (): Promise<void> => {
     child.kill('SIGKILL');
     await child;
@@ -74,6 +84,7 @@ export async function startS3Server(tls?: CertificateFiles): Promise<S3Server> {
       credentialsFile,
     },
     port,
+    pid: child.pid ?? 0,
     bucketDirectory,
     addUser: async (name, statements) => {
       await createUser(endpoint, name, statements);

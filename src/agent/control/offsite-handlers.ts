@@ -1,32 +1,30 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { OFFSITE_METHODS } from '../../formats/offsite-methods.ts';
+import type { ControlResult } from '../../formats/control.ts';
+import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
 import type { ControlHandlers } from '../../http/control-handlers.ts';
 import { fetchCopy } from '../../offsite/fetch-copy.ts';
-import { listCopies } from '../../offsite/list-copies.ts';
+import { listCopies, type OffsiteCopy } from '../../offsite/list-copies.ts';
 import type { OffsiteContext } from '../../offsite/offsite-context.ts';
+import { pinCopy, unpinCopy } from '../../offsite/pin-copy.ts';
+import { pruneCopies, type PrunedCopy } from '../../offsite/prune-copies.ts';
 import { pushCopy } from '../../offsite/push-copy.ts';
-import type { AgentParts } from '../agent-parts.ts';
+import type { AgentParts, Offsite } from '../agent-parts.ts';
 
 export type OffsiteMethod = keyof typeof OFFSITE_METHODS;
 
-/** Handles `lifeboat snapshot push`, `fetch` and `list --offsite`. */
-export function offsiteHandlers({
-  catalog,
-  log,
-  offsite,
-}: Pick<AgentParts, 'catalog' | 'log' | 'offsite'>): Pick<ControlHandlers, OffsiteMethod> {
-  const open = (): OffsiteContext => {
-    if (offsite !== undefined) return offsite.context;
-    throw new AgentError('REMOTE_MISCONFIGURED', '`snapshots.offsite` is not set on this host');
-  };
+type Parts = Pick<AgentParts, 'audit' | 'catalog' | 'log' | 'offsite'>;
+
+/** Handles `lifeboat snapshot push` and `fetch`, and the commands with `--offsite`. */
+export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMethod> {
+  const { catalog, log } = parts;
+  const open = (): OffsiteContext => requireOffsite(parts).context;
   return {
+    ...retentionHandlers(parts),
     'snapshot.list-offsite': async (_params, { signal }) => {
       const { copies, damaged } = await listCopies(open(), signal);
       return {
-        copies: copies.map(({ manifest: { signature: _, ...manifest }, signatureProblem }) => ({
-          ...manifest,
-          ...(signatureProblem === undefined ? {} : { signatureProblem }),
-        })),
+        copies: copies.map(listedOf),
         damaged: damaged.map(({ id, problem }) => ({ id, message: problem })),
       };
     },
@@ -38,4 +36,59 @@ export function offsiteHandlers({
       return { ...fetched, path: catalog.pathOf(id) };
     },
   };
+}
+
+/** @throws {AgentError} `REMOTE_MISCONFIGURED` */
+function requireOffsite({ offsite }: Parts): Offsite {
+  if (offsite !== undefined) return offsite;
+  throw new AgentError('REMOTE_MISCONFIGURED', '`snapshots.offsite` is not set on this host');
+}
+
+type ListedCopy = ControlResult<'snapshot.list-offsite'>['copies'][number];
+
+function listedOf({ manifest, signatureProblem, expiredAtMs, pinReason }: OffsiteCopy): ListedCopy {
+  const { signature: _, ...facts } = manifest;
+  return {
+    ...facts,
+    ...(signatureProblem === undefined ? {} : { signatureProblem }),
+    ...(expiredAtMs === undefined ? {} : { expiredAt: new Date(expiredAtMs).toISOString() }),
+    ...(pinReason === undefined ? {} : { pinReason }),
+  };
+}
+
+function retentionHandlers(
+  parts: Parts,
+): Pick<ControlHandlers, 'snapshot.prune-offsite' | 'snapshot.pin-offsite'> {
+  const { audit, log } = parts;
+  return {
+    'snapshot.prune-offsite': async ({ dryRun, credentials, requestedBy }, { signal }) => {
+      const { context, keep, openStore } = requireOffsite(parts);
+      const onRemoved = async ({ id, sha256, sizeBytes }: CopyManifest): Promise<void> => {
+        const removed = { snapshot: id, sha256, sizeBytes, force: false, offsite: true } as const;
+        await audit.append({ event: 'snapshot-deleted', ...removed, requestedBy });
+        log.info({ id }, 'removed an expired copy outside of the hosts');
+      };
+      const store = openStore(credentials);
+      const pruned = await pruneCopies({ ...context, store }, { keep, dryRun, onRemoved }, signal);
+      return { snapshots: pruned.map(prunedOf) };
+    },
+    'snapshot.pin-offsite': async ({ id, reason, credentials, requestedBy }, { signal }) => {
+      const { context, openStore } = requireOffsite(parts);
+      if (reason === undefined) await unpinCopy({ ...context, store: openStore(credentials) }, id, signal);
+      else await pinCopy(context, { id, reason }, signal);
+      const why = reason === undefined ? {} : { reason };
+      await audit.append({ event: 'snapshot-pin', snapshot: id, offsite: true, requestedBy, ...why });
+      return { id };
+    },
+  };
+}
+
+function prunedOf({
+  manifest,
+  fate,
+  reasons,
+}: PrunedCopy): ControlResult<'snapshot.prune'>['snapshots'][number] {
+  const { id, takenAt, kind, method, grade, revision, stored } = manifest;
+  const { sizeBytes } = stored;
+  return { id, takenAt, kind, method, grade, revision, sizeBytes, fate, reasons: [...reasons] };
 }

@@ -1,6 +1,7 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { recipientProblem } from '../../base/age-keys.ts';
 import { absolutePath } from './fields.ts';
+import { keepPolicy } from './keep-policy.ts';
 
 /** Parts as in the names of a remote store. */
 const PREFIX = /^[A-Za-z0-9_-][A-Za-z0-9._-]*(\/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$/;
@@ -89,6 +90,11 @@ export const offsiteSection = z
       .describe(
         'A host uploads its newest verified snapshot when the newest copy of the cluster is older than this many minutes.',
       ),
+    keep: keepPolicy
+      .describe(
+        'The copies to keep, with the rules of `snapshots.keep`. They count for all hosts of the cluster together. Always kept: the newest verified copy, the newest booted one, pinned ones, and the last verified one that each host stored. The agents only mark the others. `lifeboat snapshot prune --offsite` removes them a day later.',
+      )
+      .prefault({ last: 12, hourly: 24, daily: 7, weekly: 4, monthly: 12 }),
   })
   .refine(({ s3: bucket, directory: mounted }) => (bucket === undefined) !== (mounted === undefined), {
     error: 'must have either `s3` or `directory`',

@@ -7,9 +7,9 @@ import { RemoteCalls } from '../../../src/remote/remote-calls.ts';
 import type { RemoteSettings } from '../../../src/remote/remote-settings.ts';
 import { MOUNTED } from '../../support/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../../support/s3-server.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../support/thread-programs.ts';
-import { startUploadProxy } from './upload-proxy.ts';
 
 const program = await bundleRemoteThread();
 const { signal } = new AbortController();
@@ -30,13 +30,13 @@ test.skipIf(skipped !== undefined)(
   `after kill -9, an upload sends only the missing parts ${skipped ?? ''}`,
   async () => {
     await using server = await startS3Server();
-    await using proxy = await startUploadProxy(server.port);
+    await using proxy = await new TcpProxy({ targetPort: server.port }).listen();
     await using directory = await temporaryDirectory();
     const [path, threadFile] = [join(directory.path, 'file'), join(directory.path, 'thread.cjs')];
     const bytes = randomBytes(6 * PART_BYTES);
     await writeFile(path, bytes);
     await writeFile(threadFile, program.code as string);
-    const store = { s3: { ...server.settings, endpoint: proxy.endpoint } };
+    const store = { s3: { ...server.settings, endpoint: proxy.url } };
     const files = { data: { name: 'data', path }, texts: [{ name: 'manifest.json', text: 'whole' }] };
     // Kills itself when the store has three parts.
     const killed = await execa(process.execPath, ['-e', KILL_AFTER_PARTS, threadFile], {
@@ -45,7 +45,7 @@ test.skipIf(skipped !== undefined)(
     });
     expect(killed.signal).toBe('SIGKILL');
     const calls = new RemoteCalls(program, store);
-    expect((await calls.listFiles({ prefix: '', textNames: [] }, { signal })).files).toEqual([]);
+    expect((await calls.listFiles({ prefixes: [''], textNames: [] }, { signal })).files).toEqual([]);
     const before = proxy.sentBytes;
     expect(await calls.publishFiles(files, { signal })).toEqual([true]);
     expect(proxy.sentBytes - before).toBeLessThan(3.1 * PART_BYTES);
@@ -76,7 +76,10 @@ async function expectRoundTrip(store: RemoteSettings): Promise<void> {
   expect(await calls.publishFiles({ data, texts }, { signal })).toEqual([true]);
   expect(await calls.publishFiles({ data, texts }, { signal })).toEqual([false]);
 
-  const listed = await calls.listFiles({ prefix: 'snapshots/', textNames: ['manifest.json'] }, { signal });
+  const listed = await calls.listFiles(
+    { prefixes: ['snapshots/'], textNames: ['manifest.json'] },
+    { signal },
+  );
   expect(listed.files.map(({ name, sizeBytes }) => [name, sizeBytes])).toEqual([
     ['snapshots/a/data', bytes.length],
     ['snapshots/a/manifest.json', 10],
@@ -90,6 +93,6 @@ async function expectRoundTrip(store: RemoteSettings): Promise<void> {
   expect((await readFile(to)).equals(bytes)).toBe(true);
 
   await calls.removeFiles(['snapshots/a/manifest.json', 'snapshots/a/data'], { signal });
-  expect((await calls.listFiles({ prefix: '', textNames: [] }, { signal })).files).toEqual([]);
-  expect(await calls.removeUnfinishedUploads({ signal })).toEqual([]);
+  expect((await calls.listFiles({ prefixes: [''], textNames: [] }, { signal })).files).toEqual([]);
+  expect(await calls.removeUnfinishedUploads('', { signal })).toEqual([]);
 }

@@ -1,15 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { describe, expect, test } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { S3Settings } from '../../../src/remote/remote-settings.ts';
+import { openS3Client } from '../../../src/remote/s3-client.ts';
 import { S3Store } from '../../../src/remote/s3-store.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { startS3Server, whyNoS3Server } from '../../support/s3-server.ts';
+import { ageUploads } from '../../support/s3-store-fixture.ts';
+import { TcpProxy, type Fault } from '../../support/tcp-proxy.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { startUploadProxy } from './upload-proxy.ts';
 
 const { signal } = new AbortController();
 const skipped = whyNoS3Server();
@@ -18,20 +21,86 @@ async function listWith(settings: S3Settings) {
   return await (await S3Store.open(settings, systemClock)).list('', signal);
 }
 
+/** Uploads a file of four parts through a proxy, and reads it again. */
+async function arrivesIntact(faultOf: (head: string) => Fault): Promise<boolean> {
+  await using server = await startS3Server();
+  await using proxy = await new TcpProxy({ targetPort: server.port, faultOf }).listen();
+  await using directory = await temporaryDirectory();
+  const path = join(directory.path, 'file');
+  const bytes = randomBytes(25 << 20);
+  await writeFile(path, bytes);
+  const store = await S3Store.open({ ...server.settings, endpoint: proxy.url }, systemClock, 1000);
+  await store.uploadFile('data', path, { signal });
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of store.read('data', { startByte: 0 }, signal)) chunks.push(chunk);
+  return Buffer.concat(chunks).equals(bytes);
+}
+
 describe.skipIf(skipped !== undefined)(`a bucket ${skipped ?? ''}`, () => {
-  test.each(['cut', 'silent'] as const)('an upload survives connections that are %s', async (fault) => {
+  test.each<[string, Fault]>([
+    ['a cut connection', { cutAfterBytes: 2_000_000 }],
+    ['a silent connection', { silentAfterBytes: 2_000_000 }],
+    ['a slow connection', { bytesPerSecond: 10_000_000 }],
+    ['the status 500', { status: 500 }],
+    ['the status 503', { status: 503 }],
+  ])('an upload survives %s', async (_name, fault) => {
+    let faults = 0;
+    // The first two parts are sent at the same time.
+    const faultOf = (head: string): Fault =>
+      head.startsWith('PUT ') && faults < 2 ? ((faults += 1), fault) : {};
+    expect(await arrivesIntact(faultOf)).toBe(true);
+    expect(faults).toBe(2);
+  });
+
+  test('the server refuses a part that was changed on its way', async () => {
+    const upload = arrivesIntact((head) => (head.startsWith('PUT ') ? { damagedAfterBytes: 100_000 } : {}));
+    await expect(upload).rejects.toThrow('XAmzContentSHA256Mismatch');
+  });
+
+  test('a server that requires an MD5, as with object lock, gets one after its first refusal', async () => {
+    let refusals = 0;
+    const faultOf = (head: string): Fault =>
+      head.startsWith('PUT ') && !/^content-md5:/im.test(head) ? ((refusals += 1), { status: 400 }) : {};
+    expect(await arrivesIntact(faultOf)).toBe(true);
+    expect(refusals).toBeOneOf([1, 2]);
+  });
+
+  test('unfinished uploads are removed after a day even if the server does not say when they began', async () => {
     await using server = await startS3Server();
-    await using proxy = await startUploadProxy(server.port, fault);
+    const change = (bytes: Buffer): Buffer =>
+      Buffer.from(bytes.toString('latin1').replaceAll('Initiated>', 'Forgotten>'), 'latin1');
+    await using proxy = await new TcpProxy({ targetPort: server.port, change }).listen();
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'file');
-    const bytes = randomBytes(25 << 20);
-    await writeFile(path, bytes);
-    const store = await S3Store.open({ ...server.settings, endpoint: proxy.endpoint }, systemClock, 1000);
-    await store.uploadFile('data', path, { signal });
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of store.read('data', { startByte: 0 }, signal)) chunks.push(chunk);
-    expect(Buffer.concat(chunks).equals(bytes)).toBe(true);
-    expect(proxy.faults).toBeGreaterThan(0);
+    await writeFile(path, randomBytes(20 << 20));
+    const store = await S3Store.open({ ...server.settings, endpoint: proxy.url }, systemClock);
+    const stop = new AbortController();
+    const onBytes = (): void => {
+      stop.abort(new Error('stopped by the test'));
+    };
+    await expect(store.uploadFile('data', path, { signal: stop.signal, onBytes })).rejects.toThrow('stopped');
+    await ageUploads(server, 23);
+    expect(await store.removeUnfinishedUploads('', signal)).toEqual([]);
+    await ageUploads(server, 25);
+    expect(await store.removeUnfinishedUploads('', signal)).toEqual(['data']);
+  });
+
+  test('versioning is reported as off, as on, or as unknown without the permission', async () => {
+    await using server = await startS3Server();
+    const { settings } = server;
+    const store = await S3Store.open(settings, systemClock);
+    expect(await store.keepsVersions(signal)).toBe(false);
+    const turnOn = { Bucket: settings.bucket, VersioningConfiguration: { Status: 'Enabled' } } as const;
+    await (await openS3Client(settings, 10_000)).send(new PutBucketVersioningCommand(turnOn));
+    expect(await store.keepsVersions(signal)).toBe(true);
+    const onlyList = {
+      Effect: 'Allow',
+      Action: 's3:ListBucket',
+      Resource: `arn:aws:s3:::${settings.bucket}`,
+    };
+    const credentialsFile = await server.addUser('agent', [onlyList]);
+    const limited = await S3Store.open({ ...settings, credentialsFile }, systemClock);
+    expect(await limited.keepsVersions(signal)).toBeUndefined();
   });
 
   test('a private CA must be configured', async () => {
@@ -60,7 +129,7 @@ describe.skipIf(skipped !== undefined)(`a bucket ${skipped ?? ''}`, () => {
     expect(await store.checkAccess(signal)).toBe(false);
     await store.uploadFile('data', path, { signal });
     expect(await store.putIfAbsent('manifest.json', Buffer.from('x'), signal)).toBe(true);
-    expect(await store.removeUnfinishedUploads(signal)).toEqual([]);
+    expect(await store.removeUnfinishedUploads('', signal)).toEqual([]);
     expect(await store.list('', signal)).toHaveLength(2);
     await expect(store.remove('data', signal)).rejects.toMatchObject({ code: 'REMOTE_REFUSED' });
     const other = await S3Store.open({ ...settings, prefix: 'other' }, systemClock);
@@ -93,6 +162,7 @@ describe.skipIf(skipped !== undefined)(`a bucket ${skipped ?? ''}`, () => {
     const missing = join(directory.path, 'missing');
     await expect(listWith({ ...settings, credentialsFile: missing })).rejects.toMatchObject({
       code: 'REMOTE_CREDENTIALS_MISSING',
+      message: expect.stringContaining(missing) as string,
     });
     await expect(listWith({ ...settings, endpoint: `http://127.0.0.1:${port}` })).rejects.toMatchObject({
       code: 'REMOTE_UNAVAILABLE',

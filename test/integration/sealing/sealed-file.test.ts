@@ -7,8 +7,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { readIdentities } from '../../../src/sealing/read-identities.ts';
 import { openSealed, sealFile } from '../../../src/sealing/sealed-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { bundledThread } from '../../support/thread-programs.ts';
+import { bundleRemoteThread } from '../../support/thread-programs.ts';
 
+const remoteThread = await bundleRemoteThread();
 const options = { signal: new AbortController().signal };
 
 /** Returns a new key of Debian's `age-keygen`. */
@@ -44,7 +45,7 @@ test.each([1, 65_536, 4 << 20, 9_000_000])(
     const { directory, bytes, ...file } = await prepare(sizeBytes);
     const keys = [await makeKey(directory, 'one.key'), await makeKey(directory, 'two.key')];
     const recipients = keys.map(({ recipient }) => recipient);
-    const sealed = await sealFile(bundledThread, { ...file, recipients }, options);
+    const sealed = await sealFile(remoteThread, { ...file, recipients }, options);
     expect(sealed).toEqual({
       ...factsOf(await readFile(file.to)),
       encoding: [expect.stringMatching(/^(zstd|gzip)$/), 'age'],
@@ -61,7 +62,7 @@ test.each([1, 65_536, 4 << 20, 9_000_000])(
 
 test('without recipients, only compresses', async () => {
   const { bytes, ...file } = await prepare(5_000_000);
-  const { encoding } = await sealFile(bundledThread, { ...file, recipients: [] }, options);
+  const { encoding } = await sealFile(remoteThread, { ...file, recipients: [] }, options);
   const { stdout } = await execa(encoding[0], ['-dc'], { inputFile: file.to, encoding: 'buffer' });
   expect([encoding.length, Buffer.compare(stdout, bytes)]).toEqual([1, 0]);
 });
@@ -69,7 +70,7 @@ test('without recipients, only compresses', async () => {
 test('leaves no file of a snapshot that has changed, that is missing, or of a cancelled call', async () => {
   const { directory, ...file } = await prepare(9_000_000);
   const seal = (change: Partial<typeof file>, changedOptions: Parameters<typeof sealFile>[2] = options) =>
-    sealFile(bundledThread, { ...file, recipients: [], ...change }, changedOptions);
+    sealFile(remoteThread, { ...file, recipients: [], ...change }, changedOptions);
   const content = { ...file.content, sha256: '0'.repeat(64) };
   await expect(seal({ content })).rejects.toMatchObject({ code: 'SNAPSHOT_HASH_MISMATCH' });
   await expect(seal({ from: `${file.from}.missing` })).rejects.toMatchObject({ code: 'FILE_UNREADABLE' });
@@ -87,7 +88,7 @@ async function sealAndOpen({ sizeBytes, encrypted }: { sizeBytes: number; encryp
   const { directory, bytes, ...file } = await prepare(sizeBytes);
   const { recipient, identities } = await makeKey(directory, 'key');
   const recipients = encrypted ? [recipient] : [];
-  const sealed = await sealFile(bundledThread, { ...file, recipients }, options);
+  const sealed = await sealFile(remoteThread, { ...file, recipients }, options);
   const sealedBytes = await readFile(file.to);
   const request = { from: file.to, sealed, to: join(directory, 'opened'), content: file.content, identities };
   const open = async (
@@ -97,7 +98,7 @@ async function sealAndOpen({ sizeBytes, encrypted }: { sizeBytes: number; encryp
     await writeFile(file.to, changed);
     // The attacker also changed the manifest.
     await openSealed(
-      bundledThread,
+      remoteThread,
       { ...request, sealed: { ...sealed, ...factsOf(changed) }, ...change },
       options,
     );

@@ -5,8 +5,10 @@ const GOOD = {
   location: 's3://backups/prod',
   isBucket: true,
   canRemove: false,
+  keepsVersions: true,
   clockOffsetMs: 2000,
   isEncrypted: true,
+  isSigned: true,
 };
 
 test('a host that can only store encrypted copies is fine', () => {
@@ -16,7 +18,10 @@ test('a host that can only store encrypted copies is fine', () => {
 
 test.each([
   [{ canRemove: true }, 'may delete'],
+  [{ keepsVersions: false }, 'versioning is off'],
+  [{ outdatedRecoveryFile: 'recovery-h1.yaml' }, 'recovery-h1.yaml lacks'],
   [{ isEncrypted: false }, 'not encrypted'],
+  [{ isSigned: false }, 'cannot sign'],
   [{ clockOffsetMs: -3_600_000 }, 'differ by'],
 ])('%o is a warning', (change, found) => {
   const check = checkOffsite({ ...GOOD, ...change });

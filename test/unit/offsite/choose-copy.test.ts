@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { CopyManifest } from '../../../src/formats/copy-manifest.ts';
-import { chooseCopy, findHigherRevision } from '../../../src/offsite/choose-copy.ts';
+import type { CopyManifest } from '../../../src/formats/offsite/copy-manifest.ts';
+import { chooseCopy, findHigherRevision, findNewerUnusable } from '../../../src/offsite/choose-copy.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const STORED: CopyManifest['stored'] = {
@@ -13,7 +13,7 @@ const STORED: CopyManifest['stored'] = {
 
 function copyOf(changes: Parameters<typeof sampleManifest>[0], signatureProblem?: string) {
   const manifest = { ...sampleManifest(changes), stored: STORED };
-  return { manifest, ...(signatureProblem === undefined ? {} : { signatureProblem }) };
+  return { manifest, storedAtMs: 0, ...(signatureProblem === undefined ? {} : { signatureProblem }) };
 }
 
 test('the latest copy is verified and signed', () => {
@@ -38,4 +38,16 @@ test('after the loss of all hosts, the copy of the lost cluster is named', () =>
   const listed = { copies: [empty, forged, lost], damaged: [] };
   expect(findHigherRevision(listed, chooseCopy(listed, 'latest'))).toBe('lost');
   expect(findHigherRevision(listed, lost.manifest)).toBeUndefined();
+});
+
+test('a newer copy that is damaged or not signed is named, and names that are no ID are ignored', () => {
+  const idOf = (day: number): string => `202611${day}T143000Z-h1-r42-0a1b2c`;
+  const latest = copyOf({ id: idOf(20) });
+  const copies = [latest, copyOf({ id: idOf(21) }, 'it is not signed')];
+  const damagedOf = (id: string) => ({ id, problem: 'the file is missing' });
+  expect(findNewerUnusable({ copies, damaged: [damagedOf('z')] }, latest.manifest)).toBe(idOf(21));
+  expect(findNewerUnusable({ copies, damaged: [damagedOf(idOf(22))] }, latest.manifest)).toBe(idOf(22));
+  expect(
+    findNewerUnusable({ copies: [latest], damaged: [damagedOf(idOf(19))] }, latest.manifest),
+  ).toBeUndefined();
 });

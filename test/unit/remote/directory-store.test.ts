@@ -33,6 +33,21 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
+test.skipIf(process.getuid?.() !== 0)(
+  'a directory that the unit of the agent cannot write to is named as read-only (needs root)',
+  async () => {
+    await using directory = await temporaryDirectory(MOUNTED);
+    await execa('mount', ['-t', 'tmpfs', '-o', 'ro', 'lifeboat-read-only', directory.path]);
+    try {
+      const store = new DirectoryStore(join(directory.path, 'prod'), systemClock);
+      const storing = store.putIfAbsent('snapshots/a/manifest.json', Buffer.from('x'), signal);
+      await expect(storing).rejects.toMatchObject({ code: 'FILE_SYSTEM_READ_ONLY' });
+    } finally {
+      await execa('umount', [directory.path]);
+    }
+  },
+);
+
 test('a link that another user of the file server made does not lead the agent to other files', async () => {
   await using directory = await temporaryDirectory(MOUNTED);
   const [copies, secret] = [join(directory.path, 'copies'), join(directory.path, 'secret')];

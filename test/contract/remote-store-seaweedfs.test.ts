@@ -1,0 +1,24 @@
+import { randomUUID } from 'node:crypto';
+import { afterAll } from 'vitest';
+import { systemClock } from '../../src/base/clock.ts';
+import { S3Store } from '../../src/remote/s3-store.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
+import { startSeaweedfs, whyNoSeaweedfs } from '../support/seaweedfs.ts';
+import { describeRemoteStore } from './remote-store-contract.ts';
+
+const skipped = RUNS_ALL ? whyNoSeaweedfs() : 'only with LIFEBOAT_ALL_CASES';
+const server = skipped === undefined ? await startSeaweedfs() : undefined;
+afterAll(() => server?.[Symbol.asyncDispose]());
+
+describeRemoteStore({
+  kind: 'seaweedfs',
+  skipped,
+  openFixture: () => {
+    // All tests use one server, because it starts slowly.
+    const settings = { bucket: '', ...server?.settings, prefix: randomUUID() };
+    return Promise.resolve({
+      open: (clock = systemClock) => S3Store.open(settings, clock),
+      [Symbol.asyncDispose]: () => Promise.resolve(),
+    });
+  },
+});
