@@ -1,5 +1,6 @@
 import type { ConfigSections } from './config-schema.ts';
 import type { Problem } from './problem.ts';
+import { usesOwnIdentity } from './own-identity.ts';
 import { isLoopback } from './sections/listen-address.ts';
 
 type MeshSection = ConfigSections['mesh'];
@@ -9,9 +10,13 @@ interface Sections {
   readonly mesh?: MeshSection | undefined;
 }
 
-/** Checks that peers are unique and that all connections to other hosts use TLS. */
-export function meshProblems({ agent, mesh }: Sections): Problem[] {
-  if (mesh === undefined) return [];
+/**
+ * Checks that peers are unique and that all connections to other hosts use TLS.
+ *
+ * @param hasIdentity - See `usesOwnIdentity`.
+ */
+export function meshProblems({ agent, mesh }: Sections, hasIdentity: boolean): Problem[] {
+  if (mesh === undefined || (hasIdentity && usesOwnIdentity(mesh))) return [];
   return [
     ...peerNameProblems(mesh, agent?.name),
     ...peerUrlProblems(mesh),
@@ -51,7 +56,9 @@ function loopbackProblems(mesh: MeshSection): Problem[] {
   if (!isLoopback(mesh.listen.host)) {
     problems.push({
       path: ['mesh', 'listen'],
-      message: 'must be a loopback address, because mesh.tls is not set',
+      message: usesOwnIdentity(mesh)
+        ? 'must be a loopback address, because this host has no key yet. Run `lifeboat init`, or set mesh.tls'
+        : 'must be a loopback address, because mesh.tls is not set',
     });
   }
   if (mesh.peers.length > 0 && mesh.secretFile === undefined) {

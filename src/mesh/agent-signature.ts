@@ -9,10 +9,10 @@ import {
 } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { AgentError, messageOf } from '../base/agent-error.ts';
-import type { AgentSignature } from '../formats/copy-manifest.ts';
+import type { AgentSignature } from '../formats/offsite/copy-manifest.ts';
 import { certificatesIn, leadsTo } from './certificate-chain.ts';
 import { readSecret } from './link/shared-secret.ts';
-import type { MeshOptions } from './mesh-options.ts';
+import type { MeshOptions, MeshTls } from './mesh-options.ts';
 import { hasDnsName } from './peer-certificate.ts';
 import { readTlsMaterial } from './tls-material.ts';
 
@@ -62,12 +62,11 @@ export async function findSignatureProblem(
   signature: AgentSignature,
   { self, peers, tls, secretFile }: MeshIdentity,
 ): Promise<string | undefined> {
-  if (self !== signed.by && !peers.some(({ name }) => name === signed.by)) {
+  if (!isOfCluster(signed.by, { self, peers, tls }))
     return `${signed.by} is neither this host nor one of its peers`;
-  }
   if (tls !== undefined) {
     if (signature.method !== 'certificate') return 'it was made without a certificate';
-    return certificateProblem(signed, signature, await readCas(tls.caFile));
+    return certificateProblem(signed, signature, { ...tls, cas: await readCas(tls.caFile) });
   }
   if (secretFile === undefined) return 'this host has neither `mesh.tls` nor `mesh.secretFile` to check it';
   if (signature.method !== 'secret') return 'it was made with a certificate, and this host has no `mesh.tls`';
@@ -77,10 +76,18 @@ export async function findSignatureProblem(
   return isValid ? undefined : 'it does not fit the text, or was made with another secret';
 }
 
+/** The list of pinned certificates also has those of hosts that were lost. */
+function isOfCluster(
+  agent: string,
+  { self, peers, tls }: Pick<MeshIdentity, 'self' | 'peers'> & { readonly tls: MeshTls | undefined },
+): boolean {
+  return tls?.isPinned === true || self === agent || peers.some(({ name }) => name === agent);
+}
+
 function certificateProblem(
   { text, by, atMs }: SignedText,
   { value, certificates }: AgentSignature & { method: 'certificate' },
-  cas: readonly X509Certificate[],
+  { cas, isPinned }: Pick<MeshTls, 'isPinned'> & { readonly cas: readonly X509Certificate[] },
 ): string | undefined {
   let chain: X509Certificate[];
   try {
@@ -93,6 +100,8 @@ function certificateProblem(
   if (!hasDnsName(leaf, by)) return `its certificate does not contain the name ${by}`;
   const time = new Date(atMs).toISOString();
   if (!isValidAt(leaf, atMs)) return `its certificate was not valid at ${time}`;
+  if (isPinned === true && !cas.some(({ raw }) => raw.equals(leaf.raw)))
+    return `its certificate is not one that this host knows for ${by}`;
   const intermediates = others.filter((certificate) => certificate.ca && isValidAt(certificate, atMs));
   if (!cas.some((ca) => isValidAt(ca, atMs) && leadsTo(leaf, intermediates, ca))) {
     return `its certificate is not from a CA in \`mesh.tls.caFile\` that was valid at ${time}`;

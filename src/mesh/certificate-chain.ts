@@ -15,7 +15,7 @@ export function leadsTo(
   intermediates: readonly X509Certificate[],
   ca: X509Certificate,
 ): boolean {
-  if (isSignedBy(certificate, ca)) return true;
+  if (isSignedBy(certificate, ca) || isPinned(certificate, ca)) return true;
   return intermediates.some(
     (next) =>
       isSignedBy(certificate, next) &&
@@ -25,6 +25,11 @@ export function leadsTo(
         ca,
       ),
   );
+}
+
+/** OpenSSL accepts a self-signed certificate that is itself in the list of CAs. */
+function isPinned(certificate: X509Certificate, ca: X509Certificate): boolean {
+  return certificate.raw.equals(ca.raw) && certificate.verify(certificate.publicKey);
 }
 
 function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {

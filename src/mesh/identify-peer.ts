@@ -2,7 +2,8 @@ import type { IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
 import type { FileClient } from './files/file-server.ts';
 import type { DownloadTickets } from './files/file-ticket.ts';
-import { matchingNames } from './peer-certificate.ts';
+import type { MeshPeer } from './mesh-options.ts';
+import { hasDnsName, identifies } from './peer-certificate.ts';
 
 /** The peer names that a client may use, or the reason of the rejection. */
 export type AllowedPeers =
@@ -13,15 +14,18 @@ export type AllowedPeers =
  * certificate. The TLS handshake has already verified the CA. Without TLS, these are all peers, and
  * the greeting verifies the name.
  */
-export function allowedPeersOf(request: IncomingMessage, peers: ReadonlySet<string>): AllowedPeers {
+export function allowedPeersOf(request: IncomingMessage, peers: readonly MeshPeer[]): AllowedPeers {
   const { socket } = request;
-  if (peers.size === 0) return { reason: 'this agent has no peers' };
-  if (!(socket instanceof TLSSocket)) return { names: peers };
+  if (peers.length === 0) return { reason: 'this agent has no peers' };
+  if (!(socket instanceof TLSSocket)) return { names: new Set(peers.map(({ name }) => name)) };
   const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined;
   if (certificate === undefined)
     return { reason: 'a client certificate from the CA of the agents is required' };
-  const names = matchingNames(certificate, peers);
+  const found = peers.filter((peer) => identifies(certificate, peer));
+  const names = new Set(found.map(({ name }) => name));
   if (names.size > 0) return { names };
+  const named = peers.find(({ name }) => hasDnsName(certificate, name));
+  if (named !== undefined) return { reason: `${named.name} has another key than before` };
   return {
     reason: `the certificate contains no peer of this agent: ${certificate.subjectAltName ?? 'no alternative name'}`,
   };
@@ -31,7 +35,7 @@ export function allowedPeersOf(request: IncomingMessage, peers: ReadonlySet<stri
 export function authenticateFileRequest(
   request: IncomingMessage,
   fileId: string,
-  known: { readonly peers: ReadonlySet<string>; readonly tickets: DownloadTickets },
+  known: { readonly peers: readonly MeshPeer[]; readonly tickets: DownloadTickets },
 ): FileClient {
   if (request.socket instanceof TLSSocket) {
     const allowed = allowedPeersOf(request, known.peers);

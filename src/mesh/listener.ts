@@ -10,6 +10,7 @@ import { refuse, type FileServer } from './files/file-server.ts';
 import { allowedPeersOf } from './identify-peer.ts';
 import { MESH_PATH } from './link/dial.ts';
 import type { MeshSettings } from './mesh-options.ts';
+import { JOIN_PATH, serveJoin } from './serve-join.ts';
 import { TaskSet } from './task-set.ts';
 import type { TlsMaterial } from './tls-material.ts';
 import type { Connection, UnauthenticatedConnections } from './unauthenticated-connections.ts';
@@ -34,13 +35,11 @@ export class Listener {
   readonly #options: ListenerOptions;
   readonly #server: Server;
   readonly #sockets: WebSocketServer;
-  readonly #peers: ReadonlySet<string>;
   readonly #tasks: TaskSet;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
     const { settings, material, unauthenticated } = options;
-    this.#peers = new Set(settings.peers.map(({ name }) => name));
     this.#tasks = new TaskSet((error) =>
       settings.log?.error({ err: error }, 'a file request from a peer failed'),
     );
@@ -56,11 +55,14 @@ export class Listener {
     });
     this.#server.on('request', (request, response) => {
       this.#tasks.run(async () => {
+        const { admit } = settings;
         try {
-          await options.files.handle(request, response);
+          if (admit !== undefined && request.url === JOIN_PATH)
+            await serveJoin(request, response, { admit, unauthenticated });
+          else await options.files.handle(request, response);
         } catch (error) {
           if (response.headersSent) response.destroy();
-          else refuse(response, 500, 'cannot read the file');
+          else refuse(response, 500, 'an internal error');
           throw error;
         }
       });
@@ -117,7 +119,7 @@ export class Listener {
     socket.on('error', () => {
       socket.destroy();
     });
-    const allowed = allowedPeersOf(request, this.#peers);
+    const allowed = allowedPeersOf(request, this.#options.settings.peers);
     if (allowed.reason !== undefined) {
       this.#options.unauthenticated.report(socket, allowed.reason);
       refuseUpgrade(socket, 403, allowed.reason);
@@ -135,7 +137,7 @@ export class Listener {
   }
 }
 
-function createServer({ limits }: MeshSettings, material: TlsMaterial | undefined): Server {
+function createServer({ admit, limits }: MeshSettings, material: TlsMaterial | undefined): Server {
   const options = {
     headersTimeout: limits.helloTimeoutMs,
     requestTimeout: limits.helloTimeoutMs,
@@ -151,7 +153,8 @@ function createServer({ limits }: MeshSettings, material: TlsMaterial | undefine
           ...options,
           ...withoutResumption(material),
           requestCert: true,
-          rejectUnauthorized: true,
+          // New hosts have no known certificate yet. Every other request requires `socket.authorized`.
+          rejectUnauthorized: admit === undefined,
           handshakeTimeout: limits.helloTimeoutMs,
         });
   return server;

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
+import type { NewHostRequest } from '../formats/new-host.ts';
 import type { Log } from '../observe/log.ts';
 
 export interface MeshPeer {
@@ -8,12 +9,19 @@ export interface MeshPeer {
   readonly name: string;
   /** With TLS: `wss://host:port`. Without TLS: `ws://` and a loopback address. */
   readonly url: string;
+  /**
+   * SHA-256 of the peer's certificate, in lower-case hex. If set, the mesh accepts no other certificate for this name,
+   * also not one that a CA or another peer signed.
+   */
+  readonly certificateSha256?: string;
 }
 
 export interface MeshTls {
   readonly caFile: string;
   readonly certFile: string;
   readonly keyFile: string;
+  /** `caFile` contains the certificates of the agents themselves, and no CA. */
+  readonly isPinned?: boolean;
 }
 
 /** Limits for peers. */
@@ -51,6 +59,14 @@ export type RequestHandler = (
   signal: AbortSignal,
 ) => Promise<unknown>;
 
+/**
+ * Admits a new host. `certificate` is the PEM of its TLS connection, so the host has its key.
+ *
+ * @returns The list of all agents, see `formatAgents`.
+ * @throws {AgentError} `JOIN_REFUSED` with the reason.
+ */
+export type AdmitHost = (host: NewHostRequest & { readonly certificate: string }) => Promise<string>;
+
 export interface MeshOptions {
   /** The name of this agent. */
   readonly self: string;
@@ -70,6 +86,8 @@ export interface MeshOptions {
   readonly clock: Clock;
   readonly log?: Log;
   readonly onRequest: RequestHandler;
+  /** Admits new hosts. If missing, TLS refuses every client without a certificate from `tls.caFile`. */
+  readonly admit?: AdmitHost;
   /**
    * Returns the file with this ID for a download, or `damaged` if peers must not use it. The ID
    * contains only letters, digits, `.`, `_` and `-`, and does not start with a dot.

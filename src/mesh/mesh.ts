@@ -108,7 +108,7 @@ class PeerMesh implements Mesh {
     const refusals = new RefusalLog({ clock, log, signal: this.#closing.signal });
     const unauthenticated = new UnauthenticatedConnections(settings.limits.maxUnauthenticated, refusals);
     this.#unauthenticated = unauthenticated;
-    const known = { peers: new Set(names), tickets: this.#tickets };
+    const known = { peers, tickets: this.#tickets };
     const files = new FileServer({
       settings,
       unauthenticated,

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { absolutePath, agentName, listenAddress, seconds } from './fields.ts';
 
 const peer = z
@@ -24,20 +24,22 @@ const tls = z
     ),
     keyFile: absolutePath().describe('The private key for `certFile`, PEM.'),
   })
-  .describe('Mutual TLS between agents. Required unless all addresses are on loopback.');
+  .describe('Mutual TLS between agents, with certificates from your CA.');
 
 export const meshSection = z
   .strictObject({
     listen: listenAddress()
       .prefault('127.0.0.1:7400')
       .describe(
-        'The address and port where this agent accepts connections from its peers. Any address other than loopback requires `tls`.',
+        'The address and port where this agent accepts connections from its peers. Any address other than loopback requires `tls` or the own key of the agent.',
       ),
     peers: z
       .array(peer)
       .max(31, 'must contain at most 31 peers')
       .default([])
-      .describe('All other agents of this etcd cluster. Do not list this agent.'),
+      .describe(
+        'All other agents of this etcd cluster. Do not list this agent. Without `peers`, `tls` and `secretFile`, the agent uses its own key and learns its peers: docs/security.md.',
+      ),
     tls: tls.exactOptional(),
     secretFile: absolutePath()
       .exactOptional()

@@ -73,7 +73,7 @@ async function securityFor(
   { self, tls }: MeshSettings,
 ): Promise<ConnectionOptions | undefined> {
   if (tls === undefined) return undefined;
-  return { ...(await readTlsMaterial(tls, self)), ...expectPeer(peer.name) };
+  return { ...(await readTlsMaterial(tls, self)), ...expectPeer(peer) };
 }
 
 function requestText(url: URL, { expected, fileId, firstByte, ticket }: RangeRequest): string {

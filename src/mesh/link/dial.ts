@@ -65,9 +65,7 @@ async function dialOptions(peer: MeshPeer, { limits, self, tls }: MeshSettings):
     followRedirects: false,
     maxPayload: limits.maxFrameBytes,
     handshakeTimeout: limits.helloTimeoutMs,
-    ...(tls === undefined
-      ? {}
-      : { ...(await readTlsMaterial(tls, self)), ...(expectPeer(peer.name) as object) }),
+    ...(tls === undefined ? {} : { ...(await readTlsMaterial(tls, self)), ...(expectPeer(peer) as object) }),
   };
 }
 

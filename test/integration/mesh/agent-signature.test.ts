@@ -1,8 +1,10 @@
 import { execa } from 'execa';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { AgentSignature } from '../../../src/formats/copy-manifest.ts';
+import type { AgentSignature } from '../../../src/formats/offsite/copy-manifest.ts';
+import { createIdentity } from '../../../src/identity/create-identity.ts';
+import { identityFiles } from '../../../src/identity/own-identity.ts';
 import { findSignatureProblem, signText, type MeshIdentity } from '../../../src/mesh/agent-signature.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -133,3 +135,32 @@ test('without TLS, the shared secret signs', async () => {
   expect(await findSignatureProblem(signedBy('h1'), signature, stranger)).toContain('another secret');
   expect(await signText(TEXT, { self: 'h1', peers: [] })).toBeUndefined();
 });
+
+test('without a CA, the signature of a replaced or lost host stays valid, and another key is refused', async () => {
+  const directory = await newDirectory();
+  const stateDir = join(directory, 'h2');
+  const lostDir = join(directory, 'h1');
+  for (const path of [stateDir, lostDir]) await mkdir(path);
+  await createIdentity({ stateDir: lostDir, name: 'h1', url: 'wss://h1:1' });
+  const signature = await sign(TEXT, ownIdentity('h1', lostDir));
+  const formerAgents = await readFile(identityFiles(lostDir).caFile, 'utf8');
+
+  // All hosts were lost, and h2 is the first new one.
+  await createIdentity({ stateDir, name: 'h2', url: 'wss://h2:1', formerAgents });
+  expect(await findSignatureProblem(signedBy('h1'), signature, ownIdentity('h2', stateDir))).toBeUndefined();
+  expect(await findSignatureProblem(signedBy('h2'), signature, ownIdentity('h2', stateDir))).toBe(
+    'its certificate does not contain the name h2',
+  );
+
+  const foreign = join(directory, 'foreign');
+  await mkdir(foreign);
+  await createIdentity({ stateDir: foreign, name: 'h1', url: 'wss://h1:1' });
+  const forged = await sign(TEXT, ownIdentity('h1', foreign));
+  expect(await findSignatureProblem(signedBy('h1'), forged, ownIdentity('h2', stateDir))).toBe(
+    'its certificate is not one that this host knows for h1',
+  );
+});
+
+function ownIdentity(self: string, stateDir: string): MeshIdentity {
+  return { self, peers: [], tls: { ...identityFiles(stateDir), isPinned: true } };
+}

@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { systemClock } from '../../../src/base/clock.ts';
+import { fingerprintOf } from '../../../src/identity/known-agents.ts';
 import { openMesh } from '../../../src/mesh/mesh.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';
 import { expectState, lastErrorOf, makeFleet, NEVER, stateOf, type Fleet } from './meshes.ts';
@@ -68,6 +69,21 @@ test('rejects a peer whose name differs from its certificate', async () => {
 
   expect(text).toContain('PEER_REFUSED');
   expect(text).toContain('a expected b');
+});
+
+test('rejects another certificate than the known one, although it has the name and comes from the CA', async () => {
+  await using fleet = await makeFleet(['a', 'b'], true);
+  const known = fingerprintOf(await readFile(fleet.certificates?.certs['b']?.certFile ?? '', 'utf8'));
+  const peer = { name: 'b', url: fleet.urlOf('b') };
+  const other = await fleet.open('a', { peers: [{ ...peer, certificateSha256: '0'.repeat(64) }] });
+  const b = await fleet.open('b');
+  await expectState(other, 'b', 'refused');
+  expect(lastErrorOf(other, 'b')).toContain('b has another key than before');
+  await expectState(b, 'a', 'refused');
+  await other.close();
+
+  await fleet.open('a', { peers: [{ ...peer, certificateSha256: known }] });
+  await expectState(b, 'a', 'connected');
 });
 
 test('rejects a client without a certificate', async () => {

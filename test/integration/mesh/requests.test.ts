@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { deferred, expectState, lastErrorOf, makeFleet, NEVER, openHandles, stateOf } from './meshes.ts';
-import { startProxy } from './tcp-proxy.ts';
 
 test('three agents connect and call each other', async () => {
   await using fleet = await makeFleet(['a', 'b', 'c']);
@@ -118,7 +118,7 @@ test('a lost link fails its requests, aborts them on the peer, and reconnects', 
       return untilAborted(signal, stopped.resolve);
     },
   });
-  await using proxy = await startProxy({ targetPort: fleet.portOf('b') });
+  await using proxy = await new TcpProxy({ targetPort: fleet.portOf('b') }).listen();
   const a = await fleet.open('a', { peers: [{ name: 'b', url: `ws://127.0.0.1:${proxy.port}` }] });
   await expectState(a, 'b', 'connected');
   const states: unknown[] = [];
@@ -146,7 +146,7 @@ test('missing pongs close the link to a silent peer', async () => {
     peers: [{ name: 'a', url: 'ws://127.0.0.1:1' }],
     onRequest: (_p, _m, _params, signal) => untilAborted(signal),
   });
-  await using proxy = await startProxy({ targetPort: fleet.portOf('b') });
+  await using proxy = await new TcpProxy({ targetPort: fleet.portOf('b') }).listen();
   const a = await fleet.open('a', {
     peers: [{ name: 'b', url: `ws://127.0.0.1:${proxy.port}` }],
     heartbeatMs: 40,
@@ -156,7 +156,7 @@ test('missing pongs close the link to a silent peer', async () => {
   await expect.poll(() => a.links()[0]?.roundTripMs).toBeTypeOf('number');
 
   const asking = a.request('b', 'm', 1, { signal: NEVER });
-  proxy.freeze();
+  proxy.silence();
 
   await expect(asking).rejects.toThrow('no reply for 80 ms');
   await expectState(a, 'b', 'connecting');

@@ -7,8 +7,8 @@ import { hashFile } from '../../../src/base/hash-file.ts';
 import { expect } from 'vitest';
 import type { LocatedFile, MeshLimits } from '../../../src/mesh/mesh-options.ts';
 import type { Mesh } from '../../../src/mesh/mesh.ts';
+import { TcpProxy, type Fault, type ProxyOptions } from '../../support/tcp-proxy.ts';
 import { expectState, makeFile, makeFleet, NEVER, type Fleet } from './meshes.ts';
-import { startProxy, type ProxyOptions } from './tcp-proxy.ts';
 
 export const MIB = 1024 * 1024;
 
@@ -19,7 +19,11 @@ export interface SceneOptions {
   readonly limits?: Partial<MeshLimits>;
   /** The limits of a, which downloads the file. */
   readonly ownLimits?: Partial<MeshLimits>;
-  readonly proxy?: Omit<ProxyOptions, 'targetPort'>;
+  /** Puts a proxy between them. */
+  readonly proxy?: Pick<ProxyOptions, 'change'> & {
+    /** @param transfer - The number of the file transfer, from 0. */
+    readonly faultOf?: (transfer: number) => Fault;
+  };
 }
 
 export interface Scene extends AsyncDisposable {
@@ -55,7 +59,7 @@ export async function makeScene(options: SceneOptions): Promise<Scene> {
     },
   });
   const targetPort = fleet.portOf('b');
-  const proxy = options.proxy === undefined ? undefined : await startProxy({ targetPort, ...options.proxy });
+  const proxy = options.proxy && (await startProxy(targetPort, options.proxy));
   const url = proxy === undefined ? fleet.urlOf('b') : `ws://127.0.0.1:${proxy.port}`;
   let a = await fleet.open('a', { limits: ownLimits, peers: [{ name: 'b', url }] });
   await expectState(a, 'b', 'connected');
@@ -77,7 +81,7 @@ export async function makeScene(options: SceneOptions): Promise<Scene> {
       offered = next;
     },
     located: () => located,
-    requests: () => proxy?.requests ?? '',
+    requests: () => proxy?.requests.join('') ?? '',
     files: () => readdir(target),
     serveDirectly: async () => {
       await a.close();
@@ -89,6 +93,16 @@ export async function makeScene(options: SceneOptions): Promise<Scene> {
       await proxy?.[Symbol.asyncDispose]();
     },
   };
+}
+
+async function startProxy(
+  targetPort: number,
+  { faultOf, ...options }: NonNullable<SceneOptions['proxy']>,
+): Promise<TcpProxy> {
+  let transfers = 0;
+  const faultOfRequest = (head: string): Fault | undefined =>
+    head.startsWith('GET /v1/files/') ? faultOf?.(transfers++) : undefined;
+  return await new TcpProxy({ targetPort, faultOf: faultOfRequest, ...options }).listen();
 }
 
 export async function expectArrived({ file, toPath }: Scene): Promise<void> {

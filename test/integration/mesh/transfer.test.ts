@@ -28,7 +28,7 @@ test('downloads an empty file', async () => {
 test('resumes a transfer after a lost connection', async () => {
   await using scene = await makeScene({
     sizeBytes: 5 * MIB,
-    proxy: { cutAfterBytes: (transfer) => (transfer === 0 ? 2 * MIB : undefined) },
+    proxy: { faultOf: (transfer) => (transfer === 0 ? { cutAfterBytes: 2 * MIB } : {}) },
   });
   await scene.download();
 
@@ -43,7 +43,7 @@ test('keeps the received part after a failure, and the next call requests only t
   await using scene = await makeScene({
     sizeBytes: 5 * MIB,
     // The first try transfers a part, all later ones transfer nothing.
-    proxy: { cutAfterBytes: (transfer) => (transfer === 0 ? 2 * MIB : 0) },
+    proxy: { faultOf: (transfer) => ({ cutAfterBytes: transfer === 0 ? 2 * MIB : 0 }) },
   });
   const failure = await scene.download().catch((error: unknown) => error);
   expect(failure).toMatchObject({ code: 'TRANSFER_FAILED', retryable: true });
@@ -60,7 +60,10 @@ test('keeps the received part after a failure, and the next call requests only t
 });
 
 test('does not try again if another peer can continue the download', async () => {
-  await using scene = await makeScene({ sizeBytes: 5 * MIB, proxy: { cutAfterBytes: () => 2 * MIB } });
+  await using scene = await makeScene({
+    sizeBytes: 5 * MIB,
+    proxy: { faultOf: () => ({ cutAfterBytes: 2 * MIB }) },
+  });
   await expect(scene.download({ endsAtFirstFailure: true })).rejects.toMatchObject({
     code: 'TRANSFER_FAILED',
   });
@@ -88,7 +91,7 @@ test('discards an existing part that is longer than the file', async () => {
 test('does not resume if the file has changed', async () => {
   await using scene = await makeScene({
     sizeBytes: 3 * MIB,
-    proxy: { cutAfterBytes: () => 2 * MIB },
+    proxy: { faultOf: () => ({ cutAfterBytes: 2 * MIB }) },
   });
   const onBytes = (): void => {
     scene.offer({ ...scene.file, sha256: 'f'.repeat(64) });
@@ -168,7 +171,7 @@ test('stops after the stall time and keeps the received part', async () => {
   await using scene = await makeScene({
     sizeBytes: 5 * MIB,
     ownLimits: { stallMs: 100 },
-    proxy: { silentAfterBytes: 2 * MIB },
+    proxy: { faultOf: (transfer) => ({ silentAfterBytes: transfer === 0 ? 2 * MIB : 0 }) },
   });
   await expect(scene.download()).rejects.toMatchObject({
     code: 'TRANSFER_FAILED',

@@ -1,0 +1,27 @@
+import { AgentError } from '../../base/agent-error.ts';
+import type { ControlHandlers } from '../../http/control-handlers.ts';
+import type { AgentList } from '../../invitation/agent-list.ts';
+import type { AgentParts } from '../agent-parts.ts';
+
+type Method = 'mesh.invite' | 'mesh.forget';
+
+/** Handles `lifeboat invite` and `lifeboat member forget`. */
+export function inviteHandler({ agentList }: Pick<AgentParts, 'agentList'>): Pick<ControlHandlers, Method> {
+  const required = (): AgentList => {
+    if (agentList !== undefined) return agentList;
+    throw new AgentError(
+      'CONFIG_INVALID',
+      'the agents of this cluster do not know each other by their keys. Their peers are those in `mesh.peers`',
+    );
+  };
+  return {
+    'mesh.invite': async ({ name, replaceKey, requestedBy }) => {
+      const permission = { replacesKey: replaceKey, ...(name === undefined ? {} : { name }) };
+      return await required().invite(permission, requestedBy);
+    },
+    'mesh.forget': async ({ name, requestedBy }) => {
+      await required().forget(name, requestedBy);
+      return { name };
+    },
+  };
+}
