@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { wrapperText } from '../src/install/wrapper-text.ts';
 import { DEBIAN_ARCHITECTURE, type Processor } from './node-runtime-pins.ts';
 import { compress, copyEntry, textEntry, type PackageEntry } from './package-entry.ts';
@@ -30,6 +30,8 @@ export async function debEntries(sources: PayloadSources, facts: ReleaseFacts): 
     textEntry('usr/bin/lifeboat', wrapperText('/usr/lib/etcd-lifeboat'), 0o755),
     ...shared.map((entry) => ({ ...entry, path: debianPathOf(entry.path) })),
     ...units.map((file) => copyEntry(vendorPathOf(file), file)),
+    // `lifeboat init` adapts them to other units and users.
+    ...units.map((file) => copyEntry(`usr/lib/etcd-lifeboat/systemd/${basename(file)}`, file)),
     textEntry('usr/share/doc/etcd-lifeboat/changelog.gz', changelogText(facts)),
     copyEntry(
       'usr/lib/etcd-lifeboat/active-restore.mjs',

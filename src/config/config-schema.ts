@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentSection } from './sections/agent.ts';
 import { testRestoreSection } from './sections/test-restore.ts';
 import { etcdSection } from './sections/etcd.ts';
@@ -24,6 +24,11 @@ export const configSchema = z.strictObject({
 /** The sections of the file, with all defaults that do not depend on other keys. */
 export type ConfigSections = z.output<typeof configSchema>;
 
+/** Agents without a CA know each other's certificate. */
+type MeshConfig = Omit<ConfigSections['mesh'], 'peers' | 'tls'> & {
+  peers: readonly (ConfigSections['mesh']['peers'][number] & { readonly certificateSha256?: string })[];
+  tls?: NonNullable<ConfigSections['mesh']['tls']> & { readonly isPinned?: true };
+};
 type SnapshotsConfig = ConfigSections['snapshots'] & { directory: string };
 type ProcessSupervisorConfig = Extract<ConfigSections['supervisor'], { kind: 'process' }> & {
   logFile: string;
@@ -35,7 +40,7 @@ export interface Config {
   readonly agent: Readonly<ConfigSections['agent']>;
   readonly etcd: Readonly<ConfigSections['etcd']>;
   readonly supervisor: Readonly<SupervisorConfig>;
-  readonly mesh: Readonly<ConfigSections['mesh']>;
+  readonly mesh: Readonly<MeshConfig>;
   readonly monitoring: Readonly<ConfigSections['monitoring']>;
   readonly snapshots: Readonly<SnapshotsConfig>;
   readonly restore: Readonly<ConfigSections['restore']>;

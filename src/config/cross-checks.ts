@@ -13,15 +13,18 @@ export type ValidSections = { readonly [Name in keyof ConfigSections]?: ConfigSe
 /**
  * Returns the conflicts between keys, within a section and across sections.
  *
- * @param etcdFile - See `commandProblems`.
+ * @param found - `etcdFile`: see `commandProblems`. `identity`: the own key of this host, if there is one.
  */
-export function crossProblems(sections: ValidSections, etcdFile?: unknown): Problem[] {
+export function crossProblems(
+  sections: ValidSections,
+  found: { readonly etcdFile?: unknown; readonly identity?: unknown } = {},
+): Problem[] {
   return [
     ...endpointProblems(sections),
     ...directoryProblems(sections),
     ...snapshotDirectoryProblems(sections),
-    ...commandProblems(sections, etcdFile),
-    ...meshProblems(sections),
+    ...commandProblems(sections, found.etcdFile),
+    ...meshProblems(sections, found.identity !== undefined),
     ...monitoringProblems(sections),
   ];
 }

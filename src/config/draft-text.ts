@@ -18,9 +18,9 @@ export function draftText(draft: ConfigDraft): string {
 }
 
 const HEAD = [
-  '# Configuration of etcd-lifeboat, created by `lifeboat config init` from the etcd on this host.',
+  '# Configuration of etcd-lifeboat, created from the etcd on this host.',
   '# All keys: config.example.yaml and docs/configuration.md.',
-  '# Check this file with `lifeboat config check`, then check the host with `lifeboat doctor`.',
+  '# After a change: `lifeboat config check`, then `systemctl reload lifeboat.service`.',
 ];
 
 function agentLines({ agent, open }: ConfigDraft): string[] {
@@ -98,6 +98,7 @@ function meshLines({ mesh, open }: ConfigDraft): string[] {
     `      url: ${scalar(url)}`,
   ]);
   return [
+    ...(mesh.tls === undefined ? ['# Agents learn their peers with `lifeboat join`.'] : []),
     'mesh:',
     ...entry('listen', mesh.listen),
     ...todo(open, 'mesh.peers'),

@@ -1,9 +1,11 @@
 import { open } from 'node:fs/promises';
 import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
+import type { OwnIdentity } from '../identity/own-identity.ts';
 import { completeConfig, configSchema, type Config } from './config-schema.ts';
 import { crossProblems, type ValidSections } from './cross-checks.ts';
 import { explainIssue } from './explain-issue.ts';
 import type { Problem } from './problem.ts';
+import { readUsedIdentity, withIdentity } from './own-identity.ts';
 import { readEtcdFile } from './read-etcd-file.ts';
 import { readYaml, type Place } from './yaml-text.ts';
 
@@ -15,6 +17,8 @@ export interface ConfigChecks {
   readonly scheduleProblem?: (cron: string, timeZone: string) => string | undefined;
   /** The content of etcd's `--config-file`, if `supervisor.command` contains that flag. */
   readonly etcdFile?: unknown;
+  /** The own key of this host and the agents that it knows. Used if `mesh` has neither peers nor a way to authenticate them. */
+  readonly identity?: OwnIdentity;
 }
 
 /**
@@ -25,8 +29,10 @@ export interface ConfigChecks {
  */
 export async function loadConfig(path: string, checks: ConfigChecks = {}): Promise<Config> {
   const text = await readText(path);
-  const etcdFile = await readEtcdFile(validSections(withEmptySections(readYaml(text).value)).supervisor);
-  return parseConfig(text, path, { etcdFile, ...checks });
+  const sections = validSections(withEmptySections(readYaml(text).value));
+  const etcdFile = await readEtcdFile(sections.supervisor);
+  const identity = await readUsedIdentity(sections);
+  return parseConfig(text, path, { etcdFile, ...(identity === undefined ? {} : { identity }), ...checks });
 }
 
 /** Like `loadConfig`, for text. Problems start with `fileName`. */
@@ -39,10 +45,11 @@ export function parseConfig(text: string, fileName: string, checks: ConfigChecks
   const sections = validSections(raw);
   const problems = [
     ...issues.flatMap((issue) => explainIssue(issue, raw)),
-    ...crossProblems(sections, checks.etcdFile),
+    ...crossProblems(sections, checks),
     ...scheduleProblems(sections, checks),
   ];
-  if (parsed.success && problems.length === 0) return completeConfig(parsed.data);
+  if (parsed.success && problems.length === 0)
+    return withIdentity(completeConfig(parsed.data), checks.identity);
   throw invalid(
     fileName,
     problems.map((problem) => ({

@@ -18,11 +18,18 @@ export interface DraftContext {
   readonly supervisor?: 'systemd' | 'process';
   /** Set only when it is not the `systemctl` on PATH. */
   readonly systemctl?: string;
+  /** Certificates for the connections between agents, if the operator has them. */
+  readonly meshTls?: MeshTls;
+}
+
+interface MeshTls {
+  readonly caFile: string;
+  readonly certFile: string;
+  readonly keyFile: string;
 }
 
 const MESH_PORT = 7400;
 const EVERY_HALF_HOUR = '*/30 * * * *';
-const PKI = '/etc/etcd-lifeboat/pki';
 
 /**
  * Creates a first configuration from the discovered etcd. Unknown values become open keys. Pure.
@@ -55,7 +62,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
       ...(tls === undefined ? {} : { tls }),
     },
     supervisor: supervisorFor(etcd, seen, open),
-    mesh: meshFor(etcd, seen, name, open),
+    mesh: meshFor(etcd, seen, open),
     cron: EVERY_HALF_HOUR,
     open,
   };
@@ -78,7 +85,8 @@ export function instanceOf(unit: string | undefined): string | undefined {
   return /^[^@]+@(.+)\.service$/.exec(unit ?? '')?.[1];
 }
 
-interface Member {
+/** A member of etcd on another host. */
+export interface Member {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
@@ -87,7 +95,7 @@ interface Member {
  * Derives the name of a member's agent. All hosts use this rule, so that their configurations
  * match.
  */
-function agentNameOf({ name, peerUrls }: Member): string | undefined {
+export function agentNameOf({ name, peerUrls }: Member): string | undefined {
   const hosts = peerUrls.map(hostOf);
   const named = hosts.find((host) => host !== '' && isIP(host) === 0 && !isLoopback(host));
   return [named, name].map((word) => word?.toLowerCase()).find((word) => word !== undefined && isName(word));
@@ -131,16 +139,8 @@ function supervisorFor(
   return { kind: 'open', command };
 }
 
-function meshFor(
-  { settings }: FoundEtcd,
-  { members }: DraftContext,
-  self: string,
-  open: OpenKey[],
-): ConfigDraft['mesh'] {
-  const others = (members ?? membersOf(settings.initialCluster)).filter(
-    ({ name, peerUrls }) =>
-      name !== settings.name && !peerUrls.some((url) => settings.peerUrls.includes(url)),
-  );
+function meshFor(etcd: FoundEtcd, { members, meshTls }: DraftContext, open: OpenKey[]): ConfigDraft['mesh'] {
+  const others = otherMembers(etcd, members);
   if (others.length === 0) return { listen: `127.0.0.1:${MESH_PORT}`, peers: [] };
   if (others.some(({ peerUrls }) => peerUrls.every((url) => isLoopback(hostOf(url))))) {
     const names = others.map(({ name }) => name).join(', ');
@@ -150,17 +150,21 @@ function meshFor(
     });
     return { listen: `127.0.0.1:${MESH_PORT}`, peers: [] };
   }
-  open.push({
-    key: 'mesh.tls',
-    why: `create the certificates of the agents. The one of this agent needs the DNS name ${self} (see docs/operations.md).`,
-  });
-  return {
-    listen: `0.0.0.0:${MESH_PORT}`,
-    peers: others.flatMap((member) => peerOf(member, open)),
-    tls: { caFile: `${PKI}/ca.pem`, certFile: `${PKI}/${self}.pem`, keyFile: `${PKI}/${self}-key.pem` },
-  };
+  const listen = `0.0.0.0:${MESH_PORT}`;
+  // Without certificates of the operator, the agents learn their peers when these join.
+  if (meshTls === undefined) return { listen, peers: [] };
+  return { listen, peers: others.flatMap((member) => peerOf(member, open)), tls: meshTls };
 }
 
+/** Returns the members on other hosts: the current ones if etcd answered, else those of `--initial-cluster`. */
+export function otherMembers({ settings }: FoundEtcd, members: DraftContext['members']): Member[] {
+  return (members ?? membersOf(settings.initialCluster)).filter(
+    ({ name, peerUrls }) =>
+      name !== settings.name && !peerUrls.some((url) => settings.peerUrls.includes(url)),
+  );
+}
+
+/** Returns the agent of a member: its host name and the usual port. */
 function peerOf(member: Member, open: OpenKey[]): { name: string; url: string }[] {
   const host = member.peerUrls.map(hostOf).find((found) => !isLoopback(found));
   const name = agentNameOf(member);

@@ -1,7 +1,10 @@
-import { mkdtemp, open, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdtemp, open, readFile, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { messageOf, systemCodeOf } from '../base/agent-error.ts';
 import { idOfGroup, nameOfGroup, nameOfUser } from '../discovery/user-names.ts';
+import { readTextIfPresent } from '../files/durable-file.ts';
+import { readIdentity } from '../identity/own-identity.ts';
+import { isUpToDate, recoveryPathOf } from '../identity/recovery-file.ts';
 import { validateCron } from '../schedule/validate-cron.ts';
 import { checkAudit, checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
 import { fail, ok, skipped, type Check } from './checks/check.ts';
@@ -51,7 +54,7 @@ function runningCheck({ agent, agentProblem, release, config }: DoctorContext): 
   );
 }
 
-async function configFacts({ config, configFile, configProblem, agent }: DoctorContext) {
+async function configFacts({ configFile, configProblem, agent }: DoctorContext) {
   const problem = await configProblem();
   const stats = await stat(configFile).catch(() => undefined);
   return {
@@ -60,7 +63,6 @@ async function configFacts({ config, configFile, configProblem, agent }: DoctorC
     mode: stats?.mode,
     changedAtMs: stats?.mtimeMs,
     readAtMs: agent?.configReadAtMs,
-    restartsEtcd: config.supervisor.kind === 'process' && config.supervisor.onAgentStop === 'stop',
   };
 }
 
@@ -105,16 +107,30 @@ function scheduleCheck({ config }: DoctorContext): Check {
   return checkSchedule(schedule, problem);
 }
 
-async function offsiteCheck({ config, agent }: DoctorContext, signal: AbortSignal): Promise<Check> {
+async function offsiteCheck(context: DoctorContext, signal: AbortSignal): Promise<Check> {
+  const { config, agent } = context;
   const id = 'snapshots.offsite';
-  const { offsite } = config.snapshots;
+  const { mesh, snapshots } = config;
+  const { offsite } = snapshots;
   if (offsite === undefined) return skipped(id, '`snapshots.offsite` is not set');
   if (agent?.offsiteAccess === undefined) return skipped(id, 'the agent is not running');
   return checkOffsite({
     ...(await agent.offsiteAccess(signal)),
+    outdatedRecoveryFile: await findOutdatedRecoveryFile(context),
     isBucket: offsite.s3 !== undefined,
     isEncrypted: offsite.encryptTo.length > 0,
+    isSigned: (mesh.tls ?? mesh.secretFile) !== undefined,
   });
+}
+
+/** Only hosts that were set up with `lifeboat init` or `join` have a recovery file. */
+async function findOutdatedRecoveryFile({ config, configFile }: DoctorContext): Promise<string | undefined> {
+  const path = recoveryPathOf(config.agent.name);
+  if (dirname(configFile) !== dirname(path)) return undefined;
+  const recovery = await readTextIfPresent(path);
+  if (recovery === undefined) return undefined;
+  const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
+  return isUpToDate(recovery, await readFile(configFile, 'utf8'), agents) ? undefined : path;
 }
 
 function listenerCheck({ config, agent }: DoctorContext): Check {

@@ -3,6 +3,7 @@ import type { EmptyStart } from '../assessment/assess-empty-start.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Config } from '../config/config-schema.ts';
 import type { EtcdClient } from '../etcd/client.ts';
+import type { MemberIdentity } from '../formats/generation.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import type { LinkState } from '../mesh/link-table.ts';
 import type { StoreAccess } from '../remote/remote-job-types.ts';
@@ -46,6 +47,8 @@ export interface RunningAgent {
   /** When the agent read the settings that it uses. */
   readonly configReadAtMs: number;
   readonly links: () => readonly LinkState[];
+  /** The last known member of each peer, by the name of its agent. */
+  readonly peerMembers: Readonly<Record<string, MemberIdentity>>;
   /** Returns the time on a peer, in milliseconds since the epoch. Throws the same errors as `Mesh.request`. */
   readonly clockOf: (peer: string, signal: AbortSignal) => Promise<number>;
   readonly activeOperation: string | undefined;

@@ -3,7 +3,7 @@ import { messageOf } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';
-import { checkClock, type ClockSample, checkPeers } from './checks/peers.ts';
+import { checkClock, checkMembers, type ClockSample, checkPeers } from './checks/peers.ts';
 import type { Step, DoctorContext, RunningAgent } from './context.ts';
 import { readCertificate } from './read-certificate.ts';
 
@@ -19,6 +19,12 @@ export function peerSteps(context: DoctorContext): Step[] {
         Promise.resolve(
           agent === undefined ? [skipped('mesh.peer', why)] : checkPeers(agent.links(), release, clock.now()),
         ),
+    },
+    {
+      ids: ['mesh.members'],
+      run: async (signal) => [
+        agent === undefined ? skipped('mesh.members', why) : await memberCheck(context, agent, signal),
+      ],
     },
     {
       ids: ['mesh.clock'],
@@ -60,6 +66,27 @@ async function identityCheck({ config, clock }: DoctorContext): Promise<Check> {
       messageOf(error),
       'Copy the secret file from another host to the path in `mesh.secretFile`.',
     );
+  }
+}
+
+async function memberCheck(
+  { config, etcd }: DoctorContext,
+  { peerMembers }: RunningAgent,
+  signal: AbortSignal,
+): Promise<Check> {
+  const { peers, tls } = config.mesh;
+  try {
+    const [{ clusterId, memberId }, { members }] = [await etcd.status(signal), await etcd.members(signal)];
+    return checkMembers({
+      clusterId,
+      members,
+      ownMemberId: memberId,
+      memberOfPeer: new Map(peers.map(({ name }) => [name, peerMembers[name]])),
+      usesTokens: tls?.isPinned === true,
+    });
+  } catch (error) {
+    signal.throwIfAborted();
+    return skipped('mesh.members', `etcd did not return its members: ${messageOf(error)}`);
   }
 }
 

@@ -18,7 +18,7 @@ export function installedPrefixOf(unitText: string): string | undefined {
 }
 
 /** Adapts the polkit rule to the user and the unit of etcd. */
-export function polkitRuleText(text: string, { unit, user }: InstallInput): string {
+export function polkitRuleText(text: string, { unit, user }: Pick<InstallInput, 'unit' | 'user'>): string {
   const withUser = replaced(text, 'subject.user === "etcd"', `subject.user === ${JSON.stringify(user)}`);
   if (/^etcd(@[A-Za-z0-9:_.\\-]+)?\.service$/.test(unit)) return withUser;
   const lookup = /\/\^etcd.*\$\/\.test\(action\.lookup\("unit"\)\)/;

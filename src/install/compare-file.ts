@@ -8,7 +8,7 @@ import type { InstallFile } from './install-layout.ts';
 /** How an installation changes a file. `unknown` if this user cannot read the file. */
 export type FileChange = 'new' | 'changed' | 'same' | 'unknown';
 
-/** Compares content and mode with the existing file. */
+/** Compares content, mode and group with the existing file. */
 export async function compareFile(file: InstallFile, signal: AbortSignal): Promise<FileChange> {
   try {
     return await compareReadable(file, signal);
@@ -22,6 +22,7 @@ async function compareReadable(file: InstallFile, signal: AbortSignal): Promise<
   if (!(await pathExists(file.path))) return 'new';
   const found = await lstat(file.path);
   if (!found.isFile() || (found.mode & 0o777) !== file.mode) return 'changed';
+  if (file.groupId !== undefined && found.gid !== file.groupId) return 'changed';
   const wanted = await sha256Of(file, signal);
   return (await hashFile(file.path, signal)).sha256 === wanted ? 'same' : 'changed';
 }

@@ -7,6 +7,8 @@ import { wrapperText } from './wrapper-text.ts';
 export interface InstallFile {
   readonly path: string;
   readonly mode: number;
+  /** Default: root's group. */
+  readonly groupId?: number;
   readonly content: { readonly text: string } | { readonly source: string };
 }
 

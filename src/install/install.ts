@@ -1,16 +1,15 @@
-import { chmod, chown, mkdir, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { chmod, chown, mkdir } from 'node:fs/promises';
 import { AgentError } from '../base/agent-error.ts';
-import { copyFileDurably } from '../files/copy-file.ts';
+import { CONFIG_DIRECTORY } from '../files/config-directory.ts';
 import { pathExists } from '../files/directories.ts';
-import { removeDurably, renameDurably, syncDirectory, writeTextDurably } from '../files/durable-file.ts';
+import { removeDurably } from '../files/durable-file.ts';
 import { runCheckedCommand } from '../base/run-command.ts';
 import type { InstalledRecord } from '../formats/installed-record.ts';
 import { recordPath, type InstallFile } from './install-layout.ts';
 import { changesAnything, readRecord, type InstallPlan } from './plan-install.ts';
 import { createSystemUser, debianPackageInstalled, runningAgents, systemctl } from './service-manager.ts';
+import { writeInstallFile } from './write-install-file.ts';
 
-const CONFIG_DIRECTORY = '/etc/etcd-lifeboat';
 const CONFIG_FILE = `${CONFIG_DIRECTORY}/config.yaml`;
 
 interface Guards {
@@ -105,32 +104,4 @@ async function startAgent(isChange: boolean, signal: AbortSignal): Promise<Agent
   if (!(await pathExists(CONFIG_FILE))) return 'without-configuration';
   await systemctl(['start', 'lifeboat.service'], signal);
   return 'started';
-}
-
-/**
- * Replaces a file atomically. A running program keeps its old file. Creates missing directories with mode 0755. On failure,
- * the old file remains.
- */
-async function writeInstallFile(file: InstallFile, signal: AbortSignal): Promise<void> {
-  await makeDirectory(dirname(file.path));
-  const staged = `${file.path}.new`;
-  await rm(staged, { force: true });
-  try {
-    if ('text' in file.content) await writeTextDurably(staged, file.content.text);
-    else await copyFileDurably(file.content.source, staged, { signal });
-    await chmod(staged, file.mode);
-    await renameDurably(staged, file.path);
-  } catch (error) {
-    await rm(staged, { force: true });
-    throw error;
-  }
-}
-
-/** Creates a directory with mode 0755, independent of the umask. Does not change an existing directory. */
-async function makeDirectory(path: string): Promise<void> {
-  if (await pathExists(path)) return;
-  await makeDirectory(dirname(path));
-  await mkdir(path);
-  await chmod(path, 0o755);
-  await syncDirectory(dirname(path));
 }

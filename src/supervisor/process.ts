@@ -174,11 +174,12 @@ class ProcessSupervisor extends SupervisorWithHold implements Supervisor {
     if (await this.#isRunning()) requireTriedCommand((await this.#record.process())?.command, command);
   }
 
-  override async close(): Promise<void> {
+  override async close({ leaveEtcd } = { leaveEtcd: false }): Promise<void> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
     await this.queue.run(async () => {
-      if (this.#options.onAgentStop === 'stop') await this.#stopCurrent(new AbortController().signal);
+      if (this.#options.onAgentStop === 'stop' && !leaveEtcd)
+        await this.#stopCurrent(new AbortController().signal);
     });
     this.#closed.abort();
     await this.#watching;

@@ -105,8 +105,10 @@ export interface Supervisor {
 
   /**
    * Waits for the current call. The hold remains. etcd continues, unless `onAgentStop` is `stop`.
+   *
+   * @param options - `leaveEtcd`: etcd continues in any case.
    */
-  close(): Promise<void>;
+  close(options?: { readonly leaveEtcd: boolean }): Promise<void>;
 }
 
 /** The services that every implementation needs. */

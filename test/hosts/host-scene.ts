@@ -67,11 +67,11 @@ export async function onAll<T>(
 }
 
 /** What the owner of an etcd cluster has done before the agent comes: names, certificates, /etc/default/etcd. */
-export async function setUpEtcd({ hosts, pki }: HostScene, host: Host): Promise<void> {
+export async function setUpEtcd({ hosts, pki }: HostScene, host: Host, dataDir?: string): Promise<void> {
   const gid = Number(await host.run('id', '-g', 'etcd'));
   await host.write('/etc/hosts', hostsFile(hosts));
   await writePki(host, { from: pki.etcd, to: ETCD_PKI, gid });
-  await host.write('/etc/default/etcd', etcdDefaults(host, hosts));
+  await host.write('/etc/default/etcd', etcdDefaults(host, hosts, dataDir));
   await host.write('/etc/systemd/system/etcd.service.d/leisurely.conf', LEISURELY_ETCD);
   await host.run('systemctl', 'daemon-reload');
 }

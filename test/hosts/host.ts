@@ -1,9 +1,10 @@
 import { execa } from 'execa';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
-import { until } from '../demo/until.ts';
+import { until } from '../support/until.ts';
 import type { LabPlace } from './host-lab.ts';
 
 /** On a machine that does other things too. */
@@ -78,10 +79,10 @@ export class Host {
   async untilBooted(before: number): Promise<void> {
     await until(`the boot of ${this.name}`, async () => {
       const pid = await this.#readFirstPid();
-      if (pid === 0 || pid === before) return undefined;
+      if (pid === 0 || pid === before) return false;
       this.#firstPid = pid;
       const { stdout } = await this.try('systemctl', 'is-system-running');
-      return stdout === 'running' || stdout === 'degraded' ? pid : undefined;
+      return stdout === 'running' || stdout === 'degraded';
     });
   }
 
@@ -105,12 +106,34 @@ export class Host {
 
   /** Runs a program on the host as root, with nothing of our environment. Any exit status is an outcome. */
   async try(...command: string[]): Promise<Outcome> {
-    const enter = ['nsenter', '-t', String(this.#firstPid), '-m', '-u', '-i', '-n', '-p', '-C', '--'];
-    const result = await execa('setpriv', [...WITHOUT_CLOCK, ...enter, ...ENVIRONMENT, ...command], {
+    const result = await execa('setpriv', [...this.#enter(), ...command], {
       reject: false,
       stdin: 'ignore',
     });
     return { exitCode: result.exitCode ?? -1, stdout: result.stdout, stderr: result.stderr };
+  }
+
+  /**
+   * Types a command on a terminal, as an operator does.
+   *
+   * @param answer - What to type next, from the output since the last answer. `undefined` waits for more output.
+   */
+  async type(command: string, answer: (output: string) => string | undefined): Promise<Outcome> {
+    // Wide and long enough that no line of the output is cut.
+    const terminal = ['script', '--quiet', '--return', '--flush', '--command'];
+    const line = `stty cols 500 rows 200; ${command}`;
+    const typing = execa('setpriv', [...this.#enter(), ...terminal, line, '/dev/null'], { reject: false });
+    let unanswered = '';
+    typing.stdout.on('data', (chunk: Buffer) => {
+      unanswered += stripVTControlCharacters(chunk.toString());
+      const typed = answer(unanswered);
+      if (typed === undefined) return;
+      unanswered = '';
+      typing.stdin.write(typed);
+    });
+    const result = await typing;
+    const stdout = stripVTControlCharacters(result.stdout).replaceAll('\r', '');
+    return { exitCode: result.exitCode ?? -1, stdout, stderr: result.stderr };
   }
 
   /** `try` for what must succeed: its output. */
@@ -179,6 +202,13 @@ export class Host {
       '--output=short-precise',
     );
     return `${stdout}${stderr}`;
+  }
+
+  /** The arguments of `setpriv` before a command of the host. */
+  #enter(): string[] {
+    const namespaces = ['-m', '-u', '-i', '-n', '-p', '-C'];
+    const enter = ['nsenter', '-t', String(this.#firstPid), ...namespaces, '--'];
+    return [...WITHOUT_CLOCK, ...enter, ...ENVIRONMENT];
   }
 
   async #readFirstPid(): Promise<number> {

@@ -16,10 +16,14 @@ export function hostsFile(hosts: readonly Host[]): string {
 }
 
 /** /etc/default/etcd of Debian's unit: TLS with client certificates everywhere. */
-export function etcdDefaults({ name, address, fqdn }: Host, hosts: readonly Host[]): string {
+export function etcdDefaults(
+  { name, address, fqdn }: Host,
+  hosts: readonly Host[],
+  dataDir = DATA_DIR,
+): string {
   const settings = {
     NAME: name,
-    DATA_DIR,
+    DATA_DIR: dataDir,
     LISTEN_PEER_URLS: `https://${address}:2380`,
     LISTEN_CLIENT_URLS: `https://${address}:2379,https://127.0.0.1:2379`,
     INITIAL_ADVERTISE_PEER_URLS: peerUrlOf({ fqdn }),

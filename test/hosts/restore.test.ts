@@ -86,7 +86,7 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
         return snapshots.newestVerified?.revision === etcd.revision;
       }, PATIENT)
       .toBe(true);
-    expect(await host1.run('lifeboat', 'snapshot', 'list')).toMatch(/streamed +hashed/);
+    expect(await host1.run('lifeboat', 'snapshot', 'list')).toMatch(/ ago +hashed/);
     expect(await host1.run('lifeboat', 'snapshot', 'verify', '--all')).toMatch(/^valid /m);
     await onAll(scene, (host) => setUpAgent(scene, host));
     await expectClusterComplete(scene);

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { mainPids } from './agent-on-host.ts';
 import { PATIENT, type Host } from './host.ts';
 import {
   expectGoesBack,
@@ -9,6 +10,7 @@ import {
   restore,
   type Member,
   type SingleHost,
+  writeAgentConfig,
 } from './single-host.ts';
 import { whyNoHosts } from './why-no-hosts.ts';
 
@@ -49,6 +51,18 @@ describe.skipIf(reason !== undefined)(
       expect(status).toMatch(/^NoNewPrivs:\s+1$/m);
       expect(status).toMatch(/^Seccomp:\s+2$/m);
       await expectGoesBack(member);
+    });
+
+    test('systemctl reload applies a changed configuration, and restarts neither the agent nor etcd', async () => {
+      const pids = await mainPids(host);
+      const schedule = "snapshots: {schedule: {cron: '0 0 1 1 *'}}";
+      await host.shell(`echo "${schedule}" >> /etc/etcd-lifeboat/config.yaml`);
+      await host.run('systemctl', 'reload', 'lifeboat');
+      await expect
+        .poll(async () => (await host.ask('status', {}).catch(() => undefined))?.schedule?.next, PATIENT)
+        .toMatch(/-01-01T/);
+      expect(await mainPids(host)).toEqual(pids);
+      await writeAgentConfig(member);
     });
 
     test("etcd's user may start, stop and kill the units of etcd, and may do nothing else", async () => {

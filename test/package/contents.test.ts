@@ -97,11 +97,14 @@ test('the bundle needs nothing beside it, and every package in it brings its lic
   await using directory = await temporaryDirectory();
   await execa('dpkg-deb', ['--extract', deb(), directory.path]);
   const bundle = await readFile(join(directory.path, 'usr/lib/etcd-lifeboat/lifeboat.mjs'), 'utf8');
-  const imported = [...bundle.matchAll(/^import .*? from "([^"]+)";$/gm)].map((match) => match[1] ?? '');
-  expect(imported.length).toBeGreaterThan(10);
+  const loaded = [...bundle.matchAll(/(?:^import .* from |require\()"([^"\n]+)"/gm)].map(
+    (match) => match[1] ?? '',
+  );
+  expect(loaded.length).toBeGreaterThan(10);
   const { builtinModules } = await import('node:module');
-  const others = imported.filter((name) => !builtinModules.includes(name.replace(/^node:/, '')));
-  expect(others).toEqual([]);
+  const others = loaded.filter((name) => !builtinModules.includes(name.replace(/^node:/, '')));
+  // ws works without them.
+  expect(others.sort()).toEqual(['bufferutil', 'utf-8-validate']);
   const licenses = gunzipSync(
     await readFile(join(directory.path, 'usr/share/doc/etcd-lifeboat/licenses-of-packages.txt.gz')),
   ).toString();

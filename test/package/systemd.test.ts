@@ -49,7 +49,7 @@ describe.skipIf(reason !== undefined)(`on a host with systemd and etcd${inBracke
   });
 
   test('the tarball enables the agent, and starts it when it has a configuration', async () => {
-    expect(await host.shell(`${UNPACKED} install --yes`)).toContain('The agent has no configuration yet');
+    expect(await host.shell(`${UNPACKED} install --yes`)).toContain('run: lifeboat init');
     expect(await host.unit('lifeboat', 'UnitFileState')).toBe('enabled');
     expect(await host.unit('lifeboat', 'ActiveState')).toBe('inactive');
 
@@ -87,7 +87,7 @@ describe.skipIf(reason !== undefined)(`on a host with systemd and etcd${inBracke
 
   test('the .deb enables the agent, and starts it when it has a configuration', async () => {
     await removeConfig();
-    expect(await saidBy(INSTALL_DEB)).toContain('the agent has no configuration yet');
+    expect(await saidBy(INSTALL_DEB)).toContain('run: lifeboat init');
     expect(await host.unit('lifeboat', 'UnitFileState')).toBe('enabled');
     expect(await host.unit('lifeboat', 'ActiveState')).toBe('inactive');
     await host.shell('dpkg --purge etcd-lifeboat && install -d -m 750 -g etcd /etc/etcd-lifeboat');

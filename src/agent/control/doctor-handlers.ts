@@ -60,6 +60,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
     agent: {
       configReadAtMs: parts.configInForce.readAtMs,
       links: () => parts.mesh.links(),
+      peerMembers: parts.history.record.peers ?? {},
       clockOf: async (peer, signal) => {
         const { nowMs } = await parts.call(peer, 'host.clock', {}, { timeoutMs: CLOCK_TIMEOUT_MS, signal });
         return nowMs;

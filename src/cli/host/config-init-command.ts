@@ -4,11 +4,11 @@ import { Option, type Command } from 'commander';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../files/directories.ts';
 import { writeTextDurably } from '../../files/durable-file.ts';
-import { instanceOf } from '../../discovery/draft-config.ts';
 import { idOfGroup } from '../../discovery/user-names.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import type { ConfigInitInput, FirstConfig } from './config-init.ts';
+import { configPathFor } from './config-path.ts';
 
 interface InitOptions {
   readonly pid?: string;
@@ -61,7 +61,7 @@ async function init(session: Session, options: InitOptions): Promise<number> {
     owner: made.etcd.owner,
   });
   session.print({ ...document(made), file: path }, () => [`wrote ${path} (${mode})`]);
-  session.note([`next: lifeboat config check --config ${path} && lifeboat doctor --config ${path}`]);
+  session.note(['next: lifeboat init']);
   return 0;
 }
 
@@ -92,13 +92,10 @@ function requireConsistent({ pid, unit, force, write }: InitOptions): void {
   if (force === true && write === undefined) throw new AgentError('USAGE', '--force requires --write');
 }
 
-/** Returns the path to write. The agent of the instance lifeboat@a.service reads /etc/etcd-lifeboat/a.yaml. */
 function pathFor(write: string | true, session: Session, { etcd }: FirstConfig): string {
-  if (write !== true) return resolve(session.surroundings.workingDirectory, write);
-  const path = resolve(session.surroundings.workingDirectory, session.configFile);
-  const instance = instanceOf(etcd.unit);
-  if (instance === undefined || path !== '/etc/etcd-lifeboat/config.yaml') return path;
-  return `/etc/etcd-lifeboat/${instance}.yaml`;
+  const { workingDirectory } = session.surroundings;
+  if (write !== true) return resolve(workingDirectory, write);
+  return configPathFor(resolve(workingDirectory, session.configFile), etcd.unit);
 }
 
 function notes({ found, unknown, draft, problems }: FirstConfig): string[] {

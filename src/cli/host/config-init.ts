@@ -4,29 +4,35 @@ import type { ConfigDraft } from '../../config/config-draft.ts';
 import { draftText } from '../../config/draft-text.ts';
 import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
 import { parseConfig } from '../../config/load-config.ts';
-import { draftConfig } from '../../discovery/draft-config.ts';
+import { draftConfig, otherMembers, type DraftContext, type Member } from '../../discovery/draft-config.ts';
 import { readServerCertificate } from '../../discovery/draft-tls.ts';
 import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../discovery/find-etcd.ts';
+import { identityFiles } from '../../identity/own-identity.ts';
 import { connectEtcd } from '../../etcd/client.ts';
 import { readMembers } from '../../etcd/cluster-reads.ts';
 
-export interface ConfigInitInput {
+export interface ConfigInitInput extends Pick<
+  DraftContext,
+  'agentName' | 'supervisor' | 'systemctl' | 'meshTls'
+> {
   readonly target: EtcdTarget;
-  readonly agentName?: string;
-  readonly supervisor?: 'systemd' | 'process';
-  readonly systemctl?: string;
 }
 
 /** A generated configuration, with what was found and what is missing. */
 export interface FirstConfig {
   readonly etcd: FoundEtcd;
   readonly draft: ConfigDraft;
+  /** The members on other hosts. */
+  readonly others: readonly Member[];
   readonly yaml: string;
   readonly found: readonly string[];
   readonly unknown: readonly string[];
   /** The errors that `config check` would report. */
   readonly problems: readonly string[];
 }
+
+/** `lifeboat init` and `lifeboat join` make the key of the agent. A configuration without certificates is valid only then. */
+export const FUTURE_IDENTITY = { files: identityFiles('/'), agents: [] };
 
 const ASK_TIMEOUT_MS = 3000;
 const HOST_NAME_TIMEOUT_MS = 5000;
@@ -59,7 +65,8 @@ export async function makeFirstConfig(
   noteOtherUrls(etcd, members, unknown);
   const draft = draftConfig(etcd, { ...seen, members });
   const yaml = draftText(draft);
-  return { etcd, draft, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
+  const others = otherMembers(etcd, members);
+  return { etcd, draft, others, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
 }
 
 type Members = Awaited<ReturnType<typeof readMembers>>['members'];
@@ -113,7 +120,7 @@ async function hostName(signal: AbortSignal): Promise<string> {
 
 function problemsOf(yaml: string, fileName: string): string[] {
   try {
-    parseConfig(yaml, fileName);
+    parseConfig(yaml, fileName, { identity: FUTURE_IDENTITY });
     return [];
   } catch (error) {
     if (error instanceof AgentError && error.code === 'CONFIG_INVALID') return error.message.split('\n');

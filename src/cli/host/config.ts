@@ -1,11 +1,5 @@
 import type { Command } from 'commander';
-import { uncheckedSettings } from '../../config/command-checks.ts';
-import type { Config } from '../../config/config-schema.ts';
-import { loadConfig } from '../../config/load-config.ts';
-import { readEtcdFile } from '../../config/read-etcd-file.ts';
-import { validateCron } from '../../schedule/validate-cron.ts';
 import type { RunInSession } from '../session.ts';
-import { formatFields, indent } from '../terminal/table.ts';
 import { addConfigInitCommand } from './config-init-command.ts';
 
 /** `lifeboat config …` */
@@ -17,41 +11,10 @@ export function addConfigCommand(program: Command, run: RunInSession): void {
     .description('Check the configuration file; works without an agent')
     .action((_options: object, command: Command) =>
       run(command, async (session) => {
-        const file = session.configFile;
-        const config = await loadConfig(file, { scheduleProblem: validateCron });
-        const unseen = uncheckedSettings(config, await readEtcdFile(config.supervisor));
-        session.print(
-          { file, valid: true, config, ...(unseen === undefined ? {} : { notCompared: unseen }) },
-          () => configText(file, config, unseen),
-        );
+        // On demand, so that other commands start fast.
+        const { checkConfig } = await import('./config-check.ts');
+        await checkConfig(session);
         return 0;
       }),
     );
-}
-
-function configText(file: string, config: Config, unseen: string | undefined): string[] {
-  const { agent, etcd, supervisor, mesh, snapshots } = config;
-  return [
-    `${file} is valid`,
-    ...indent(
-      formatFields([
-        ['agent', agent.name],
-        ['etcd', `${etcd.memberName} at ${etcd.endpoint}, data in ${etcd.dataDir}`],
-        ['supervisor', supervisor.kind],
-        ['not compared', unseen === undefined ? undefined : `section etcd: ${unseen}`],
-        ['peers', mesh.peers.map((peer) => peer.name).join(', ') || 'none'],
-        [
-          'snapshots',
-          `${keepText(snapshots.keep)} in ${snapshots.directory}, ${snapshots.schedule?.cron ?? 'no schedule'}`,
-        ],
-        ['socket', agent.controlSocket],
-      ]),
-    ),
-  ];
-}
-
-function keepText(keep: Config['snapshots']['keep']): string {
-  return Object.entries(keep)
-    .map(([rule, value]) => `${rule} ${value}`)
-    .join(', ');
 }

@@ -2,13 +2,14 @@ import type { Command } from 'commander';
 import type { LookWithoutAgent } from '../../agent/examine-without-agent.ts';
 import { asAgentError, type AgentError } from '../../base/agent-error.ts';
 import { takeEnvironment } from '../../config/environment.ts';
-import { loadConfig } from '../../config/load-config.ts';
+import type { Config } from '../../config/config-schema.ts';
 import {
   reportOf,
   type DoctorReport,
   type HostReport,
   type CheckStatus,
 } from '../../formats/doctor-report.ts';
+import { readConfig } from '../read-config.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -46,9 +47,9 @@ async function runChecks(session: Session, all: boolean): Promise<DoctorReport> 
 
 async function checkWithoutAgent(session: Session, agentProblem: AgentError): Promise<HostReport> {
   const { configFile, surroundings } = session;
-  let config: Awaited<ReturnType<typeof loadConfig>>;
+  let config: Config;
   try {
-    config = await loadConfig(configFile);
+    config = await readConfig(configFile);
   } catch (thrown) {
     return withoutConfig(session, agentProblem, asAgentError(thrown));
   }
@@ -87,7 +88,7 @@ function withoutConfig(
         id: 'agent.config',
         status: 'fail',
         found: configProblem.message,
-        hint: `Create one with \`lifeboat config init\`, or check it with \`lifeboat config check --config ${configFile}\`.`,
+        hint: `Create one with \`lifeboat init\`, or check it with \`lifeboat config check --config ${configFile}\`.`,
       },
     ],
   };

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { asAgentError } from '../../base/agent-error.ts';
 import { namesIn, pathExists } from '../../files/directories.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
 import { checkInstall, carryOutInstall, type AgentOutcome } from '../../install/install.ts';
@@ -8,7 +8,7 @@ import { readDistribution } from '../../install/read-distribution.ts';
 import { carryOutUninstall, checkUninstall } from '../../install/uninstall.ts';
 import { callAgent } from '../control-client.ts';
 import type { Session } from '../session.ts';
-import { confirmChange } from '../terminal/confirm.ts';
+import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 
 export interface HowOptions {
@@ -41,9 +41,14 @@ export async function installOnHost(
   }
   await checkInstall({ userId, signal, activeRestore: () => activeRestore(signal) });
   if (options.yes !== true) {
-    requireQuestion(session);
+    requirePrompt(session, options.yes, YES_OR_DRY_RUN);
     session.printText(installPlanText(plan, release));
-    await confirmChange('Install?', session.surroundings.terminal);
+    const consequences = {
+      action: `Install etcd-lifeboat ${release} in ${prefix}`,
+      hosts: await session.thisHost(),
+      lost: plan.stale.length === 0 ? 'nothing' : `${plan.stale.length} files of another release`,
+    };
+    await confirmChange(session, { consequences, question: 'Install?', yes: false });
   }
   const agent: AgentOutcome = await carryOutInstall(plan, release, signal);
   session.print({ dryRun: false, ...summaryOf(plan, release), agent }, () =>
@@ -70,21 +75,18 @@ export async function uninstallFromHost(
     return 0;
   }
   if (options.yes !== true) {
-    requireQuestion(session);
+    requirePrompt(session, options.yes, YES_OR_DRY_RUN);
     session.printText(uninstallPlanText(record));
-    await confirmChange('Remove these files?', session.surroundings.terminal);
+    const consequences = {
+      action: `Stop the agent, and remove etcd-lifeboat ${release}`,
+      hosts: await session.thisHost(),
+      lost: 'no data: the snapshots and the configuration stay',
+    };
+    await confirmChange(session, { consequences, question: 'Remove these files?', yes: false });
   }
   await carryOutUninstall(record, signal);
   session.print({ dryRun: false, release, prefix, files }, () => uninstalledText(record));
   return 0;
-}
-
-function requireQuestion(session: Session): void {
-  if (session.canAsk) return;
-  throw new AgentError(
-    'USAGE',
-    'cannot prompt without a terminal: use --yes, or --dry-run to see the changes first',
-  );
 }
 
 function summaryOf(plan: InstallPlan, release: string): object {
@@ -138,8 +140,7 @@ const OUTCOMES: Record<AgentOutcome, string> = {
   restarted: 'The agent was restarted.',
   started: 'The agent was started.',
   kept: 'Nothing changed. The agent keeps running.',
-  'without-configuration':
-    'The agent has no configuration yet. Next: lifeboat config init --write && systemctl start lifeboat.service',
+  'without-configuration': 'To set up the agent, run: lifeboat init',
   'no-systemd': 'systemd is not running: no unit was enabled or started.',
 };
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { absolutePath, agentName } from './fields.ts';
 
 /** The kernel's limit for the path of a Unix socket, without the closing NUL (unix(7)). */

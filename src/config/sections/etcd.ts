@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { absolutePath, etcdEndpoint, etcdUrl, seconds } from './fields.ts';
 
 const tls = z

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseListenAddress, type ListenAddress } from './listen-address.ts';
 
 // Field types that several sections share. The messages follow the key ("etcd.dataDir: must …") and

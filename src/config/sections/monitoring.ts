@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { listenAddress } from './fields.ts';
 
 const A_YEAR_SECONDS = 366 * 86_400;
@@ -9,7 +9,7 @@ export const monitoringSection = z
     listen: listenAddress()
       .prefault('127.0.0.1:7401')
       .describe(
-        'The address and port for `/metrics`, `/healthz` and `/readyz`. The listener uses plain HTTP without authentication. It shows host names, versions and sizes, never etcd keys or values. If the port is in use, the agent runs without the listener, reports the problem in `lifeboat status` and retries.',
+        'The address and port for the web page, `/metrics`, `/healthz` and `/readyz`. The listener uses plain HTTP without authentication. It shows host names, versions and sizes, never etcd keys or values. If the port is in use, the agent runs without the listener, reports the problem in `lifeboat status` and retries.',
       ),
     snapshotMaxAgeSeconds: z
       .int('must be a whole number of seconds')

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { absolutePath, command, seconds } from './fields.ts';
 
 const HOOK_ENVIRONMENT =

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { cronProblem, isTimeZone } from './cron-expression.ts';
 
 const cron = z.string().superRefine((expression, context) => {

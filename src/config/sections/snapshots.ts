@@ -1,5 +1,6 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { absolutePath, command, seconds } from './fields.ts';
+import { keepPolicy } from './keep-policy.ts';
 import { offsiteSection } from './offsite.ts';
 import { scheduleKeys } from './schedule.ts';
 
@@ -16,40 +17,9 @@ const schedule = z
   })
   .describe('The schedule for snapshots. If unset, the agent takes snapshots only on command.');
 
-const keptNumber = (): z.ZodInt =>
-  z.int('must be a whole number').min(1, 'must be at least 1').max(10_000, 'must be at most 10000');
-
-const keepRules = z
-  .strictObject({
-    last: keptNumber().exactOptional().describe('Number of newest snapshots to keep.'),
-    hourly: keptNumber()
-      .exactOptional()
-      .describe('Keep the newest snapshot of each of the last hours that have one, this many.'),
-    daily: keptNumber().exactOptional().describe('The same for days, in UTC.'),
-    weekly: keptNumber().exactOptional().describe('The same for weeks, which begin on Monday.'),
-    monthly: keptNumber().exactOptional().describe('The same for months.'),
-    within: z
-      .string()
-      .regex(/^[1-9]\d{0,4}[hd]$/, 'must be hours or days, for example 36h or 7d')
-      .exactOptional()
-      .describe('Keep all snapshots that are at most this much older than the newest one, for example `7d`.'),
-  })
-  .check(({ value, issues }) => {
-    // An unknown key is reported by itself.
-    if (Object.keys(value).length > 0 || issues.length > 0) return;
-    issues.push({
-      code: 'custom',
-      input: value,
-      message: 'must have at least one rule, for example `last: 24`',
-    });
-  });
-
-const keep = z
-  .union([keptNumber(), keepRules])
-  .transform((rules) => (typeof rules === 'number' ? { last: rules } : rules))
-  .describe(
-    'The snapshots of this host to keep. A number means `last`. With several rules, a snapshot stays if one of them keeps it. Fewer are kept if there is no space for a new one. Always kept: the newest verified snapshot, the highest revision of each cluster, pinned and imported snapshots, and those in use.',
-  );
+const keep = keepPolicy.describe(
+  'The snapshots of this host to keep. A number means `last`. With several rules, a snapshot stays if one of them keeps it. Fewer are kept if there is no space for a new one. Always kept: the newest verified snapshot, the highest revision of each cluster, pinned and imported snapshots, and those in use.',
+);
 
 const postSnapshot = z
   .strictObject({

@@ -107,11 +107,9 @@ export function checkConfig(facts: {
   readonly mode: number | undefined;
   readonly changedAtMs: number | undefined;
   readonly readAtMs: number | undefined;
-  /** True if etcd stops and starts together with the agent. */
-  readonly restartsEtcd: boolean;
 }): Check {
   const id = 'agent.config';
-  const { path, problem, mode = 0, changedAtMs, readAtMs, restartsEtcd } = facts;
+  const { path, problem, mode = 0, changedAtMs, readAtMs } = facts;
   if (problem !== undefined) {
     return fail(id, problem, `Correct the file, then check it: \`lifeboat config check --config ${path}\`.`);
   }
@@ -126,7 +124,7 @@ export function checkConfig(facts: {
     return warn(
       id,
       `${path} has changed, and the agent still uses the old settings`,
-      `Run \`systemctl restart lifeboat.service\`. ${restartsEtcd ? 'This also restarts etcd.' : 'etcd keeps running.'}`,
+      'Run `systemctl reload lifeboat.service`. etcd keeps running. If the warning stays, the log names the reason: `journalctl -u lifeboat.service -n 20`.',
     );
   }
   return ok(id, `${path} is valid`);

@@ -24,6 +24,7 @@ export const CHECK_IDS = [
   'restore.space',
   'mesh.certificate',
   'mesh.peer',
+  'mesh.members',
   'mesh.clock',
   'snapshots.schedule',
   'snapshots.method',

@@ -1,4 +1,6 @@
 import { formatDuration } from '../../base/units.ts';
+import type { EtcdMember } from '../../etcd/cluster.ts';
+import type { MemberIdentity } from '../../formats/generation.ts';
 import type { LinkState } from '../../mesh/link-table.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
 
@@ -14,7 +16,7 @@ function checkPeer({ peer, state, since, release, lastError }: LinkState, own: s
     return fail(
       id,
       `the connection to ${peer} is refused: ${lastError ?? 'unknown reason'}`,
-      'Compare `mesh.tls` or `mesh.secretFile`, and `agent.name`, on both hosts.',
+      'Compare `mesh.tls` or `mesh.secretFile`, and `agent.name`, on both hosts. If the peer was reinstalled, run `lifeboat invite NAME --replace-key` here.',
     );
   }
   if (state === 'connecting') {
@@ -33,6 +35,46 @@ function checkPeer({ peer, state, since, release, lastError }: LinkState, own: s
     );
   }
   return ok(id, `${peer} is connected${release === undefined ? '' : `, release ${release}`}`);
+}
+
+export interface MemberCoverage {
+  readonly clusterId: string;
+  readonly members: readonly Pick<EtcdMember, 'id' | 'name' | 'peerUrls'>[];
+  readonly ownMemberId: string;
+  /** By the name of the peer. `undefined` if its member is unknown. */
+  readonly memberOfPeer: ReadonlyMap<string, MemberIdentity | undefined>;
+  /** Whether new hosts join with a token. Otherwise, the configuration names them. */
+  readonly usesTokens: boolean;
+}
+
+/** Checks that each member of etcd has an agent on its host. A restore needs all hosts. */
+export function checkMembers(found: MemberCoverage): Check {
+  const id = 'mesh.members';
+  const { clusterId, members, ownMemberId, memberOfPeer, usesTokens } = found;
+  // After a restore or a replacement, a peer reports its new member within seconds.
+  const current = [...memberOfPeer].map(([peer, member]) => ({
+    peer,
+    memberId: member?.clusterId === clusterId ? member.memberId : undefined,
+  }));
+  const covered = new Set([ownMemberId, ...current.map(({ memberId }) => memberId)]);
+  const left = members.filter((member) => !covered.has(member.id));
+  const unknown = current.filter(({ memberId }) => memberId === undefined).map(({ peer }) => peer);
+  if (left.length === 0) return ok(id, `each of the ${members.length} members of etcd has an agent`);
+  const named = left
+    .map(({ name, peerUrls }) => `${name || 'a new member'} (${peerUrls.join(', ')})`)
+    .join(', ');
+  if (left.length <= unknown.length)
+    return skipped(
+      id,
+      `${unknown.join(', ')} did not report a member yet, so it is unknown whose agent ${named} has`,
+    );
+  return fail(
+    id,
+    `${left.length === 1 ? 'a member' : `${left.length} members`} of etcd without an agent: ${named}. A restore needs the agents of all members`,
+    usesTokens
+      ? 'Run `lifeboat invite` here, and the line that it prints on the host of the member.'
+      : 'Install the agent on the host of the member, and add it to `mesh.peers` on all hosts.',
+  );
 }
 
 /** One clock request to a peer. All times are in milliseconds since the epoch. */

@@ -110,7 +110,7 @@ export function checkSharing(directory: string, others: readonly string[]): Chec
   return fail(
     id,
     `other agents also use ${directory}: ${others.join(', ')}. The retention of each agent removes snapshots of the others`,
-    'Set `snapshots.directory` to a different directory for each agent. Then restart all of these agents: `systemctl restart lifeboat.service`.',
+    'Set `snapshots.directory` to a different directory for each agent. Then reload all of these agents: `systemctl reload lifeboat.service`.',
   );
 }
 

@@ -71,8 +71,13 @@ test.each<[string, Sections]>([
 test.each<[string, Sections, string]>([
   [
     'listening beyond loopback without TLS',
-    { mesh: { listen: '0.0.0.0:7400' } },
+    { mesh: { listen: '0.0.0.0:7400', secretFile: '/s' } },
     'mesh.listen: must be a loopback address, because mesh.tls is not set',
+  ],
+  [
+    'listening beyond loopback before the host has a key',
+    { mesh: { listen: '0.0.0.0:7400' } },
+    'mesh.listen: must be a loopback address, because this host has no key yet. Run `lifeboat init`',
   ],
   [
     'monitoring on the port of the mesh',

@@ -7,7 +7,7 @@ import { configKeys } from '../../support/config-keys.ts';
 const example = await readFile(new URL('../../../config.example.yaml', import.meta.url), 'utf8');
 
 /** The example lists peers and rules. The defaults are an empty list and a number. */
-const NOT_DEFAULTS = ['mesh.peers', 'snapshots.keep'];
+const NOT_DEFAULTS = ['mesh.peers', 'snapshots.keep', 'snapshots.offsite.keep'];
 
 test('the example is a valid configuration', () => {
   expect(parseConfig(example, 'config.example.yaml').agent.name).toBe('host1.example.org');

@@ -1,8 +1,10 @@
-import { chmod, writeFile } from 'node:fs/promises';
+import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import { loadConfig, parseConfig } from '../../../src/config/load-config.ts';
+import { createIdentity } from '../../../src/identity/create-identity.ts';
+import { identityFiles, readIdentity } from '../../../src/identity/own-identity.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const SMALLEST = `
@@ -170,6 +172,25 @@ test('loads a file', async () => {
   await writeFile(path, SMALLEST);
   await chmod(path, 0o400);
   expect((await loadConfig(path)).agent.name).toBe('host1');
+});
+
+test('a configuration without peers uses the key of the host and the agents that it knows', async () => {
+  await using directory = await temporaryDirectory();
+  const [path, stateDir] = [join(directory.path, 'c.yaml'), directory.path];
+  const listen = 'mesh: {listen: "0.0.0.0:7400"}';
+  const text = SMALLEST.replace('name: host1', `name: host1, stateDir: ${stateDir}`) + listen;
+  await writeFile(path, text);
+  await expect(loadConfig(path)).rejects.toThrow('mesh.listen: must be a loopback address');
+
+  await createIdentity({ stateDir, name: 'host1', url: 'wss://10.0.0.1:7400' });
+  const { mesh } = await loadConfig(path);
+  expect(mesh).toMatchObject({ peers: [], tls: { ...identityFiles(stateDir), isPinned: true } });
+  const certificate = await readFile(identityFiles(stateDir).certFile, 'utf8');
+  const [own] = (await readIdentity(stateDir))?.agents ?? [];
+  // The certificate of another host must have its name, so this list is damaged.
+  await writeFile(identityFiles(stateDir).caFile, `agent host2 wss://10.0.0.2:7400 1\n${certificate}`);
+  await expect(loadConfig(path)).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
+  expect(own).toMatchObject({ name: 'host1', version: 1 });
 });
 
 test('compares the --config-file of etcd if the command contains that flag', async () => {

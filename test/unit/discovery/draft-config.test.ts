@@ -41,8 +41,16 @@ const CERTIFICATE: ServerCertificate = {
   covers: (host) => host === 'a.example.org',
 };
 
+const MESH_TLS = { caFile: '/pki/ca.pem', certFile: '/pki/a.pem', keyFile: '/pki/a-key.pem' };
+
+test('without certificates for the agents, they learn their peers later', () => {
+  const { mesh, open } = draftConfig(found(THREE), { ...ALONE, certificate: CERTIFICATE });
+  expect(mesh).toEqual({ listen: '0.0.0.0:7400', peers: [] });
+  expect(open.map(({ key }) => key)).toEqual(['etcd.tls.certFile']);
+});
+
 test('all hosts of a cluster derive the same names, and the draft is valid', () => {
-  const draft = draftConfig(found(THREE), { ...ALONE, certificate: CERTIFICATE });
+  const draft = draftConfig(found(THREE), { ...ALONE, certificate: CERTIFICATE, meshTls: MESH_TLS });
   expect(draft.agent).toEqual({ name: 'a.example.org' });
   expect(draft.mesh.peers).toEqual([
     { name: 'b.example.org', url: 'wss://b.example.org:7400' },
@@ -64,13 +72,13 @@ test('all hosts of a cluster derive the same names, and the draft is valid', () 
     mesh: { listen: { host: '0.0.0.0', port: 7400 } },
     snapshots: { schedule: { cron: '*/30 * * * *' } },
   });
-  expect(draft.open.map(({ key }) => key)).toEqual(['etcd.tls.certFile', 'mesh.tls']);
+  expect(draft.open.map(({ key }) => key)).toEqual(['etcd.tls.certFile']);
 });
 
 test('hosts with an IP address get the names of their members', () => {
   const flags = ['--name', 'm1', '--initial-advertise-peer-urls=http://10.0.0.1:2380'];
   const cluster = '--initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380';
-  const draft = draftConfig(found([...flags, cluster]), ALONE);
+  const draft = draftConfig(found([...flags, cluster]), { ...ALONE, meshTls: MESH_TLS });
   expect(draft.agent.name).toBe('m1');
   expect(draft.mesh.peers).toEqual([{ name: 'm2', url: 'wss://10.0.0.2:7400' }]);
 });
@@ -80,7 +88,7 @@ test('the current member list takes precedence over the initial cluster', () => 
     { name: 'm1', peerUrls: ['https://a.example.org:2380'] },
     { name: 'm4', peerUrls: ['https://d.example.org:2380'] },
   ];
-  const { mesh } = draftConfig(found(THREE), { ...ALONE, members });
+  const { mesh } = draftConfig(found(THREE), { ...ALONE, members, meshTls: MESH_TLS });
   expect(mesh.peers).toEqual([{ name: 'd.example.org', url: 'wss://d.example.org:7400' }]);
 });
 

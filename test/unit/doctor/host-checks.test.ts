@@ -143,7 +143,6 @@ describe('the agent', () => {
       mode: 0o100640,
       changedAtMs: 1,
       readAtMs: 2,
-      restartsEtcd: false,
     };
     expect(checkConfig(file).status).toBe('ok');
     expect(checkConfig({ ...file, changedAtMs: 3 }).status).toBe('warn');

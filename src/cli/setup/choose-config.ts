@@ -1,0 +1,99 @@
+import { dirname, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { AgentError } from '../../base/agent-error.ts';
+import type { Config } from '../../config/config-schema.ts';
+import { parseConfig } from '../../config/load-config.ts';
+import { pathExists } from '../../files/directories.ts';
+import { identityFiles } from '../../identity/own-identity.ts';
+import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/config-init.ts';
+import { configPathFor } from '../host/config-path.ts';
+import { readConfig } from '../read-config.ts';
+import type { Session } from '../session.ts';
+
+/** What the operator said about etcd and the agent. */
+export interface ConfigOptions {
+  readonly unit?: string;
+  readonly name?: string;
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+/** The configuration of the agent: an existing file, or a new one for the etcd on this host. */
+export interface ChosenConfig {
+  readonly path: string;
+  readonly config: Config;
+  /** `undefined` for an existing file. */
+  readonly newText: string | undefined;
+  /** What the operator should check, one sentence each. */
+  readonly remarks: readonly string[];
+}
+
+/**
+ * Reads the configuration file. If there is none, creates its content from the etcd on this host. Changes nothing.
+ *
+ * @throws {AgentError} `CONFIG_INVALID` or `USAGE` for an existing file; `SETUP_REFUSED` if the settings of etcd are not enough for a
+ *   configuration; as `findEtcd`.
+ */
+export async function chooseConfig(
+  session: Session,
+  options: ConfigOptions,
+  signal: AbortSignal,
+): Promise<ChosenConfig> {
+  const path = resolve(session.surroundings.workingDirectory, session.configFile);
+  const meshTls = certificatesOf(session, options);
+  const wanted = { name: options.name, meshTls };
+  if (options.unit === undefined && (await pathExists(path))) return await existing(path, wanted);
+  const made = await makeFirstConfig(
+    {
+      target: options.unit === undefined ? {} : { unit: options.unit },
+      ...(options.name === undefined ? {} : { agentName: options.name }),
+      ...(meshTls === undefined ? {} : { meshTls }),
+    },
+    path,
+    signal,
+  );
+  const ownPath = configPathFor(path, made.etcd.unit);
+  return (await pathExists(ownPath)) ? await existing(ownPath, wanted) : created(ownPath, made);
+}
+
+/** @throws {AgentError} `USAGE` if an option contradicts the file. */
+async function existing(
+  path: string,
+  {
+    name,
+    meshTls,
+  }: { readonly name: string | undefined; readonly meshTls: ReturnType<typeof certificatesOf> },
+): Promise<ChosenConfig> {
+  const config = await readConfig(path, { identity: FUTURE_IDENTITY });
+  const { agent, mesh } = config;
+  if (name !== undefined && name !== agent.name) {
+    const keys = dirname(identityFiles(agent.stateDir).keyFile);
+    const advice = `To use --name ${name}, remove this file and the directory ${keys} first`;
+    throw new AgentError('USAGE', `${path} has the name ${agent.name}. ${advice}`);
+  }
+  if (!isDeepStrictEqual({ ...mesh.tls, ...meshTls }, { ...mesh.tls })) {
+    const advice = 'Set `mesh.tls` and `mesh.peers` in this file, or remove the file first';
+    throw new AgentError('USAGE', `${path} does not use the files of --ca, --cert and --key. ${advice}`);
+  }
+  return { path, config, newText: undefined, remarks: [] };
+}
+
+function created(path: string, { yaml, draft, problems, unknown }: FirstConfig): ChosenConfig {
+  const remarks = [...unknown, ...draft.open.map(({ key, why }) => `${key}: ${why}`)];
+  if (problems.length > 0) {
+    const message = `the settings of etcd are not enough for a configuration:\n${[...remarks, ...problems].join('\n')}`;
+    throw new AgentError('SETUP_REFUSED', message);
+  }
+  return { path, config: parseConfig(yaml, path, { identity: FUTURE_IDENTITY }), newText: yaml, remarks };
+}
+
+function certificatesOf({ surroundings }: Session, { ca, cert, key }: ConfigOptions) {
+  if (ca === undefined && cert === undefined && key === undefined) return undefined;
+  if (ca === undefined || cert === undefined || key === undefined)
+    throw new AgentError('USAGE', 'use --ca, --cert and --key together');
+  const [caFile, certFile, keyFile] = [ca, cert, key].map((path) =>
+    resolve(surroundings.workingDirectory, path),
+  ) as [string, string, string];
+  return { caFile, certFile, keyFile };
+}

@@ -1,0 +1,74 @@
+import type { Command } from 'commander';
+import type { RunInSession, Session } from '../session.ts';
+import { interruptedBy } from '../stop-signals.ts';
+import type { InviteOptions } from './invite.ts';
+import type { setUpHost, SetupOptions } from './set-up-host.ts';
+
+/** `lifeboat init`, `join` and `invite` */
+export function addSetupCommands(program: Command, run: RunInSession): void {
+  withSetupOptions(program.command('init'))
+    .option('--ca <file>', 'CA of your certificates between agents; requires --cert and --key')
+    .option('--cert <file>', 'certificate of this host')
+    .option('--key <file>', 'key of this certificate')
+    .description('Set up the agent on this host: configuration, service and first snapshot')
+    .action((options: SetupOptions, command: Command) =>
+      run(command, (session) => withStop(session, (signal) => loadAndSetUp(session, options, signal))),
+    );
+  withSetupOptions(program.command('join'))
+    .argument('<address>', 'host:port of an agent of the cluster')
+    .argument('<token>', 'token from `lifeboat init` or `lifeboat invite`')
+    .description('Set up the agent on this host, and connect it to the agents of its cluster')
+    .action((address: string, token: string, options: SetupOptions, command: Command) => {
+      // Replaces the arguments in the process list, where every user of the host could read the token.
+      process.title = 'lifeboat';
+      return run(command, (session) =>
+        withStop(session, (signal) =>
+          loadAndSetUp(session, { ...options, invitation: { address, token } }, signal),
+        ),
+      );
+    });
+  program
+    .command('invite')
+    .argument('[name]', 'agent that may join (default: any new host)')
+    .option('--replace-key', 'let a reinstalled host replace the key of this agent')
+    .description('Print the command with which a new host joins')
+    .action((name: string | undefined, options: InviteOptions, command: Command) =>
+      run(command, (session) => withStop(session, (signal) => loadAndInvite(session, name, options, signal))),
+    );
+}
+
+function withSetupOptions(command: Command): Command {
+  return command
+    .option('--unit <unit>', 'systemd unit of the etcd, if several run; it may be stopped')
+    .option('--name <name>', 'name of the agent (default: the host name in the peer URL)')
+    .option('--yes', 'do not prompt')
+    .option('--dry-run', 'show the changes without making them');
+}
+
+async function withStop(session: Session, work: (signal: AbortSignal) => Promise<number>): Promise<number> {
+  const { signals, endNow } = session.surroundings;
+  using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
+    endNow(1);
+  });
+  return await work(stop.signal);
+}
+
+/** Imports the code on demand, so that other commands start fast. */
+async function loadAndSetUp(
+  session: Session,
+  options: Parameters<typeof setUpHost>[1],
+  signal: AbortSignal,
+): Promise<number> {
+  const { setUpHost: setUp } = await import('./set-up-host.ts');
+  return await setUp(session, options, signal);
+}
+
+async function loadAndInvite(
+  session: Session,
+  name: string | undefined,
+  options: InviteOptions,
+  signal: AbortSignal,
+): Promise<number> {
+  const { invite } = await import('./invite.ts');
+  return await invite(session, name, options, signal);
+}

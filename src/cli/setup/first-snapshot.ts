@@ -1,0 +1,30 @@
+import { asAgentError, type AgentError } from '../../base/agent-error.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { isVerified } from '../../snapshot/grade.ts';
+import type { Session } from '../session.ts';
+
+/** The newest verified snapshot of this host, or why there is none. */
+export type FirstSnapshot =
+  | { readonly state: 'taken' | 'exists'; readonly manifest: SnapshotManifest }
+  | { readonly state: 'etcd-stopped' }
+  | { readonly state: 'failed'; readonly error: AgentError };
+
+/**
+ * Takes and verifies a snapshot, unless this host already has a verified one.
+ *
+ * @throws {AgentError} `AGENT_UNREACHABLE`.
+ */
+export async function takeFirstSnapshot(session: Session, signal: AbortSignal): Promise<FirstSnapshot> {
+  const { agent, etcd } = await session.call('status', {}, { signal });
+  const { snapshots } = await session.call('snapshot.list', {}, { signal });
+  const own = snapshots.find((manifest) => manifest.agent === agent && isVerified(manifest));
+  if (own !== undefined) return { state: 'exists', manifest: own };
+  if (etcd.process !== 'running') return { state: 'etcd-stopped' };
+  try {
+    const { manifest } = await session.call('snapshot.save', { skipUnchanged: false }, { signal });
+    return manifest === undefined ? { state: 'etcd-stopped' } : { state: 'taken', manifest };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { state: 'failed', error: asAgentError(error) };
+  }
+}

@@ -1,0 +1,137 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { carryOutSetup, type SetupOutcome } from '../../install/carry-out-setup.ts';
+import { planSetup, setupChangesAnything, type SetupPlan } from '../../install/plan-setup.ts';
+import { readConfig } from '../read-config.ts';
+import { Session } from '../session.ts';
+import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
+import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-config.ts';
+import { takeFirstSnapshot } from './first-snapshot.ts';
+import { hostsWithoutAgent, inviteAll } from './invite.ts';
+import { prepareIdentity, type Invitation } from './prepare-identity.ts';
+import { writeRecoveryFile } from './write-recovery-file.ts';
+import { planText, resultText, type SetupResult } from './setup-text.ts';
+import { waitForPeers } from './wait-for-peers.ts';
+
+export interface SetupOptions extends ConfigOptions {
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/**
+ * Shows what it will write, asks once, writes it, starts the agent, and takes the first snapshot. Another run changes only what
+ * is missing.
+ *
+ * @param invitation - Joins the agents that sent it.
+ * @returns The exit status: 1 if the agent runs and the snapshot failed.
+ * @throws {AgentError} `SETUP_REFUSED`, `USAGE`, as `chooseConfig` and `planSetup`: nothing was changed. As `carryOutSetup`
+ *   and `prepareIdentity`: another run continues.
+ */
+export async function setUpHost(
+  session: Session,
+  { invitation, ...options }: SetupOptions & { readonly invitation?: Invitation },
+  signal: AbortSignal,
+): Promise<number> {
+  requireRoot(session);
+  const chosen = await chooseConfig(session, options, signal);
+  if (invitation !== undefined) requireOwnKey(chosen);
+  const plan = await makePlan(session, chosen, signal);
+  if (options.dryRun === true) {
+    session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => planText(plan, chosen));
+    return 0;
+  }
+  if (setupChangesAnything(plan)) await showAndAsk(session, plan, chosen, options);
+  const identity = { config: chosen.config, configFile: chosen.path, account: plan.account, invitation };
+  const agent = await carryOutSetup(plan, () => prepareIdentity(identity, signal), signal);
+  const isFirst = invitation === undefined;
+  const result = await finish(sessionFor(session, chosen.path), { chosen, agent, isFirst }, signal);
+  session.print({ dryRun: false, ...summaryOf(plan, chosen), ...result }, () => resultText(result));
+  if (result.snapshot.state !== 'failed') return 0;
+  session.noteError(result.snapshot.error);
+  return 1;
+}
+
+function requireRoot({ surroundings: { userId } }: Session): void {
+  if (userId === 0) return;
+  const message = `only root can set up the agent, and this command runs as user ${userId}`;
+  throw new AgentError('SETUP_REFUSED', message);
+}
+
+function requireOwnKey({ path, config }: ChosenConfig): void {
+  if (config.mesh.tls?.isPinned === true) return;
+  const message = `${path} names the peers and their certificates, so there is nothing to join. To use a token, remove \`tls\`, \`secretFile\` and \`peers\` from the section \`mesh\``;
+  throw new AgentError('SETUP_REFUSED', message);
+}
+
+async function makePlan(
+  { surroundings: { programFile } }: Session,
+  { path, config, newText }: ChosenConfig,
+  signal: AbortSignal,
+): Promise<SetupPlan> {
+  return await planSetup({ config, configFile: path, newText, programFile }, signal);
+}
+
+async function showAndAsk(
+  session: Session,
+  plan: SetupPlan,
+  chosen: ChosenConfig,
+  { yes }: SetupOptions,
+): Promise<void> {
+  requirePrompt(session, yes, YES_OR_DRY_RUN);
+  if (!session.isJson) session.printText(planText(plan, chosen));
+  await confirmChange(session, {
+    consequences: {
+      action: `Set up the agent with ${chosen.path}`,
+      hosts: await session.thisHost(),
+      lost: 'nothing',
+    },
+    question: 'Write this and start the agent?',
+    yes,
+  });
+}
+
+interface Prepared {
+  readonly chosen: ChosenConfig;
+  readonly agent: SetupOutcome;
+  /** The other hosts join through this one. */
+  readonly isFirst: boolean;
+}
+
+/** What needs the running agent. */
+async function finish(
+  session: Session,
+  { chosen, agent, isFirst }: Prepared,
+  signal: AbortSignal,
+): Promise<SetupResult> {
+  const silentPeers = await waitForPeers(session, signal);
+  const snapshot = await takeFirstSnapshot(session, signal);
+  const recoveryFile = await writeRecoveryFile(chosen, signal);
+  const config = await readConfig(chosen.path);
+  const canInvite = isFirst && config.mesh.tls?.isPinned === true;
+  const missing = canInvite ? await hostsWithoutAgent(config, signal) : [];
+  // Another run issues no new tokens.
+  const joins = agent === 'kept' ? [] : await inviteAll(session, missing, signal);
+  const next = [
+    ...(missing.length > joins.length ? [`${session.commandPrefix} invite`] : []),
+    `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`,
+  ];
+  return { agent, snapshot, recoveryFile, silentPeers, joins, next };
+}
+
+/** The agent of an instance has its own socket, which its configuration names. */
+function sessionFor(session: Session, config: string): Session {
+  return config === session.configFile
+    ? session
+    : new Session({ config, output: session.isJson ? 'json' : 'text' }, session.surroundings);
+}
+
+function summaryOf(plan: SetupPlan, { path, remarks }: ChosenConfig) {
+  return {
+    configFile: path,
+    unit: plan.agentUnit,
+    user: plan.account.user,
+    files: plan.files.map(({ path: file, change }) => ({ path: file, change })),
+    newDirectories: plan.missingDirectories,
+    newlyReadable: plan.unreadable,
+    remarks,
+  };
+}

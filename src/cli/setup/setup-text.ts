@@ -1,0 +1,83 @@
+import { formatBytes, formatCount } from '../../base/units.ts';
+import type { FileChange } from '../../install/compare-file.ts';
+import type { InstallFile } from '../../install/install-layout.ts';
+import type { SetupOutcome } from '../../install/carry-out-setup.ts';
+import type { SetupPlan } from '../../install/plan-setup.ts';
+import { indent } from '../terminal/table.ts';
+import type { ChosenConfig } from './choose-config.ts';
+import type { FirstSnapshot } from './first-snapshot.ts';
+import { joinText, type JoinCommand } from './invite.ts';
+
+/** What the command did, as JSON shows it. */
+export interface SetupResult {
+  readonly agent: SetupOutcome;
+  readonly snapshot: FirstSnapshot;
+  readonly recoveryFile: { readonly path: string; readonly isNew: boolean };
+  /** Peers that did not connect yet. */
+  readonly silentPeers: readonly string[];
+  /** Commands for the other members of etcd. */
+  readonly joins: readonly JoinCommand[];
+  readonly next: readonly string[];
+}
+
+/** Shows each file with its content, and everything else that changes. */
+export function planText(plan: SetupPlan, { config, path, remarks }: ChosenConfig): string[] {
+  const { account, agentUnit, files, missingDirectories, unreadable } = plan;
+  const { memberName, dataDir } = config.etcd;
+  const { supervisor } = config;
+  const unit = supervisor.kind === 'systemd' ? supervisor.unit : `supervisor.kind: ${supervisor.kind}`;
+  return [
+    `etcd: ${unit}, member ${memberName}, data in ${dataDir}, user ${account.user}`,
+    ...(files.some((file) => file.path === path) ? [] : [`configuration: ${path} (exists)`]),
+    '',
+    ...files.flatMap(fileText),
+    ...missingDirectories.map((directory) => `new directory ${directory}, for the user ${account.user}`),
+    ...unreadable.map((file) => `${file}: the user ${account.user} may read it`),
+    `${agentUnit}: enabled and started. It then takes and verifies a snapshot.`,
+    ...(remarks.length === 0 ? [] : ['', 'Please check:', ...indent(remarks)]),
+  ];
+}
+
+function fileText({ path, change, content }: InstallFile & { readonly change: FileChange }): string[] {
+  if (change === 'same') return [`${path}: no change`];
+  const text = 'text' in content ? content.text.trimEnd().split('\n') : [];
+  return [`${change === 'new' ? 'new file' : 'changed file'} ${path}:`, ...indent(text), ''];
+}
+
+const AGENT = {
+  started: 'The agent runs, and starts at boot.',
+  restarted: 'The agent was restarted with the new settings.',
+  kept: 'Nothing to change: the agent runs, and starts at boot.',
+};
+
+/** Shows what was done, and what to do next. */
+export function resultText(result: SetupResult): string[] {
+  const { agent, snapshot, recoveryFile, silentPeers, joins, next } = result;
+  return [
+    AGENT[agent],
+    snapshotText(snapshot),
+    ...(recoveryFile.isNew
+      ? [`Store ${recoveryFile.path} outside of the hosts. It contains no secrets.`]
+      : []),
+    ...(silentPeers.length === 0 ? [] : [`Not connected yet: ${silentPeers.join(', ')}.`]),
+    ...(joins.length === 0 ? [] : ['', ...joinText(joins)]),
+    '',
+    joins.length === 0 ? 'next' : 'then',
+    ...indent(next),
+  ];
+}
+
+function snapshotText(snapshot: FirstSnapshot): string {
+  switch (snapshot.state) {
+    case 'taken':
+    case 'exists': {
+      const { id, sizeBytes, revision } = snapshot.manifest;
+      const verb = snapshot.state === 'taken' ? 'Took and verified' : 'There is a verified snapshot:';
+      return `${verb} ${id}: revision ${formatCount(revision)}, ${formatBytes(sizeBytes)}.`;
+    }
+    case 'etcd-stopped':
+      return 'etcd does not run, so there is no snapshot yet.';
+    case 'failed':
+      return 'The first snapshot failed. Run this command again to take it.';
+  }
+}
