@@ -1,8 +1,8 @@
-import type { ThreadProgram } from '../base/run-in-thread.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { Config } from '../config/config-schema.ts';
 import type { Environment } from '../config/environment.ts';
 import type { Log } from '../observe/log.ts';
-import type { ConfigInForce } from './config-in-force.ts';
+import type { ConfigInForce } from './reload/config-in-force.ts';
 
 export interface AgentOptions {
   readonly config: Config;
@@ -15,4 +15,8 @@ export interface AgentOptions {
   readonly log: Log;
   /** Also aborts the start. */
   readonly signal: AbortSignal;
+  /** Reads the configuration and the known agents again, and applies changes. */
+  readonly reload: () => void;
+  /** Whether this process had the parts open before. If they cannot be opened, etcd keeps running. */
+  readonly isReload: boolean;
 }

@@ -1,18 +1,22 @@
 import { mkdir } from 'node:fs/promises';
-import { systemCodeOf } from '../base/agent-error.ts';
+import { AgentError, systemCodeOf } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
 import { requireDirectorySync } from '../files/durable-file.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { ShutdownStack } from './shutdown-stack.ts';
-import { openControlServer } from '../http/control-server.ts';
+import { openControlServer, type ControlServer } from '../http/control-server.ts';
 import { createNotifier } from '../observe/notify.ts';
+import { ActivityLog } from './activity-log.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { BackgroundSaves } from './control/background-saves.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
+import { statusHandlers, summaryMethods } from './control/cluster-handlers.ts';
 import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
+import { inviteHandler } from './control/invite-handler.ts';
 import { testRestoreHandlers } from './control/test-restore-handlers.ts';
 import { offsiteHandlers } from './control/offsite-handlers.ts';
+import { idHandlers } from './control/id-handlers.ts';
 import { memberHandlers } from './control/member-handlers.ts';
 import { openPlanStore } from './control/plan-store.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
@@ -21,6 +25,7 @@ import { snapshotHandlers } from './control/snapshot-handlers.ts';
 import { openMonitor } from './monitoring/monitor.ts';
 import { listenerState, openMonitoring } from './monitoring/open-monitoring.ts';
 import { openStateProbe } from './monitoring/state-probe.ts';
+import { openAgentList } from './peers/known-agents.ts';
 import { openCopies } from './open-copies.ts';
 import { openTestRestores } from './open-test-restores.ts';
 import { openLocalParts, type LocalParts } from './open-local-parts.ts';
@@ -28,29 +33,60 @@ import { openMembership } from './open-membership.ts';
 import { openRestores } from './open-restores.ts';
 import { scheduleTestRestores, stopForRestores } from './scheduled-test-restores.ts';
 import { openOffsite } from './open-offsite.ts';
+import { runningWork } from './reload/running-work.ts';
 import { scheduleSnapshots } from './scheduled-snapshots.ts';
-import { agentStatus } from './status.ts';
 import { watchCluster } from './watch-cluster.ts';
 
 /** Time limit for closing each part. The sum must stay below `TimeoutStopSec` of the unit. */
 const CLOSE_GRACE_MS = 20_000;
 
+export interface Agent {
+  /** Names the work that `closeForReload` would interrupt, if there is any. */
+  runningWork(): string | undefined;
+  /**
+   * Closes all parts, so that the same process can open them again. etcd keeps running. Returns false, and closes
+   * nothing, if work has begun.
+   */
+  closeForReload(): Promise<boolean>;
+  /** Closes all parts. Stops etcd if `onAgentStop` is `stop`. */
+  stop(): Promise<void>;
+}
+
 /**
  * Starts the agent. If a part fails to start, closes all parts that are already open. Reads interrupted operations from
  * disk before it opens any listener or schedule.
  */
-export async function startAgent(options: AgentOptions): Promise<{ stop(): Promise<void> }> {
+export async function startAgent(options: AgentOptions): Promise<Agent> {
   const opened = new ShutdownStack(CLOSE_GRACE_MS);
   try {
-    await open(options, opened);
-    return { stop: () => opened.closeAll() };
+    const { parts, control } = await open(options, opened);
+    const work = (): string | undefined => runningWork(parts, control);
+    return {
+      runningWork: work,
+      closeForReload: async () => {
+        parts.operations.guards.add(refuseOperation);
+        await parts.operations.opened();
+        if (work() === undefined) await opened.closeAll('reload');
+        else parts.operations.guards.delete(refuseOperation);
+        return opened.isEmpty;
+      },
+      stop: () => opened.closeAll('stop'),
+    };
   } catch (error) {
-    await opened.closeAll();
+    await opened.closeAll(options.isReload ? 'reload' : 'stop');
     throw error;
   }
 }
 
-async function open(options: AgentOptions, opened: ShutdownStack): Promise<void> {
+/** Other hosts try again, because the error is retryable. */
+function refuseOperation(): never {
+  throw new AgentError('CANCELLED', 'the agent is applying a new configuration');
+}
+
+async function open(
+  options: AgentOptions,
+  opened: ShutdownStack,
+): Promise<{ readonly parts: AgentParts; readonly control: ControlServer }> {
   const { config, log, signal } = options;
   const { stateDir } = config.agent;
   await mkdir(stateDir, { recursive: true, mode: 0o700 });
@@ -58,7 +94,8 @@ async function open(options: AgentOptions, opened: ShutdownStack): Promise<void>
   const lock = await lockDirectory(stateDir);
   opened.onClose('lock', () => lock.close());
   const local = await openLocalParts(options, opened);
-  const base = { ...local, testRestores: await openTestRestores(options, local, opened) };
+  const testRestores = await openTestRestores(options, local, opened);
+  const base = { ...local, testRestores, agentList: await openAgentList(options, local, opened) };
   const { operations, methods, mesh } = await openRestores(options, base, opened);
   signal.throwIfAborted();
   openCopies(options, { ...base, operations, methods, mesh }, opened);
@@ -66,7 +103,7 @@ async function open(options: AgentOptions, opened: ShutdownStack): Promise<void>
   const membership = openMembership(options, base, { operations, methods, mesh }, opened);
   const running = { ...base, operations, mesh, ...membership, call: methods.call, verifyStateWritable };
   const parts = await openServices(options, running, opened);
-  methods.serve(doctorMethods(parts, options.environment));
+  methods.serve({ ...doctorMethods(parts, options.environment), ...summaryMethods(parts) });
   const plans = await openPlanStore(stateDir, base.clock);
   const backgroundSaves = new BackgroundSaves(parts);
   opened.onClose('background saves', () => backgroundSaves.close());
@@ -75,15 +112,17 @@ async function open(options: AgentOptions, opened: ShutdownStack): Promise<void>
     socketPath: config.agent.controlSocket,
     ...(config.agent.controlSocketGroup === undefined ? {} : { group: config.agent.controlSocketGroup }),
     handlers: {
-      status: async (_params, context) => await agentStatus(parts, context.signal),
       ...snapshotHandlers(parts, (skipUnchanged, client) => backgroundSaves.start(skipUnchanged, client)),
       ...offsiteHandlers(parts),
       ...retentionHandlers(parts),
+      ...statusHandlers(parts),
       ...restoreHandlers(parts, plans),
       ...testRestoreHandlers(parts),
       ...doctorHandlers(parts, options.environment),
       ...memberHandlers(parts),
+      ...idHandlers(parts),
       ...auditHandlers(parts),
+      ...inviteHandler(parts),
     },
     log,
   });
@@ -97,13 +136,14 @@ async function open(options: AgentOptions, opened: ShutdownStack): Promise<void>
       'restore.tool is ignored: restores need no tool. Remove this key',
     );
   log.info({ release: base.release, configFile: options.configFile }, 'agent is ready');
+  return { parts, control };
 }
 
 /** Opens the background services: the schedules, the cluster watch and the monitor. */
 async function openServices(
   options: AgentOptions,
   base: LocalParts &
-    Pick<AgentParts, 'testRestores' | 'operations' | 'mesh' | 'fence' | 'joins' | 'call'> & {
+    Pick<AgentParts, 'testRestores' | 'agentList' | 'operations' | 'mesh' | 'fence' | 'joins' | 'call'> & {
       readonly verifyStateWritable: () => Promise<void>;
     },
   opened: ShutdownStack,
@@ -116,6 +156,7 @@ async function openServices(
     offsite: openOffsite({ ...base, config, log }, options, opened),
     startedAt: new Date(base.clock.now()).toISOString(),
     underWay: {},
+    activity: await ActivityLog.open({ stateDir: config.agent.stateDir, clock: base.clock, log }),
     tally: { failedVerifications: 0 },
     log,
   };
@@ -163,8 +204,8 @@ async function notifyReady(
     clock: systemClock,
     log,
   });
-  opened.onClose('notifier', async () => {
-    await notifier.stopping();
+  opened.onClose('notifier', async (ending) => {
+    await (ending === 'reload' ? notifier.reloading() : notifier.stopping());
     await notifier.close();
   });
   await notifier.ready();

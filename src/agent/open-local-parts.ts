@@ -2,7 +2,7 @@ import { AuditLog } from '../audit/audit-log.ts';
 import { createBackup, type Backup, type BackupOptions } from '../backup/take-snapshot.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import { readRelease } from '../base/release.ts';
-import type { ShutdownStack } from './shutdown-stack.ts';
+import type { Ending, ShutdownStack } from './shutdown-stack.ts';
 import type { Config } from '../config/config-schema.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client.ts';
 import { HistoryStore } from '../history/history-store.ts';
@@ -67,7 +67,9 @@ export async function openLocalParts(
   const joinStore = await openJoinStore(config, clock, signal);
   const { refuseStart, ...start } = openStartGuard({ config, environment }, history, catalog);
   const supervisor = await openSupervisor(supervisorOptions(config, refuseStart), { clock, log }, signal);
-  opened.onClose('supervisor', () => supervisor.close());
+  // An agent that must stop during a reload does not open the supervisor again.
+  const mayLeaveEtcd = (ending: Ending): boolean => ending === 'reload' && !signal.aborted;
+  opened.onClose('supervisor', (ending) => supervisor.close({ leaveEtcd: mayLeaveEtcd(ending) }));
   const applyLog = logApplier({
     launch: etcdLaunch(config, environment.path),
     buildMember: memberBuilder(threadProgram),

@@ -30,8 +30,10 @@ import type { Mesh } from '../mesh/mesh.ts';
 import type { Log } from '../observe/log.ts';
 import type { Operations } from '../restore/operations.ts';
 import type { AgentOptions } from './agent-options.ts';
+import type { AgentParts } from './agent-parts.ts';
 import { joinEtcdOptions } from './join-etcd-options.ts';
 import type { LocalParts } from './open-local-parts.ts';
+import { openAgentExchange } from './peers/known-agents.ts';
 import { unitUsesConfiguredData } from './open-start-guard.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import { requireConfiguredEtcd } from './require-configured-etcd.ts';
@@ -57,7 +59,7 @@ export interface Membership {
  */
 export function openMembership(
   options: AgentOptions,
-  base: LocalParts,
+  base: LocalParts & Pick<AgentParts, 'agentList'>,
   running: Running,
   opened: ShutdownStack,
 ): Membership {
@@ -66,6 +68,7 @@ export function openMembership(
   const { operations, methods } = running;
   const identity = (signal: AbortSignal) => localIdentity(config.etcd, signal);
   const gossip = new HistoryExchange({ history, identity, call: methods.call, log });
+  const agents = openAgentExchange(base.agentList, methods, log);
   const joins = openJoins(options, base, running);
   const isBound = (): boolean => operations.boundBy !== undefined || joins.unfinished !== undefined;
   const fence = new FenceController({
@@ -92,7 +95,7 @@ export function openMembership(
       return answer;
     },
   });
-  operations.guards.push(() => {
+  operations.guards.add(() => {
     if (!joins.isRunning) return;
     const message = `${config.agent.name} is rejoining its cluster (${joins.unfinished?.plan.id ?? ''})`;
     throw new AgentError('OPERATION_IN_PROGRESS', message);
@@ -106,6 +109,7 @@ export function openMembership(
     const isWaiting = !isBound() && (await settle(signal));
     const links = running.mesh.links().filter(({ state }) => state === 'connected');
     await gossip.exchange(links, signal);
+    await agents?.exchange(links, signal);
     await fence.reconcile(signal);
     return isWaiting;
   };

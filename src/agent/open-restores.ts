@@ -1,7 +1,6 @@
 import { crashPoints } from '../base/crash-point.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 import { findDifferences } from '../discovery/find-differences.ts';
-import type { TestRestores } from '../test-restore/test-restores.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
 import { askForOutcomes } from '../restore/ask-for-outcome.ts';
@@ -12,6 +11,7 @@ import { memberBuilder } from '../restored-member/member-builder.ts';
 import { sweepStaging } from '../restore/set-aside.ts';
 import type { Catalog } from '../snapshot/catalog.ts';
 import type { AgentOptions } from './agent-options.ts';
+import type { AgentParts } from './agent-parts.ts';
 import { testRestoreFactory } from './open-test-restores.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { PeerCallAudit } from './peer-call-audit.ts';
@@ -27,7 +27,7 @@ interface Restores {
 /** Reads the journals, opens the mesh, then continues the operations that this host coordinates. */
 export async function openRestores(
   options: AgentOptions,
-  base: LocalParts & { readonly testRestores: TestRestores },
+  base: LocalParts & Pick<AgentParts, 'testRestores' | 'agentList'>,
   opened: ShutdownStack,
 ): Promise<Restores> {
   const { config, environment, threadProgram, log } = options;
@@ -64,8 +64,10 @@ export async function openRestores(
     'member.copy': async (_peer, _params, signal) =>
       (await backup.copy({ trigger: 'restore' }, signal)).manifest,
   });
+  const { agentList } = base;
   const mesh = await openMesh({
     ...meshOptions(config, { journalId, release }),
+    ...(agentList === undefined ? {} : { admit: (host) => agentList.admit(host) }),
     clock,
     log,
     onRequest: (peer, method, params, signal) => methods.answer(peer, method, params, signal),

@@ -1,12 +1,12 @@
 import { systemClock } from '../base/clock.ts';
-import type { ThreadProgram } from '../base/run-in-thread.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import { takeEnvironment } from '../config/environment.ts';
-import { loadConfig } from '../config/load-config.ts';
-import { createLogger } from '../observe/logger.ts';
-import { validateCron } from '../schedule/validate-cron.ts';
-import { startAgent } from './agent.ts';
-import { ConfigInForce } from './config-in-force.ts';
+import type { AgentOptions } from './agent-options.ts';
+import { startAgent, type Agent } from './agent.ts';
+import { sleepUnlessAborted } from '../mesh/time-limit.ts';
 import { keepYoungGenerationSmall, disableIncrementalMarking } from './garbage-collection.ts';
+import { ConfigInForce } from './reload/config-in-force.ts';
+import { ReloadRequests } from './reload/reload-requests.ts';
 
 export interface RunAgentOptions {
   readonly configFile: string;
@@ -15,48 +15,82 @@ export interface RunAgentOptions {
   readonly remoteProgram: ThreadProgram;
   /** Aborted when the agent must stop. */
   readonly signal: AbortSignal;
-  /** Registers the function that reads the configuration again. */
-  readonly onReload: (reload: () => Promise<void>) => void;
+  /** Registers the function that applies a changed configuration. */
+  readonly onReload: (reload: () => void) => void;
 }
 
+/** Everything except the settings. */
+type Surroundings = Omit<AgentOptions, 'config' | 'configInForce' | 'log' | 'isReload'>;
+
+const IDLE_CHECK_MS = 500;
+/** Between two reloads, because peers can cause them. */
+const RELOAD_PAUSE_MS = 3000;
+
 /**
- * Runs the agent until the signal is aborted.
+ * Runs the agent until the signal is aborted. After a change of the configuration, closes all parts and opens them again
+ * in the same process.
  *
  * @returns The exit status.
  * @throws {AgentError} if the agent cannot start. All parts are closed again.
  */
-export async function runAgent({
-  configFile,
-  threadProgram,
-  remoteProgram,
-  signal,
-  onReload,
-}: RunAgentOptions): Promise<number> {
+export async function runAgent({ onReload, ...options }: RunAgentOptions): Promise<number> {
   disableIncrementalMarking();
   keepYoungGenerationSmall();
-  const environment = takeEnvironment();
-  const config = await loadConfig(configFile, { scheduleProblem: validateCron });
-  const log = createLogger({ level: config.agent.logLevel, name: config.agent.name });
-  const configInForce = new ConfigInForce({ config, configFile, log, clock: systemClock });
-  onReload(configInForce.reload);
-  const agent = await startAgent({
-    config,
-    configFile,
-    configInForce,
-    environment,
-    threadProgram,
-    remoteProgram,
-    log,
-    signal,
-  });
-  await new Promise<void>((resolve) => {
-    if (signal.aborted) resolve();
-    signal.addEventListener('abort', () => {
-      resolve();
-    });
-  });
-  log.info({}, 'agent is stopping');
+  const requests = new ReloadRequests(options.signal);
+  const surroundings = { ...options, environment: takeEnvironment(), reload: requests.add };
+  onReload(requests.add);
+  let settings = await ConfigInForce.read({ configFile: options.configFile, clock: systemClock });
+  let agent = await start(surroundings, settings, false);
+  while (await requests.next()) {
+    const found = await settings.readAgain();
+    if (found === undefined || !(await closeWhenIdle(agent, settings, requests))) continue;
+    ({ agent, settings } = await startAgain(surroundings, found, settings));
+    await sleepUnlessAborted(systemClock, RELOAD_PAUSE_MS, options.signal);
+  }
+  settings.log.info({}, 'agent is stopping');
   await agent.stop();
-  log.flush();
+  settings.log.flush();
   return 0;
+}
+
+async function start(surroundings: Surroundings, settings: ConfigInForce, isReload: boolean): Promise<Agent> {
+  const { config, log } = settings;
+  return await startAgent({ ...surroundings, config, log, configInForce: settings, isReload });
+}
+
+/** Waits for running work, then closes the agent. Returns false if there is a new request, or the agent must stop. */
+async function closeWhenIdle(
+  agent: Agent,
+  { log }: ConfigInForce,
+  requests: ReloadRequests,
+): Promise<boolean> {
+  let waitsFor: string | undefined;
+  while (!requests.isInterrupted) {
+    const work = agent.runningWork();
+    if (work === undefined && (await agent.closeForReload())) return true;
+    if (work !== undefined && work !== waitsFor)
+      log.info({ waitsFor: work }, 'the new configuration waits for running work');
+    waitsFor = work;
+    await systemClock.sleep(IDLE_CHECK_MS);
+  }
+  return false;
+}
+
+/**
+ * Starts the agent with new settings. If that fails, starts it with the old ones.
+ *
+ * @throws {AgentError} if the old ones do not work any more either.
+ */
+async function startAgain(
+  surroundings: Surroundings,
+  found: ConfigInForce,
+  old: ConfigInForce,
+): Promise<{ readonly agent: Agent; readonly settings: ConfigInForce }> {
+  try {
+    return { agent: await start(surroundings, found, true), settings: found };
+  } catch (error) {
+    if (surroundings.signal.aborted) throw error;
+    old.log.error({ err: error }, 'the agent cannot start with the new configuration; the old settings stay');
+    return { agent: await start(surroundings, old, true), settings: old };
+  }
 }

@@ -3,7 +3,10 @@ import { startSchedule, type Schedule } from '../schedule/start-schedule.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { trackSnapshot } from './control/snapshot-handlers.ts';
 
-type Parts = Pick<AgentParts, 'config' | 'backup' | 'operations' | 'underWay' | 'tally' | 'clock' | 'log'>;
+type Parts = Pick<
+  AgentParts,
+  'config' | 'backup' | 'operations' | 'underWay' | 'activity' | 'tally' | 'clock' | 'log'
+>;
 
 /** Starts the snapshot schedule. Returns `undefined` if none is configured. */
 export async function scheduleSnapshots(parts: Parts): Promise<Schedule | undefined> {

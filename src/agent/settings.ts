@@ -10,6 +10,7 @@ import type { LoginSettings } from '../etcd/read-login.ts';
 import type { MeshOptions } from '../mesh/mesh-options.ts';
 import type { HostIdentity } from '../restore/inspect-host.ts';
 import type { OperationsOptions } from '../restore/operations-options.ts';
+import type { KeepPolicy } from '../snapshot/keep-rules.ts';
 import type { RetentionRule } from '../snapshot/retention.ts';
 import type { SupervisorOptions } from '../supervisor/open-supervisor.ts';
 import type { Supervisor } from '../supervisor/supervisor.ts';
@@ -140,11 +141,12 @@ export function settingsCheck(config: Config, supervisor: Supervisor): SettingsC
 
 /** Which snapshots of this host and of others to keep. */
 export function retentionSettings({ snapshots }: Config): Pick<RetentionRule, 'keep' | 'keepReceived'> {
-  const { within, ...counts } = snapshots.keep;
-  return {
-    keep: { ...counts, ...(within === undefined ? {} : { withinMs: givenTimeSpanMs(within) }) },
-    keepReceived: 1,
-  };
+  return { keep: keepPolicyOf(snapshots.keep), keepReceived: 1 };
+}
+
+/** Converts the rules of `snapshots.keep` or `snapshots.offsite.keep`. */
+export function keepPolicyOf({ within, ...counts }: Config['snapshots']['keep']): KeepPolicy {
+  return { ...counts, ...(within === undefined ? {} : { withinMs: givenTimeSpanMs(within) }) };
 }
 
 function givenTimeSpanMs(text: string): number {

@@ -27,12 +27,12 @@ export function commandsAfterFinish(
         ? []
         : [`systemctl enable ${unit}  # on ${agent}, where etcd will not start at the next boot`],
     ),
-    `lifeboat restore clean ${id}  # on each host, after you checked the cluster; deletes the set-aside data`,
     ...(place?.kind === 'newest' && canUndo(decided)
       ? [
           `${undoCommand(id)}  # if the cluster is not good; returns to the set-aside data and loses all later writes`,
         ]
       : []),
+    `lifeboat restore clean ${id}  # on each host, after you checked the cluster; deletes the set-aside data`,
   ];
 }
 

@@ -2,7 +2,8 @@ import type { Generation } from '../formats/generation.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { assessLoss } from './assess-loss.ts';
 import type { HostEvidence } from './evidence.ts';
-import { measuredLoss, type MeasuredLoss } from './loss-text.ts';
+import type { MeasuredLoss } from './loss-text.ts';
+import { measuredLoss } from './measured-loss.ts';
 import { findNewestData } from './newest-data.ts';
 
 interface StoppedCluster {

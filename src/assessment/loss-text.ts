@@ -1,18 +1,8 @@
 import { formatCount } from '../base/units.ts';
 import type { PlanMeasurement } from '../formats/restore-plan.ts';
-import type { Loss } from './assess-loss.ts';
 
 /** The loss as the fields of a plan. */
 export type MeasuredLoss = Pick<PlanMeasurement, 'lostRevisions' | 'lostAtMost' | 'lossUnknown'>;
-
-/** Returns the loss as the fields of a plan. Without known loss, an unknown loss is not reported as 0. */
-export function measuredLoss({ known, atMost }: Loss): MeasuredLoss {
-  const isUnknown = known === undefined || (known === 0 && 'unknown' in atMost);
-  return {
-    ...(isUnknown ? {} : { lostRevisions: known }),
-    ...('unknown' in atMost ? { lossUnknown: atMost.unknown } : { lostAtMost: atMost.value }),
-  };
-}
 
 /** For example `at least 170 revisions (h3 is unreachable)`. */
 export function lossText(loss: MeasuredLoss): string {

@@ -1,11 +1,13 @@
 import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand } from './commands.ts';
 import { majorityOf } from '../base/majority.ts';
+import { shownHash } from '../base/shown-hash.ts';
 import type { Proposal, RestorePlan } from '../formats/restore-plan.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import { hasDataOf, memberIdOf, servingHosts, type ClusterEvidence, type HostEvidence } from './evidence.ts';
 import { isLogReplaced } from './assess-loss.ts';
-import { lossText, measuredLoss } from './loss-text.ts';
+import { lossText } from './loss-text.ts';
+import { measuredLoss } from './measured-loss.ts';
 import type { NewestData } from './newest-data.ts';
 import { quorumOfMember } from './member-quorum.ts';
 import { urlsOfOtherMembers } from './other-members.ts';
@@ -113,7 +115,9 @@ function saveFirst(
 ): Proposal[] {
   const host = hosts.find(({ agent }) => agent === newest?.agent);
   if (newest === undefined || host === undefined) return [];
-  if (plan !== undefined && hasNewestData(plan, clusterId, newest)) return [];
+  const isSaved =
+    plan === undefined ? hasSnapshot(hosts, clusterId, newest) : hasNewestData(plan, clusterId, newest);
+  if (isSaved) return [];
   const { agent } = host;
   const { atMost } = newest;
   const loss = measuredLoss({
@@ -133,6 +137,19 @@ function saveFirst(
         : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
     },
   ];
+}
+
+/** Whether a restore from a stored snapshot needs no special options, and loses nothing that is known. */
+function hasSnapshot(
+  hosts: readonly HostEvidence[],
+  clusterId: string | undefined,
+  newest: NewestData,
+): boolean {
+  return hosts
+    .flatMap(({ snapshots }) => snapshots)
+    .filter(({ grade }) => grade === 'hashed' || grade === 'booted')
+    .filter((snapshot) => snapshot.clusterId === clusterId && snapshot.revision >= newest.revision)
+    .some((snapshot) => !isLogReplaced(snapshot, clusterId, newest));
 }
 
 function hasNewestData(
@@ -168,7 +185,7 @@ function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
       what: `restore from snapshot ${id} (revision ${revision}, ${origin})`,
       loss: lossText(measured),
       ...(lostRevisions === undefined ? {} : { lostRevisions }),
-      command: `lifeboat restore run --confirm ${hash}`,
+      command: `lifeboat restore run --confirm ${shownHash(hash)}`,
     },
   ];
 }

@@ -18,6 +18,9 @@ export interface ControlServerOptions {
 }
 
 export interface ControlServer {
+  /** The methods of the open requests. */
+  readonly runningMethods: readonly string[];
+
   /**
    * Aborts open requests, closes the server and removes the socket file. Resolves within a second.
    */
@@ -41,7 +44,7 @@ const CLOSE_GRACE_MS = 500;
 export async function openControlServer(options: ControlServerOptions): Promise<ControlServer> {
   const { handlers, log, clock = systemClock } = options;
   const stop = new AbortController();
-  const open = new Set<Promise<void>>();
+  const open = new Map<Promise<void>, string>();
   const server = createServer({
     headersTimeout: HEADERS_TIMEOUT_MS,
     requestTimeout: REQUEST_TIMEOUT_MS,
@@ -58,17 +61,20 @@ export async function openControlServer(options: ControlServerOptions): Promise<
     }).finally(() => {
       open.delete(handling);
     });
-    open.add(handling);
+    open.set(handling, (request.url ?? '').replace('/v1/', ''));
   });
   await listenOnSocketFile(server, options);
   return {
+    get runningMethods() {
+      return [...open.values()];
+    },
     close: async () => {
       const closed = once(server, 'close');
       server.close();
       stop.abort(new AgentError('CANCELLED', 'the agent is stopping'));
       const grace = new AbortController();
       await Promise.race([
-        Promise.all(open),
+        Promise.all(open.keys()),
         clock.sleep(CLOSE_GRACE_MS, grace.signal).catch(() => undefined),
       ]);
       grace.abort();

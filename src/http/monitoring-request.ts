@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { asAgentError } from '../base/agent-error.ts';
 import type { Check } from '../formats/control.ts';
 import type { Log } from '../observe/log.ts';
+import type { Subscribe } from './event-stream.ts';
 
 /** The data for the monitoring listener. Each method must limit its own duration. */
 export interface MonitoringView {
@@ -10,6 +11,15 @@ export interface MonitoringView {
   /** Checks whether this host can start a restore. */
   readiness(): Promise<readonly Check[]>;
   metrics(): Promise<{ readonly contentType: string; readonly text: string }>;
+  /** The files of the page, by path. */
+  readonly page: ReadonlyMap<string, PageFile>;
+  /** The states of the cluster as JSON, for the page. */
+  readonly subscribe: Subscribe;
+}
+
+export interface PageFile {
+  readonly contentType: string;
+  readonly body: Buffer;
 }
 
 type Route = (view: MonitoringView, form: ProbeForm) => Promise<MonitoringResponse>;
@@ -18,6 +28,8 @@ interface ProbeForm {
   readonly verbose: boolean;
   readonly json: boolean;
 }
+
+export const EVENTS_PATH = '/events';
 
 const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
@@ -29,7 +41,16 @@ const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ],
   ['/healthz', async (view, form) => reportChecks('healthz', await view.health(), form)],
   ['/readyz', async (view, form) => reportChecks('readyz', await view.readiness(), form)],
+  // The server streams the events itself, up to its limit of viewers.
+  [EVENTS_PATH, () => Promise.resolve(plainText(503, 'too many viewers are connected'))],
 ]);
+
+/** The page loads only its own files, and no other page can embed it. */
+const PAGE_HEADERS = {
+  'content-security-policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  'referrer-policy': 'no-referrer',
+};
 
 const METHODS = ['GET', 'HEAD'];
 
@@ -41,8 +62,9 @@ export async function handleMonitoringRequest(
 ): Promise<MonitoringResponse> {
   const { method = '', headers, url = '' } = request;
   const { path, query } = splitUrl(url);
-  const route = ROUTES.get(path);
-  if (route === undefined) return plainText(404, `unknown path. Available: ${[...ROUTES.keys()].join(', ')}`);
+  const route = ROUTES.get(path) ?? pageRoute(view.page.get(path));
+  if (route === undefined)
+    return plainText(404, `unknown path. Available: ${['/', ...ROUTES.keys()].join(', ')}`);
   if (!METHODS.includes(method)) {
     return { ...plainText(405, 'only GET and HEAD are supported'), headers: { allow: METHODS.join(', ') } };
   }
@@ -55,6 +77,15 @@ export async function handleMonitoringRequest(
     log.warn({ err: error, path }, 'monitoring request failed');
     return plainText(503, `${code}: ${message}`);
   }
+}
+
+function pageRoute(file: PageFile | undefined): Route | undefined {
+  if (file === undefined) return undefined;
+  return () => Promise.resolve({ status: 200, ...file, headers: PAGE_HEADERS });
+}
+
+export function pathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {
+  return splitUrl(url).path;
 }
 
 /**
@@ -73,7 +104,7 @@ function hasBody(headers: IncomingMessage['headers']): boolean {
 interface MonitoringResponse {
   readonly status: 200 | 404 | 405 | 413 | 503;
   readonly contentType: string;
-  readonly body: string;
+  readonly body: string | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
 }
 

@@ -2,7 +2,9 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { AgentError, messageOf } from '../base/agent-error.ts';
 import type { Log } from '../observe/log.ts';
-import { handleMonitoringRequest, type MonitoringView } from './monitoring-request.ts';
+import { streamEvents } from './event-stream.ts';
+import { hasForeignName } from './foreign-name.ts';
+import { EVENTS_PATH, handleMonitoringRequest, pathOf, type MonitoringView } from './monitoring-request.ts';
 
 export interface MonitoringServerOptions {
   readonly listen: { readonly host: string; readonly port: number };
@@ -15,7 +17,9 @@ export interface MonitoringServer {
   close(): Promise<void>;
 }
 
-const MAX_CONNECTIONS = 32;
+/** Viewers of the page. */
+const MAX_EVENT_STREAMS = 100;
+const MAX_CONNECTIONS = MAX_EVENT_STREAMS + 32;
 const MAX_HEADER_BYTES = 8 * 1024;
 const HEADERS_TIMEOUT_MS = 5000;
 /** Also applies to a client that does not read the response. */
@@ -23,8 +27,8 @@ const SOCKET_TIMEOUT_MS = 30_000;
 const KEEP_ALIVE_MS = 5000;
 
 /**
- * Opens the read-only listener for `/metrics`, `/healthz` and `/readyz`. It uses plain HTTP without
- * authentication and supports only GET and HEAD.
+ * Opens the read-only listener for the web page, `/metrics`, `/healthz` and `/readyz`. It uses plain
+ * HTTP without authentication and supports only GET and HEAD.
  *
  * @throws {AgentError} `MONITORING_UNAVAILABLE` if it cannot listen on the address. Nothing stays
  *   open then.
@@ -40,11 +44,9 @@ export async function openMonitoringServer(options: MonitoringServerOptions): Pr
   });
   server.maxConnections = MAX_CONNECTIONS;
   server.timeout = SOCKET_TIMEOUT_MS;
+  const streams = { open: 0 };
   server.on('request', (request, response) => {
-    respond(request, response, options).catch((error: unknown) => {
-      options.log.error({ err: error }, 'monitoring response failed');
-      response.destroy();
-    });
+    serve(request, response, options, streams);
   });
   // Reject requests with a body immediately, without "100 Continue".
   server.on('checkContinue', (request, response) => {
@@ -71,6 +73,36 @@ export async function openMonitoringServer(options: MonitoringServerOptions): Pr
       await closed;
     },
   };
+}
+
+function serve(
+  request: IncomingMessage,
+  response: ServerResponse,
+  options: MonitoringServerOptions,
+  streams: { open: number },
+): void {
+  // A client that sends the next request before it reads this response could fill the memory.
+  if (response.socket === null) {
+    request.socket.destroy();
+    return;
+  }
+  const { view, log } = options;
+  const path = pathOf(request);
+  if ((path === EVENTS_PATH || view.page.has(path)) && hasForeignName(request)) {
+    response.writeHead(403, { 'content-type': 'text/plain', connection: 'close' });
+    response.end('open this page by an IP address, or as localhost\n');
+  } else if (request.method === 'GET' && path === EVENTS_PATH && streams.open < MAX_EVENT_STREAMS) {
+    streams.open += 1;
+    response.on('close', () => {
+      streams.open -= 1;
+    });
+    streamEvents(request, response, view.subscribe);
+  } else {
+    respond(request, response, options).catch((error: unknown) => {
+      log.error({ err: error }, 'monitoring response failed');
+      response.destroy();
+    });
+  }
 }
 
 async function respond(

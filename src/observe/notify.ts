@@ -32,6 +32,8 @@ export interface Notifier {
   ready(): Promise<void>;
   /** Sets the line in `systemctl status`. Failures are only logged. */
   status(text: string): Promise<void>;
+  /** Sends a ping before a reload, which must then end within the watchdog interval. Failures are only logged. */
+  reloading(): Promise<void>;
   /** Reports that the agent is stopping. Pings continue until `close`. */
   stopping(): Promise<void>;
   /** Stops the pings. */
@@ -46,7 +48,7 @@ export function createNotifier(options: NotifierOptions): Notifier {
   const { log, notifySocket, watchdogUsec } = options;
   if (notifySocket === undefined) {
     const nothing = (): Promise<void> => Promise.resolve();
-    return { ready: nothing, status: nothing, stopping: nothing, close: nothing };
+    return { ready: nothing, status: nothing, reloading: nothing, stopping: nothing, close: nothing };
   }
   const closing = new AbortController();
   let pinging: Promise<void> = Promise.resolve();
@@ -70,6 +72,7 @@ export function createNotifier(options: NotifierOptions): Notifier {
       if (watchdogUsec !== undefined) pinging = pingUntil(closing.signal, watchdogUsec / 2000, options, send);
     },
     status: (text) => sendOrLog(`STATUS=${oneLine(text)}`),
+    reloading: () => sendOrLog('WATCHDOG=1'),
     stopping: () => sendOrLog('STOPPING=1'),
     close: async () => {
       closing.abort();

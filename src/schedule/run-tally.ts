@@ -1,5 +1,5 @@
 import { asAgentError } from '../base/agent-error.ts';
-import { MAX_CLOCK_DIFFERENCE_MS } from '../base/clock.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../base/age.ts';
 import type { ScheduleRecord } from '../formats/schedule-record.ts';
 
 // Pure functions that update a schedule record. Times are in milliseconds since the epoch.

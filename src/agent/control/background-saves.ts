@@ -5,7 +5,7 @@ import type { ControlContext } from '../../http/control-handlers.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { saveResult, trackSnapshot } from './snapshot-handlers.ts';
 
-type Parts = Pick<AgentParts, 'backup' | 'catalog' | 'underWay' | 'tally' | 'log'>;
+type Parts = Pick<AgentParts, 'backup' | 'catalog' | 'underWay' | 'activity' | 'tally' | 'log'>;
 
 /** Verifies snapshots after their command has ended, and after a restart of the agent. */
 export class BackgroundSaves {

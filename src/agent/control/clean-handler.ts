@@ -1,3 +1,4 @@
+import { quorumOfMember } from '../../assessment/member-quorum.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { ControlParams, ControlResult } from '../../formats/control.ts';
@@ -5,6 +6,7 @@ import type { ControlHandlers } from '../../http/control-handlers.ts';
 import { decideClean, type CleanChoice, type SetAside } from '../../restore/decide-clean.ts';
 import { findSetAside, removeSetAside } from '../../restore/set-aside.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import { agentStatus } from '../status.ts';
 
 type Input = ControlParams<'restore.clean'>;
 type Item = ControlResult<'restore.clean'>['items'][number];
@@ -29,13 +31,13 @@ async function clean(
 ): Promise<ControlResult<'restore.clean'>> {
   const { config, clock } = parts;
   const { operation, confirmed, olderThanMs = config.restore.keepSetAsideDays * DAY_MS } = input;
-  if (confirmed !== undefined) requireNoOperation(parts);
+  if (confirmed !== undefined) {
+    requireNoOperation(parts);
+    await requireQuorum(parts, signal);
+  }
   const { dataDir, walDir } = config.etcd;
   const directories = [dataDir, ...(walDir === undefined ? [] : [walDir])];
   const found = await findSetAside(directories, signal, parts.operations.known.releasedIds);
-  if (operation !== undefined && !found.some((item) => item.operation === operation)) {
-    throw new AgentError('SET_ASIDE_UNKNOWN', `${config.agent.name} has no set-aside data from ${operation}`);
-  }
   const named = operation === undefined ? {} : { operation };
   const choices = decideClean(found, { ...named, olderThanMs, nowMs: clock.now() });
   if (confirmed === undefined) return { olderThanMs, items: itemsOf(choices, 'removable') };
@@ -54,6 +56,14 @@ function requireNoOperation({ operations, joins, config }: AgentParts): void {
     'OPERATION_IN_PROGRESS',
     `operation ${unfinished} has not ended on ${config.agent.name}`,
   );
+}
+
+/** While the cluster does not work, the set-aside data can be its last copy. */
+async function requireQuorum(parts: AgentParts, signal: AbortSignal): Promise<void> {
+  const { agent, etcd } = await agentStatus(parts, signal);
+  if (quorumOfMember(etcd) === 'yes') return;
+  const message = `${agent} cannot confirm that the cluster works, and this data can be its last copy`;
+  throw new AgentError('MEMBER_NO_QUORUM', message);
 }
 
 function requireConfirmed(removable: readonly SetAside[], confirmed: readonly string[]): void {

@@ -13,9 +13,10 @@ export interface PlanStore {
   /**
    * Returns the plan and removes it, because a plan can run only once.
    *
-   * @throws {AgentError} `PLAN_UNKNOWN`, `PLAN_EXPIRED`, `STATE_DAMAGED`.
+   * @param beginning - Of its hash: see `planHashBeginning`.
+   * @throws {AgentError} `PLAN_UNKNOWN`, `ID_AMBIGUOUS`, `PLAN_EXPIRED`, `STATE_DAMAGED`.
    */
-  take(hash: string): Promise<OperationPlan>;
+  take(beginning: string): Promise<OperationPlan>;
 }
 
 /** Older plans are removed, because the situation has changed since. */
@@ -33,7 +34,8 @@ export async function openPlanStore(stateDir: string, clock: Clock): Promise<Pla
       await writeTextDurably(pathOf(plan.hash), JSON.stringify(plan));
       await removeOldest(directory);
     },
-    take: async (hash) => {
+    take: async (beginning) => {
+      const hash = await findHash(directory, beginning);
       const text = await readTextIfPresent(pathOf(hash));
       if (text === undefined)
         throw new AgentError('PLAN_UNKNOWN', `plan ${hash} was not made by this agent, or has already run`);
@@ -49,6 +51,14 @@ export async function openPlanStore(stateDir: string, clock: Clock): Promise<Pla
       );
     },
   };
+}
+
+/** Returns `beginning` if no plan has it. */
+async function findHash(directory: string, beginning: string): Promise<string> {
+  const hashes = (await readdir(directory)).flatMap((name) => /^([0-9a-f]{64})\.json$/.exec(name)?.[1] ?? []);
+  const matches = hashes.filter((hash) => hash.startsWith(beginning));
+  if (matches.length <= 1) return matches[0] ?? beginning;
+  throw new AgentError('ID_AMBIGUOUS', `several plans begin with ${beginning}: ${matches.join(', ')}`);
 }
 
 function parsePlan(text: string): OperationPlan | undefined {

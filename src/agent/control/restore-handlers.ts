@@ -8,11 +8,12 @@ import { outcomesOf } from '../../restore/ask-for-outcome.ts';
 import type { LocalOperation } from '../../restore/local-operation.ts';
 import { isEnded } from '../../restore/phases.ts';
 import { findNewestMember } from '../../restore/find-newest-member.ts';
-import { withActualLoss } from '../../restore/actual-loss.ts';
-import { planOperation, planUndo } from '../../restore/plan-operation.ts';
+import { planOperation, planUndo, type Planner } from '../../restore/plan-operation.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import { withActualLoss, withActualLosses } from './actual-losses.ts';
 import { cleanHandler } from './clean-handler.ts';
 import type { PlanStore } from './plan-store.ts';
+import { withNewerCopy } from './propose-copy.ts';
 import { releaseHandler } from './release-handler.ts';
 
 type RestoreMethod = Extract<keyof ControlHandlers, `restore.${string}`>;
@@ -30,7 +31,8 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
       const { signal, onProgress } = context;
       const snapshot = await snapshotOf(parts, request, context);
       onProgress({ phase: 'collecting facts from all hosts' });
-      const plan = await planOperation(planner(parts), { ...inputOf(request), snapshot }, signal);
+      const input = { ...inputOf(request), snapshot };
+      const plan = await withNewerCopy(parts, () => planOperation(planner(parts), input, signal), signal);
       await plans.keep(plan);
       return plan;
     },
@@ -46,7 +48,7 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
     },
     'restore.watch': async ({ operation }, context) =>
       await follow(parts, operations.get(operation), context),
-    'restore.status': () => Promise.resolve({ operations: operations.views() }),
+    'restore.status': async () => ({ operations: await withActualLosses(parts, operations.views()) }),
     'restore.request': async (request, context) => {
       const operation = operations.get(request.operation);
       await askCoordinator(parts, operation, request, context.signal);
@@ -62,7 +64,8 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
   };
 }
 
-function planner({ config, call, clock, history }: AgentParts) {
+/** What is needed to ask all hosts. */
+export function planner({ config, call, clock, history }: AgentParts): Planner {
   const { name } = config.agent;
   const { rejected = [] } = history.record;
   return {
@@ -177,10 +180,11 @@ async function requireNoCoordinator(
 
 /** Reports each change until the operation has ended on this host. If the client disconnects, the operation continues. */
 async function follow(
-  { operations, call, history }: AgentParts,
+  parts: AgentParts,
   operation: LocalOperation,
   { signal, onProgress }: ControlContext,
 ): Promise<OperationView> {
+  const { operations } = parts;
   const ended = await new Promise<OperationView>((resolve, reject) => {
     const show = (): void => {
       const view = operation.view();
@@ -206,6 +210,5 @@ async function follow(
     if (signal.aborted) stopFollowing();
     else show();
   });
-  const { generations } = history.record;
-  return await withActualLoss(call, operation.plan, { view: ended, generations }, signal);
+  return await withActualLoss(parts, ended);
 }

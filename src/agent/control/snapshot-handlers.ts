@@ -148,19 +148,27 @@ const FAILED_VERIFICATIONS: readonly ErrorCode[] = [
   'SNAPSHOT_DAMAGED',
 ];
 
-/** Runs a snapshot. `lifeboat status` also shows its progress. */
-export async function trackSnapshot<T>(
-  { underWay, tally, log }: Pick<AgentParts, 'underWay' | 'tally' | 'log'>,
+/** Failures that say nothing about the snapshots of this host. */
+const NOT_TRIED: readonly ErrorCode[] = ['CANCELLED', 'SNAPSHOT_RUNNING'];
+
+type Taken = TakenResult | SkippedResult | readonly TakenResult[];
+
+/** Runs a snapshot. `lifeboat status` also shows its progress and its outcome. */
+export async function trackSnapshot<T extends Taken>(
+  { underWay, activity, tally, log }: Pick<AgentParts, 'underWay' | 'activity' | 'tally' | 'log'>,
   onProgress: (progress: Progress) => void,
   take: (report: (progress: Progress) => void) => Promise<T>,
 ): Promise<T> {
   try {
-    return await take((progress) => {
+    const taken = await take((progress) => {
       underWay.snapshot = progress;
       onProgress(progress);
     });
+    for (const each of [taken].flat()) if ('manifest' in each) await activity.add('snapshots');
+    return taken;
   } catch (error) {
     const { code, message } = asAgentError(error);
+    if (!NOT_TRIED.includes(code)) await activity.add('failed');
     if (FAILED_VERIFICATIONS.includes(code)) {
       tally.failedVerifications += 1;
       log.error({ code, problem: message }, 'a new snapshot failed its verification and was not stored');

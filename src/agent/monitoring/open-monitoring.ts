@@ -2,12 +2,15 @@ import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { Check } from '../../formats/control.ts';
 import type { MonitoringView } from '../../http/monitoring-request.ts';
+import { readPageFiles } from '../../http/page-files.ts';
 import { openMonitoringServer, type MonitoringServer } from '../../http/monitoring-server.ts';
 import { sleepUnlessAborted, withTimeLimit } from '../../mesh/time-limit.ts';
 import { METRICS_CONTENT_TYPE, renderMetrics } from '../../observe/metrics.ts';
 import { processSamples } from '../../observe/process-samples.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import { readClusterStatus, readFingerprints, readOperation } from '../control/cluster-handlers.ts';
 import { agentStatus } from '../status.ts';
+import { ClusterWatch } from './cluster-watch.ts';
 import { memoize } from './memoize.ts';
 import { metricSamples } from './metric-samples.ts';
 import type { ListenerState } from './monitor-facts.ts';
@@ -38,7 +41,19 @@ export async function openMonitoring(
   const { clock, config, log, listener } = parts;
   if (listener === undefined) return { close: () => Promise.resolve() };
   const closing = new AbortController();
-  const view = viewOf(parts, verifyStateWritable, closing.signal);
+  const watch = new ClusterWatch({
+    readStatus: (signal) => readClusterStatus(parts, signal),
+    readFingerprints: (signal) => readFingerprints(parts, signal),
+    readOperation: (signal) => readOperation(parts, signal),
+    onOperation: (changed) => parts.operations.onChange(changed),
+    clock,
+    log,
+  });
+  const view = {
+    ...probesOf(parts, verifyStateWritable, closing.signal),
+    page: readPageFiles(),
+    subscribe: watch.subscribe,
+  };
   let server: MonitoringServer | undefined;
   const listen = async (): Promise<void> => {
     try {
@@ -63,16 +78,17 @@ export async function openMonitoring(
     close: async () => {
       closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
       await retrying;
+      await watch.close();
       await server?.close();
     },
   };
 }
 
-function viewOf(
+function probesOf(
   parts: AgentParts,
   verifyStateWritable: () => Promise<void>,
   signal: AbortSignal,
-): MonitoringView {
+): Omit<MonitoringView, 'page' | 'subscribe'> {
   const { clock, monitor } = parts;
   const readStatus = memoize(
     () =>

@@ -5,29 +5,86 @@ import {
   snapshotAheadText,
   type SnapshotAhead,
 } from '../../assessment/find-snapshot-ahead.ts';
+import { formatAge } from '../../base/age.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { damagedSnapshotsText } from '../../snapshot/damaged-snapshots.ts';
 import { FUTURE_DATES_HINT, futureDatesText } from '../../snapshot/dates.ts';
+import { shortIdOf } from '../ids/match-id.ts';
 import { operationBlock } from '../restore/operation-block.ts';
-import type { RunInSession } from '../session.ts';
-import type { Paint } from '../terminal/colour.ts';
+import type { RunInSession, Session } from '../session.ts';
+import { clusterStatusText, nextText } from './cluster-status.ts';
+import { interruptedBy } from '../stop-signals.ts';
+import { paintFor, type Paint } from '../terminal/colour.ts';
+import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
-import { formatAge, formatSnapshotAge, formatTime } from '../terminal/times.ts';
+import { formatSnapshotAge, formatTime } from '../terminal/times.ts';
+
+const CLUSTER_TIMEOUT_MS = 5000;
+/** Each update costs every host about 100 ms of CPU time. */
+const WATCH_INTERVAL_MS = 5000;
 
 /** `lifeboat status` */
 export function addStatusCommand(program: Command, run: RunInSession): void {
   program
     .command('status')
     .description('Show the status of etcd, snapshots, peers and restores')
-    .action((_options: object, command: Command) =>
+    .option('--all', 'show the cluster: each host in one line, and what to do next')
+    .option('--watch', 'like --all, and update the output until you press Ctrl-C')
+    .action((options: { readonly all?: true; readonly watch?: true }, command: Command) =>
       run(command, async (session) => {
-        const nowMs = session.surroundings.clock.now();
-        session.print(await session.call('status', {}), (status, paint) => statusText(status, nowMs, paint));
+        if (options.watch === true) await watchCluster(session);
+        else await (options.all === true ? showCluster(session) : showHost(session));
         return 0;
       }),
     );
+}
+
+async function showCluster(session: Session): Promise<void> {
+  const status = await session.call('cluster.status', {});
+  session.print(status, (_, paint) => clusterStatusText(status, paint));
+}
+
+/** On a terminal, redraws the output in place. The last output stays. */
+async function watchCluster(session: Session): Promise<void> {
+  const { clock, signals, stdoutGone, terminal } = session.surroundings;
+  using interruption = interruptedBy(['SIGINT', 'SIGTERM', 'SIGHUP'], signals);
+  const signal = AbortSignal.any([interruption.signal, stdoutGone]);
+  const isEnded = (): boolean => signal.aborted;
+  const isRedrawn = terminal.stdout.isTTY === true && !session.isJson;
+  const block = isRedrawn ? new LiveBlock(terminal.stdout) : undefined;
+  const paint = paintFor(terminal.stdout);
+  while (!isEnded()) {
+    try {
+      const status = await session.call('cluster.status', {}, { signal });
+      const lines = clusterStatusText(status, paint);
+      if (block === undefined) session.print(status, () => [...lines, '']);
+      else block.show(lines);
+      await clock.sleep(WATCH_INTERVAL_MS, signal);
+    } catch (error) {
+      if (!isEnded()) throw error;
+    }
+  }
+}
+
+async function showHost(session: Session): Promise<void> {
+  const [status, cluster] = await Promise.all([
+    session.call('status', {}),
+    session.isJson ? undefined : askCluster(session),
+  ]);
+  const nowMs = session.surroundings.clock.now();
+  session.print(status, (_, paint) => [
+    ...statusText(status, nowMs, paint),
+    ...(cluster === undefined ? [] : ['', ...nextText(cluster, paint)]),
+  ]);
+}
+
+/** The status of this host must not wait for hosts that hang. */
+async function askCluster(session: Session): Promise<ClusterStatus | undefined> {
+  const signal = AbortSignal.timeout(CLUSTER_TIMEOUT_MS);
+  return await session.call('cluster.status', {}, { signal }).catch(() => undefined);
 }
 
 /** Formats the status of an agent, the most urgent sections first. */
@@ -161,7 +218,7 @@ function snapshotFields(
       'newest verified',
       newestVerified === undefined
         ? 'none'
-        : `${newestVerified.id}, ${formatSnapshotAge(newestVerified, nowMs)}, revision ${formatCount(newestVerified.revision)}, ${newestVerified.grade}`,
+        : `${shortIdOf(newestVerified.id)}, ${formatSnapshotAge(newestVerified, nowMs)}, revision ${formatCount(newestVerified.revision)}, ${newestVerified.grade}`,
     ],
     [
       'WRONG DATE',
@@ -179,11 +236,18 @@ function offsiteFields(
   paint: Paint,
 ): (readonly [string, string | undefined])[] {
   if (offsite === undefined) return [];
-  const { newestAt, problem } = offsite;
+  const { newestAt, running, waiting } = offsite;
   return [
     ['off-site copy', newestAt === undefined ? 'none known' : formatAge(newestAt, nowMs)],
-    ['WAITS', problem && paint('red', problem)],
+    ['off-site now', running && `${progressLine(running)}, last progress ${formatAge(running.at, nowMs)}`],
+    ['WAITS', waiting && paint('red', waiting.problem)],
+    ['waits since', waiting && `${formatAge(waiting.since, nowMs)}, ${nextAttempt(waiting, nowMs)}`],
   ];
+}
+
+function nextAttempt({ nextAttemptAt }: { readonly nextAttemptAt: string }, nowMs: number): string {
+  const waitMs = Date.parse(nextAttemptAt) - nowMs;
+  return waitMs > 0 ? `next attempt in ${formatDuration(waitMs)}` : 'tries again now';
 }
 
 function scheduleFields(
@@ -210,7 +274,9 @@ function testRestoreFields(
   return [
     [
       'newest booted',
-      newestBooted === undefined ? 'none' : `${newestBooted.id}, ${formatSnapshotAge(newestBooted, nowMs)}`,
+      newestBooted === undefined
+        ? 'none'
+        : `${shortIdOf(newestBooted.id)}, ${formatSnapshotAge(newestBooted, nowMs)}`,
     ],
     ...scheduleFields(testRestores.schedule, nowMs),
     ['running', testRestores.running ? 'yes' : undefined],

@@ -7,6 +7,29 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const MINUTE_MS = 60_000;
 
+test('the beginning of a hash selects a plan, unless several plans have it', async () => {
+  await using directory = await temporaryDirectory();
+  const plans = Array.from({ length: 17 }, (_, number) => {
+    const sample = samplePlan({ decided: { clusterToken: `lifeboat-${String(number).padStart(16, '0')}` } });
+    return { ...sample, hash: canonicalSha256(sample.decided) };
+  });
+  // Of 17 hashes, at least two begin with the same of 16 digits.
+  const twinOf = ({ hash }: (typeof plans)[number]) =>
+    plans.find((other) => other.hash !== hash && other.hash.startsWith(hash.slice(0, 1)));
+  const first = plans.find((plan) => twinOf(plan) !== undefined);
+  const second = first && twinOf(first);
+  if (first === undefined || second === undefined) throw new Error('unreachable');
+  const madeAtMs = Date.parse(first.measured.at);
+  const store = await openPlanStore(directory.path, { ...systemClock, now: () => madeAtMs });
+  await store.keep(first);
+  await store.keep(second);
+
+  await expect(store.take(first.hash.slice(0, 1))).rejects.toMatchObject({ code: 'ID_AMBIGUOUS' });
+  expect(await store.take(first.hash.slice(0, 8))).toEqual(first);
+  await expect(store.take(first.hash.slice(0, 8))).rejects.toMatchObject({ code: 'PLAN_UNKNOWN' });
+  expect(await store.take(second.hash)).toEqual(second);
+});
+
 test('a plan can be run once, and for 15 minutes', async () => {
   await using directory = await temporaryDirectory();
   const sample = samplePlan();

@@ -88,7 +88,11 @@ test('returns errors with code, hint and details, and logs only internal errors'
 });
 
 test.each([
-  ['/v1/restore.run', '{"planHash":"x","requestedBy":"me"}', 'params.planHash: must be a SHA-256'],
+  [
+    '/v1/restore.run',
+    '{"planHash":"x","requestedBy":"me"}',
+    'params.planHash: must be at least the first 8 characters',
+  ],
   ['/v1/snapshot.save', '{"skipUnchanged":true,"fast":true}', 'fast'],
   ['/v1/snapshot.save', 'nonsense', 'is not JSON (8 characters)'],
   ['/v1/snapshot.import', JSON.stringify({ path: `/${'x'.repeat(65_536)}` }), 'is longer than 65536 bytes'],

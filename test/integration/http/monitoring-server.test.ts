@@ -14,6 +14,8 @@ const VIEW: MonitoringView = {
   health: () => Promise.resolve([PASSED]),
   readiness: () => Promise.resolve([PASSED, FAILED]),
   metrics: () => Promise.resolve({ contentType: 'text/plain; version=0.0.4', text: 'up 1\n' }),
+  page: new Map([['/', { contentType: 'text/html', body: Buffer.from('<h1>etcd</h1>') }]]),
+  subscribe: () => () => undefined,
 };
 
 interface Opened extends AsyncDisposable {
@@ -89,7 +91,7 @@ test('disables caching of metrics and supports HEAD', async () => {
 
 test('rejects other paths and methods', async () => {
   await using opened = await open();
-  for (const path of ['/', '/metrics/', '/v1/status', '//metrics', '/metrics%2f']) {
+  for (const path of ['/metrics/', '/v1/status', '//metrics', '/metrics%2f']) {
     const { status } = await fetch(opened.url + path);
     expect([path, status]).toEqual([path, 404]);
   }
@@ -120,7 +122,7 @@ test('closes the connection after too long headers or invalid HTTP', async () =>
 test('drops connections above the limit and serves the others', async () => {
   await using opened = await open();
   const room = await Promise.all(
-    Array.from({ length: 32 }, async () => {
+    Array.from({ length: 132 }, async () => {
       const socket = connect(opened.port, '127.0.0.1');
       await once(socket, 'connect');
       return socket;
@@ -157,3 +159,81 @@ test('reports a port that is in use, and close frees the port', async () => {
   expect(await waiting).toBe('cut');
   await (await openMonitoringServer(again)).close();
 });
+
+test('serves the page with a strict policy', async () => {
+  await using opened = await open();
+  const response = await fetch(opened.url);
+  expect(await response.text()).toBe('<h1>etcd</h1>');
+  expect(response.headers.get('content-security-policy')).toContain("default-src 'none'; script-src 'self';");
+});
+
+test('sends events to each viewer, and refuses more than 100', async () => {
+  const viewers = new Set<(data: string) => void>();
+  await using opened = await open({
+    subscribe: (viewer) => {
+      viewers.add(viewer);
+      viewer('"latest"');
+      return () => {
+        viewers.delete(viewer);
+      };
+    },
+  });
+  const closing = new AbortController();
+  const url = `${opened.url}/events`;
+  const streams = await Promise.all(
+    Array.from({ length: 100 }, () => fetch(url, { signal: closing.signal })),
+  );
+  expect(await answered(fetch(url))).toEqual([503, 'too many viewers are connected\n']);
+  // Probes still get a connection.
+  expect(await answered(fetch(`${opened.url}/healthz`))).toEqual([200, 'ok\n']);
+  for (const viewer of viewers) viewer('"new"');
+  expect(await untilText(streams[99], '"new"')).toBe('data: "latest"\n\ndata: "new"\n\n');
+
+  closing.abort();
+  await expect.poll(() => viewers.size).toBe(0);
+});
+
+test('a client that does not wait for responses is disconnected, and keeps no place of a viewer', async () => {
+  await using opened = await open();
+  const socket = connect(opened.port, '127.0.0.1');
+  socket.on('error', () => undefined);
+  socket.write('GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(150));
+  await untilClosed(socket);
+  const response = await fetch(`${opened.url}/events`);
+  expect(response.status).toBe(200);
+  await response.body?.cancel();
+});
+
+test('a web site cannot read the page under its own name', async () => {
+  await using opened = await open();
+  for (const path of ['/', '/events']) {
+    const socket = connect(opened.port, '127.0.0.1');
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: evil.example\r\n\r\n`);
+    expect(await untilClosed(socket)).toMatch(/^HTTP\/1\.1 403 /);
+  }
+});
+
+test('a viewer that does not read gets only the newest event afterwards', async () => {
+  let send: (data: string) => void = () => undefined;
+  await using opened = await open({
+    subscribe: (viewer) => {
+      send = viewer;
+      return () => undefined;
+    },
+  });
+  const response = await fetch(`${opened.url}/events`);
+  const large = 'x'.repeat(1024 * 1024);
+  for (let event = 1; event <= 100; event += 1) send(`${large}${event}`);
+  const text = await untilText(response, 'x100\n');
+  expect(text.split('data: ').length).toBeLessThan(50);
+});
+
+async function untilText(response: Response | undefined, end: string): Promise<string> {
+  let text = '';
+  const decoder = new TextDecoder();
+  for await (const chunk of response?.body ?? []) {
+    text += decoder.decode(chunk as Uint8Array, { stream: true });
+    if (text.includes(end)) return text;
+  }
+  throw new Error(`the stream ended without ${end}: ${text.slice(-100)}`);
+}

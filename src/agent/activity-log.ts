@@ -1,0 +1,61 @@
+import { join } from 'node:path';
+import { addSnapshot } from '../assessment/timeline.ts';
+import { messageOf } from '../base/agent-error.ts';
+import type { Clock } from '../base/clock.ts';
+import { OneAtATime } from '../base/one-at-a-time.ts';
+import { readTextIfPresent, renameDurably, writeTextDurably } from '../files/durable-file.ts';
+import { activityRecord, type ActivityPeriod } from '../formats/timeline.ts';
+import type { Log } from '../observe/log.ts';
+
+interface ActivityLogOptions {
+  readonly stateDir: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Counts the snapshots of this host by hour and day, in `<stateDir>/activity.json`. */
+export class ActivityLog {
+  readonly #path: string;
+  readonly #options: ActivityLogOptions;
+  readonly #writing = new OneAtATime();
+  #periods: readonly ActivityPeriod[] = [];
+
+  private constructor(options: ActivityLogOptions) {
+    this.#options = options;
+    this.#path = join(options.stateDir, 'activity.json');
+  }
+
+  /** Renames a damaged file and starts with an empty one, because no decision depends on it. */
+  static async open(options: ActivityLogOptions): Promise<ActivityLog> {
+    const opened = new ActivityLog(options);
+    const text = await readTextIfPresent(opened.#path);
+    if (text === undefined) return opened;
+    try {
+      opened.#periods = activityRecord.parse(JSON.parse(text)).periods;
+    } catch (error) {
+      options.log.warn(
+        { problem: messageOf(error), path: opened.#path },
+        'the record of snapshots is damaged',
+      );
+      await renameDurably(opened.#path, `${opened.#path}.damaged`);
+    }
+    return opened;
+  }
+
+  get periods(): readonly ActivityPeriod[] {
+    return this.#periods;
+  }
+
+  /** Never fails: a full disk must not turn a good snapshot into a failure. */
+  async add(outcome: 'snapshots' | 'failed'): Promise<void> {
+    this.#periods = addSnapshot(this.#periods, outcome, this.#options.clock.now());
+    try {
+      await this.#writing.run(async () => {
+        const record = { version: 1, periods: this.#periods };
+        await writeTextDurably(this.#path, `${JSON.stringify(record)}\n`);
+      });
+    } catch (error) {
+      this.#options.log.warn({ problem: messageOf(error), path: this.#path }, 'cannot record a snapshot');
+    }
+  }
+}

@@ -1,0 +1,86 @@
+import { mostInformed, newestOperation, withOwnCommands } from '../../assessment/current-operation.ts';
+import { summarizeCluster, withOperation } from '../../assessment/summarize-cluster.ts';
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { OperationView } from '../../formats/operation-view.ts';
+import type { PeerHandlers, PeerResult } from '../../formats/peer-methods.ts';
+import type { ControlHandlers } from '../../http/control-handlers.ts';
+import { collectFacts } from '../../restore/plan-operation.ts';
+import type { AgentParts } from '../agent-parts.ts';
+import { fingerprintHost, summarizeHost } from '../host-summary.ts';
+import type { Fingerprints } from '../monitoring/cluster-watch.ts';
+import { agentStatus } from '../status.ts';
+import { withActualLoss, withActualLosses } from './actual-losses.ts';
+import { planner } from './restore-handlers.ts';
+
+const TIMEOUT_MS = 15_000;
+
+/** Handles `lifeboat status`, also with `--all`. */
+export function statusHandlers(
+  parts: AgentParts,
+): Pick<ControlHandlers, 'agent.name' | 'cluster.status' | 'status'> {
+  return {
+    'agent.name': () => Promise.resolve({ agent: parts.config.agent.name }),
+    'cluster.status': async (_params, { signal }) => await readClusterStatus(parts, signal),
+    status: async (_params, { signal }) => {
+      const status = await agentStatus(parts, signal);
+      return { ...status, operations: await withActualLosses(parts, status.operations) };
+    },
+  };
+}
+
+/** Asks all hosts, and returns the state of the cluster with the next commands. */
+export async function readClusterStatus(parts: AgentParts, signal: AbortSignal): Promise<ClusterStatus> {
+  const asking = planner(parts);
+  const [{ facts, silent, openUrls }, summaries, operation] = await Promise.all([
+    collectFacts(asking, asking.agents, signal),
+    askAll(parts, 'host.summary', signal),
+    readOperation(parts, signal),
+  ]);
+  const evidence = { hosts: facts, silent, openUrls, declaredDead: [] };
+  return withOperation(summarizeCluster(evidence, summaries, parts.clock.now()), operation);
+}
+
+/** Asks all hosts for the restore or undo that runs or is stuck, or else for the newest one of the last day. */
+export async function readOperation(
+  parts: AgentParts,
+  signal: AbortSignal,
+): Promise<OperationView | undefined> {
+  const results = await askAll(parts, 'host.operation', signal);
+  return mostInformed(results.flatMap(({ operation }) => (operation ? [withOwnCommands(operation)] : [])));
+}
+
+/** Returns the revisions, and a text that changes with the state of any host. */
+export async function readFingerprints(parts: AgentParts, signal: AbortSignal): Promise<Fingerprints> {
+  const results = await askAll(parts, 'host.fingerprint', signal);
+  return {
+    fingerprint: results.map(({ agent, fingerprint }) => `${agent} ${fingerprint}`).join('\n'),
+    revisions: new Map(results.map(({ agent, revision }) => [agent, revision])),
+  };
+}
+
+/** Returns the results of the hosts that respond. `collectFacts` reports why others do not. */
+async function askAll<M extends 'host.fingerprint' | 'host.operation' | 'host.summary'>(
+  parts: AgentParts,
+  method: M,
+  signal: AbortSignal,
+): Promise<PeerResult<M>[]> {
+  const options = { timeoutMs: TIMEOUT_MS, signal };
+  const results = await Promise.all(
+    planner(parts).agents.map((agent) => parts.call(agent, method, {}, options).catch(() => undefined)),
+  );
+  return results.filter((result) => result !== undefined);
+}
+
+/** The methods for peers. */
+export function summaryMethods(
+  parts: AgentParts,
+): Pick<PeerHandlers, 'host.fingerprint' | 'host.operation' | 'host.summary'> {
+  return {
+    'host.fingerprint': async (_peer, _params, signal) => await fingerprintHost(parts, signal),
+    'host.summary': async (_peer, _params, signal) => await summarizeHost(parts, signal),
+    'host.operation': async () => {
+      const operation = newestOperation(parts.operations.views(), parts.clock.now());
+      return operation === undefined ? {} : { operation: await withActualLoss(parts, operation) };
+    },
+  };
+}

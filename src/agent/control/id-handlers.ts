@@ -1,0 +1,54 @@
+import { fenceStatusOf } from '../../assessment/describe-fence.ts';
+import { askForSnapshots } from '../../backup/fetch-copies.ts';
+import type { IdKind } from '../../formats/control.ts';
+import type { ControlHandlers } from '../../http/control-handlers.ts';
+import { listCopies } from '../../offsite/list-copies.ts';
+import { findSetAside } from '../../restore/set-aside.ts';
+import type { AgentParts } from '../agent-parts.ts';
+
+/** Handles `ids.list`, so that operators can shorten IDs and shells can complete them. */
+export function idHandlers(parts: AgentParts): Pick<ControlHandlers, 'ids.list'> {
+  return {
+    'ids.list': async ({ of }, { signal }) => ({ ids: [...new Set(await LISTS[of](parts, signal))] }),
+  };
+}
+
+type ListIds = (parts: AgentParts, signal: AbortSignal) => Promise<string[]>;
+
+const LISTS: Readonly<Record<IdKind, ListIds>> = {
+  snapshots: snapshotIds,
+  'snapshots-anywhere': async (parts, signal) => {
+    const peers = parts.config.mesh.peers.map(({ name }) => name);
+    const [own, others] = await Promise.all([
+      snapshotIds(parts),
+      askForSnapshots({ peers, call: parts.call }, signal),
+    ]);
+    return [...own, ...others.flatMap(({ snapshots }) => snapshots.map(({ id }) => id))];
+  },
+  copies: async ({ offsite }, signal) => {
+    if (offsite === undefined) return [];
+    const { copies, damaged } = await listCopies(offsite.context, signal);
+    return [...copies.map(({ manifest }) => manifest.id), ...damaged.map(({ id }) => id)];
+  },
+  operations: operationIds,
+};
+
+async function snapshotIds({ catalog }: Pick<AgentParts, 'catalog'>): Promise<string[]> {
+  return [...(await catalog.list()), ...(await catalog.unusable())].map(({ id }) => id);
+}
+
+/** Restores, rejoins, and the owners of a hold, of a fence and of old data. */
+async function operationIds(parts: AgentParts, signal: AbortSignal): Promise<string[]> {
+  const { config, fence, joins, operations, supervisor } = parts;
+  const { dataDir, walDir } = config.etcd;
+  const directories = [dataDir, ...(walDir === undefined ? [] : [walDir])];
+  const heldBy = await supervisor.heldBy();
+  const setAside = await findSetAside(directories, signal, operations.known.releasedIds);
+  return [
+    ...operations.views().map(({ operation }) => operation),
+    ...(joins.unfinished === undefined ? [] : [joins.unfinished.plan.id]),
+    ...(heldBy === undefined ? [] : [heldBy]),
+    ...(fenceStatusOf(fence.view, joins.unfinished)?.operations ?? []),
+    ...setAside.map(({ operation }) => operation),
+  ];
+}

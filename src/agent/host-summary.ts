@@ -1,0 +1,64 @@
+import { createHash } from 'node:crypto';
+import { quorumOfMember } from '../assessment/member-quorum.ts';
+import type { HostFingerprint, HostSummary } from '../formats/cluster-status.ts';
+import type { AgentStatus } from '../formats/control.ts';
+import type { CopyState } from '../offsite/keep-copy-new.ts';
+import type { AgentParts } from './agent-parts.ts';
+import { agentStatus } from './status.ts';
+
+/** Returns what a person wants to know first about this host. */
+export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Promise<HostSummary> {
+  const { agent, etcd, fence, snapshots } = await agentStatus(parts, signal);
+  const { newestVerifiedAt, newestBootedAt } = snapshots;
+  const undated = undatedOf(snapshots, parts.offsite?.state);
+  const offsiteDataAt = parts.offsite?.state.dataAt;
+  return {
+    agent,
+    member: fence?.state === 'superseded' ? 'fenced' : memberState(etcd),
+    ...(etcd.revision === undefined ? {} : { revision: etcd.revision }),
+    ...(newestVerifiedAt === undefined ? {} : { newestVerifiedAt }),
+    ...(newestBootedAt === undefined ? {} : { newestBootedAt }),
+    ...(undated.length === 0 ? {} : { undated }),
+    ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
+    activity: [...parts.activity.periods],
+  };
+}
+
+/** Returns which of the newest snapshots have data of unknown age. */
+function undatedOf(
+  snapshots: AgentStatus['snapshots'],
+  copy: CopyState = {},
+): NonNullable<HostSummary['undated']> {
+  const { newestVerified, newestVerifiedAt, newestBooted, newestBootedAt } = snapshots;
+  return [
+    ...(newestVerified !== undefined && newestVerifiedAt === undefined ? (['verified'] as const) : []),
+    ...(newestBooted !== undefined && newestBootedAt === undefined ? (['booted'] as const) : []),
+    ...(copy.newestAt !== undefined && copy.dataAt === undefined ? (['offsite'] as const) : []),
+  ];
+}
+
+/** Returns a text that changes with the state of this host. Reads much less than `summarizeHost`. */
+export async function fingerprintHost(
+  { config, etcd, activity, fence, offsite, operations }: AgentParts,
+  signal: AbortSignal,
+): Promise<HostFingerprint> {
+  const status = await etcd.status(signal).catch(() => undefined);
+  const state = [
+    [status?.memberId, status?.leaderId, status?.isLearner],
+    [activity.periods, offsite?.state.dataAt ?? offsite?.state.newestAt],
+    [fence.view, operations.boundBy],
+  ];
+  return {
+    agent: config.agent.name,
+    fingerprint: createHash('sha256').update(JSON.stringify(state)).digest('hex'),
+    ...(status === undefined ? {} : { revision: status.revision }),
+  };
+}
+
+function memberState(etcd: AgentStatus['etcd']): HostSummary['member'] {
+  if (etcd.process !== 'running') return etcd.process;
+  if (etcd.isLearner === true) return 'learner';
+  if (etcd.revision === undefined) return 'no answer';
+  if (quorumOfMember(etcd) !== 'yes') return 'no quorum';
+  return etcd.leaderId === etcd.memberId ? 'leader' : 'follower';
+}

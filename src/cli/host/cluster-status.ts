@@ -1,0 +1,63 @@
+import { describeHosts, type HostDescription } from '../../assessment/describe-cluster.ts';
+import { fillTimeline } from '../../assessment/timeline.ts';
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { Paint } from '../terminal/colour.ts';
+import { formatTable, indent } from '../terminal/table.ts';
+
+const COLUMNS = [
+  { header: 'HOST' },
+  { header: 'MEMBER' },
+  { header: 'REVISION', align: 'right' },
+  { header: 'VERIFIED' },
+  { header: 'BOOTED' },
+  { header: 'OFF-SITE' },
+] as const;
+
+const COLOURS = { yes: 'green', no: 'red', unknown: 'yellow' } as const;
+
+/** Formats the state of the cluster: what works, what would be lost, each host, and the next command. */
+export function clusterStatusText(status: ClusterStatus, paint: Paint): string[] {
+  const rows = describeHosts(status, Date.parse(status.at)).map((host) => hostRow(host, paint));
+  return [
+    paint(COLOURS[status.quorum], status.headline),
+    status.offsite,
+    '',
+    ...formatTable(COLUMNS, rows),
+    '',
+    dayText(status),
+    '',
+    ...nextText(status, paint),
+  ];
+}
+
+function hostRow(
+  { agent, member, revision, verified, booted, offsite }: HostDescription,
+  paint: Paint,
+): string[] {
+  // Short cells, so that the table fits 80 columns.
+  const ages = [verified, booted, offsite].map((age) => age.replace(/ ago$/, ''));
+  const isGood = ['leader', 'follower', 'learner'].includes(member);
+  return [agent, isGood ? member : paint('red', member), revision, ...ages];
+}
+
+/** Formats one character for each of the last 24 hours. */
+function dayText({ timeline, at }: ClusterStatus): string {
+  const hours = fillTimeline(timeline, { hours: 1, count: 24 }, Date.parse(at)).map(
+    ({ restores, failed, snapshots }) => (restores > 0 ? 'R' : failed > 0 ? 'x' : snapshots > 0 ? '.' : ' '),
+  );
+  const groups = hours.join('').match(/.{4}/g) ?? [];
+  return `last 24 h  |${groups.join('|')}|  . snapshot  x failed  R restore`;
+}
+
+/** Formats what to do next, for the end of `lifeboat status`. */
+export function nextText({ proposals }: Pick<ClusterStatus, 'proposals'>, paint: Paint): string[] {
+  return [
+    paint('bold', 'next'),
+    ...indent(
+      proposals.flatMap(({ what, loss, command }) => [
+        loss === 'nothing' ? what : `${what}. Loses ${loss}`,
+        ...(command === undefined ? [] : [`  → ${command}`]),
+      ]),
+    ),
+  ];
+}
