@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from './base/clock.ts';
 import { isThreadBlocked } from './base/directory-access.ts';
 import { readRelease } from './base/release.ts';
-import { remoteThreadProgram, threadProgram } from './base/thread-program.ts';
+import { remoteThreadProgram, threadProgram } from './base/threads/thread-program.ts';
 import { runCommandLine } from './cli/command-line.ts';
 import { exitStatusOfError } from './cli/exit-status.ts';
 import { watchOutput } from './cli/lost-output.ts';

@@ -1,6 +1,7 @@
 import { Command, CommanderError, Option } from 'commander';
 import { AgentError, asAgentError } from '../base/agent-error.ts';
 import { addCompletionCommand } from './completion/command.ts';
+import { addIdsCommand } from './completion/ids.ts';
 import { addExamples } from './examples.ts';
 import { exitStatusOfError } from './exit-status.ts';
 import { addAgentCommand } from './host/agent.ts';
@@ -12,6 +13,7 @@ import { addMemberCommands } from './host/member.ts';
 import { addStatusCommand } from './host/status.ts';
 import { addRestoreCommands } from './restore/run.ts';
 import { type RunInSession, errorText, Session, type GlobalOptions, type Surroundings } from './session.ts';
+import { addSetupCommands } from './setup/commands.ts';
 import { printable } from './terminal/printable.ts';
 import { addSnapshotCommands } from './snapshot/commands.ts';
 
@@ -92,8 +94,10 @@ export function buildProgram(
   addMemberCommands(program, run);
   addAuditCommands(program, run);
   addConfigCommand(program, run);
+  addSetupCommands(program, run);
   addInstallCommands(program, run);
   addCompletionCommand(program, run);
+  addIdsCommand(program, run);
   addExamples(program);
   return program;
 }

@@ -8,6 +8,7 @@ export interface Example {
 }
 
 const SNAPSHOT = '20261123T143000Z-h1-r1234-abc123';
+const TOKEN = 'x'.repeat(64);
 const RESTORE = '20261123T150000Z-a1b2c3';
 
 /** By the words of the command. A unit test requires an entry for every command. */
@@ -52,8 +53,15 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   'snapshot prune': [
     ['Show which snapshots would be removed, and why the others stay', 'snapshot prune --dry-run'],
     ['Remove them now', 'snapshot prune'],
+    [
+      'Remove expired copies outside of the hosts',
+      'snapshot prune --offsite --credentials-file pruner.credentials',
+    ],
   ],
-  'snapshot pin': [['Keep a snapshot for good', `snapshot pin ${SNAPSHOT} --reason 'before the upgrade'`]],
+  'snapshot pin': [
+    ['Keep a snapshot for good', `snapshot pin ${SNAPSHOT} --reason 'before the upgrade'`],
+    ['Keep its copy, too', `snapshot pin ${SNAPSHOT} --offsite --reason 'before the upgrade'`],
+  ],
   'snapshot unpin': [['Let retention remove a snapshot again', `snapshot unpin ${SNAPSHOT}`]],
   'snapshot inspect': [
     ['Show what the latest snapshot contains', 'snapshot inspect latest'],
@@ -112,6 +120,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Start etcd on this host', 'member start'],
     ['Create a new cluster although an agent does not answer', 'member start --new-cluster'],
   ],
+  'member forget': [['Remove the agent of a host that left the cluster', 'member forget h3']],
   'member unfence': [['Lift the fence of a restore that never took place', `member unfence ${RESTORE}`]],
   'member rejoin': [['Rejoin the cluster after a restore that left this host out', 'member rejoin']],
   'member replace': [['Replace the lost member etcd-3 with this host', 'member replace etcd-3']],
@@ -128,6 +137,17 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Write it to the default path', 'config init --write'],
   ],
   'config check': [['Check a configuration file', 'config check --config /etc/etcd-lifeboat/config.yaml']],
+  init: [
+    ['Show what the command would write', 'init --dry-run'],
+    ['Set up the agent without a prompt', 'init --yes'],
+  ],
+  join: [
+    ['Join with the command from `lifeboat init` on another host', `join host1.example.org:7400 ${TOKEN}`],
+  ],
+  invite: [
+    ['Print a command for each member of etcd without an agent', 'invite'],
+    ['Let a reinstalled host join again', 'invite host2.example.org --replace-key'],
+  ],
   install: [
     ['Show what the installation would change', 'install --dry-run'],
     ['Install without a prompt', 'install --yes'],

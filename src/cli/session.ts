@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import type { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
-import type { ThreadProgram } from '../base/run-in-thread.ts';
-import { loadConfig } from '../config/load-config.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../formats/control.ts';
 import { callAgent } from './control-client.ts';
+import { readConfig } from './read-config.ts';
 import { paintFor, type Paint } from './terminal/colour.ts';
 import { printable } from './terminal/printable.ts';
 import { openProgressDisplay, type ProgressDisplay } from './terminal/progress.ts';
@@ -70,6 +70,20 @@ export class Session {
     return !this.isJson && isInteractive(this.surroundings.terminal);
   }
 
+  /**
+   * Names this host in a question, because an operator can have terminals on several hosts. Returns the name of its
+   * agent, as in all other output. Without an agent, returns the host name.
+   */
+  async thisHost(): Promise<string> {
+    const { requestedBy } = this.surroundings;
+    const hostName = requestedBy.slice(requestedBy.lastIndexOf('@') + 1);
+    const name = await this.call('agent.name', {}).then(
+      ({ agent }) => agent,
+      () => hostName,
+    );
+    return `${name} (this host)`;
+  }
+
   get configFile(): string {
     return this.#options.config ?? this.surroundings.configFile ?? DEFAULT_CONFIG;
   }
@@ -85,7 +99,7 @@ export class Session {
   async socketPath(): Promise<string> {
     const { socket, config } = this.#options;
     if (socket !== undefined) return socket;
-    if (config !== undefined) return (await loadConfig(config)).agent.controlSocket;
+    if (config !== undefined) return (await readConfig(config)).agent.controlSocket;
     return this.surroundings.controlSocket ?? DEFAULT_SOCKET;
   }
 

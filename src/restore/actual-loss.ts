@@ -1,46 +1,47 @@
 import { lossOfStoppedCluster } from '../assessment/loss-of-stopped-cluster.ts';
+import type { MeasuredLoss } from '../assessment/loss-text.ts';
 import type { Generation } from '../formats/generation.ts';
 import type { SetAsideFacts } from '../formats/host-facts.ts';
-import type { OperationView } from '../formats/operation-view.ts';
-import { isUndo, type OperationPlan } from '../formats/restore-plan.ts';
+import type { RestorePlan } from '../formats/restore-plan.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 
 const TIMEOUT_MS = 10_000;
+const NEVER = new AbortController().signal;
+
+export interface ActualLoss {
+  /** Missing if no host has the set-aside data any more. */
+  readonly loss?: MeasuredLoss;
+  /** Whether all hosts responded. If not, more can be known later. */
+  readonly isComplete: boolean;
+}
 
 /**
- * Replaces the planned loss by the actual one after a finished restore. The set-aside data of the stopped members has
- * every write until the stop. Keeps the planned loss if this data was removed.
+ * Returns what a finished restore lost, from the data that it set aside on all hosts. This data has every write until the
+ * stop of the members, also those after the plan was made.
  */
-export async function withActualLoss(
+export async function measureActualLoss(
   call: CallAgent,
-  plan: OperationPlan,
-  { view, generations }: { readonly view: OperationView; readonly generations: readonly Generation[] },
-  signal: AbortSignal,
-): Promise<OperationView> {
-  const { supersedes, hosts, operation } = plan.decided;
-  if (isUndo(plan) || supersedes === undefined || !['finished', 'accepted'].includes(view.phase)) return view;
-  const found = await Promise.all(hosts.map((host) => askHost(call, host.agent, operation, signal)));
+  { decided }: RestorePlan,
+  generations: readonly Generation[],
+): Promise<ActualLoss> {
+  const { supersedes, hosts, operation, snapshot } = decided;
+  if (supersedes === undefined) return { isComplete: true };
+  const found = await Promise.all(hosts.map((host) => askHost(call, host.agent, operation)));
+  const isComplete = found.every((facts) => facts !== undefined);
   const members = hosts.flatMap(({ agent, peerUrls }, index) => {
     const data = found[index]?.newest;
     return data === undefined ? [] : [{ agent, peerUrls, data }];
   });
-  if (members.length === 0) return view;
+  if (members.length === 0) return { isComplete };
   const old = { clusterId: supersedes.clusterId, hosts: members, generations };
-  const { lostRevisions: _known, lostAtMost: _most, lossUnknown: _reason, ...others } = view;
-  return { ...others, ...lossOfStoppedCluster(old, plan.decided.snapshot) };
+  return { loss: lossOfStoppedCluster(old, snapshot), isComplete };
 }
 
 async function askHost(
   call: CallAgent,
   agent: string,
   operation: string,
-  signal: AbortSignal,
 ): Promise<SetAsideFacts | undefined> {
-  try {
-    const options = { timeoutMs: TIMEOUT_MS, signal };
-    return await call(agent, 'host.set-aside', { operation }, options);
-  } catch {
-    signal.throwIfAborted();
-    return undefined;
-  }
+  const options = { timeoutMs: TIMEOUT_MS, signal: NEVER };
+  return await call(agent, 'host.set-aside', { operation }, options).catch(() => undefined);
 }

@@ -53,7 +53,7 @@ export class Operations {
   readonly #known: KnownOperations;
   readonly #listeners = new Set<(operation: LocalOperation) => void>();
   /** Called before this host joins a new operation. A guard that throws rejects the operation. */
-  readonly guards: (() => void)[] = [];
+  readonly guards = new Set<() => void>();
   /** Operations open one after the other, so that two coordinators cannot both claim this host. */
   readonly #opening = new OneAtATime();
   readonly #hooks: HookRuns;
@@ -112,6 +112,11 @@ export class Operations {
     return () => {
       this.#listeners.delete(listener);
     };
+  }
+
+  /** Resolves when no operation is being opened any more. Add a guard first, or another one can follow. */
+  async opened(): Promise<void> {
+    await this.#opening.idle();
   }
 
   /**

@@ -15,7 +15,7 @@ import { assessSeen, decidePlan } from './plan/plan-restore.ts';
 import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
 import { probeFrom, requireReachablePeers } from './gate/probe-urls.ts';
 
-interface Planner {
+export interface Planner {
   readonly coordinator: string;
   /** All configured agents, including this one. */
   readonly agents: readonly string[];
@@ -132,7 +132,7 @@ function proposalsFor(
 }
 
 /** For example `start etcd on h2. Loses nothing. systemctl start etcd`. */
-function proposalText({ what, loss, command }: Proposal): string {
+export function proposalText({ what, loss, command }: Proposal): string {
   return `${what}. Loses ${loss}.${command === undefined ? '' : ` ${command}`}`;
 }
 

@@ -10,11 +10,18 @@ type HostVersions = Pick<HostFacts, 'agent' | 'etcd' | 'etcdVersion'>;
 type SnapshotVersions = Pick<SnapshotManifest, 'id' | 'storageVersion' | 'clusterVersion' | 'etcdVersion'>;
 
 /**
- * Returns the etcd release of a snapshot's data. Prefers the versions in the file. During an
- * upgrade or downgrade, the member that made the snapshot can run another release.
+ * Returns the etcd release of a snapshot's data. During an upgrade or downgrade, the member that
+ * made the snapshot can run another release, so the version in the file counts. It has no patch
+ * release: a cluster of etcd 3.4.23 has the version 3.4.0.
  */
-export function versionOfSnapshot(manifest: Omit<SnapshotVersions, 'id'>): string | undefined {
-  return manifest.storageVersion ?? manifest.clusterVersion ?? manifest.etcdVersion;
+export function versionOfSnapshot({
+  storageVersion,
+  clusterVersion,
+  etcdVersion,
+}: Omit<SnapshotVersions, 'id'>): string | undefined {
+  const inFile = storageVersion ?? clusterVersion;
+  if (inFile === undefined || etcdVersion === undefined) return inFile ?? etcdVersion;
+  return minorOf(inFile) === minorOf(etcdVersion) ? etcdVersion : inFile;
 }
 
 /**

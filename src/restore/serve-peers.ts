@@ -10,7 +10,7 @@ import { probeUrls } from './gate/probe-urls.ts';
 
 type RestoreMethod = Exclude<
   Extract<keyof PeerHandlers, `${'host' | 'restore' | 'snapshot'}.${string}`>,
-  'host.clock' | 'host.doctor' | 'snapshot.newest'
+  'host.clock' | 'host.doctor' | 'host.fingerprint' | 'host.operation' | 'host.summary' | 'snapshot.newest'
 >;
 
 /** Returns the mesh methods that peers call to plan and run restores. */

@@ -1,9 +1,13 @@
+import { IDS_COMMAND } from './ids.ts';
 import { valueOptions, type CompletionPlace, type CompletionValue } from './places.ts';
 
 /** For bash 4 or newer; needs no `bash-completion`. */
 export function bashCompletion(places: readonly CompletionPlace[]): string {
   const commands = places.filter(({ at }) => at !== '').map(({ at }) => `'${at}'`);
   return `# bash completion of lifeboat: \`lifeboat completion bash\` wrote it.
+_lifeboat_ids() {
+  mapfile -t COMPREPLY < <(lifeboat ${IDS_COMMAND} "$1" -- "$2" "\${COMP_WORDS[@]:1:COMP_CWORD-1}" 2>/dev/null)
+}
 _lifeboat() {
   local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD - 1]} at='' word i
   COMPREPLY=()
@@ -57,6 +61,12 @@ function wordsOf({ commands, argument }: CompletionPlace): string {
 
 function offer(value: CompletionValue): string {
   if (value.kind === 'choices') return `COMPREPLY=($(compgen -W '${value.choices.join(' ')}' -- "$cur"))`;
+  if (value.kind === 'ids') {
+    const files = value.orFile
+      ? '; compopt -o filenames 2>/dev/null; mapfile -t -O "${#COMPREPLY[@]}" COMPREPLY < <(compgen -f -- "$cur")'
+      : '';
+    return `_lifeboat_ids ${value.of} "$cur"${files}`;
+  }
   // `filenames` makes readline quote names and append a slash to directories.
   if (value.kind === 'file') {
     return `compopt -o filenames 2>/dev/null; mapfile -t COMPREPLY < <(compgen -f -- "$cur")`;

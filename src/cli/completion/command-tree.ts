@@ -1,4 +1,5 @@
-import type { Command, Option } from 'commander';
+import type { Command, Help, Option } from 'commander';
+import type { IdKind } from '../../formats/control.ts';
 import { examplesOf, type Example } from '../examples.ts';
 
 export interface OptionWord {
@@ -41,9 +42,14 @@ export function commandTree(command: Command, words: readonly string[] = []): Co
       name: argument.name(),
       choices: argument.argChoices ?? [],
     })),
-    commands: command.commands.map((below) => commandTree(below, [...words, below.name()])),
+    commands: visible(command, help).map((below) => commandTree(below, [...words, below.name()])),
     examples: examplesOf(words),
   };
+}
+
+/** Leaves out hidden commands, and `help`, which commander adds. */
+function visible(command: Command, help: Help): Command[] {
+  return help.visibleCommands(command).filter((below) => command.commands.includes(below));
 }
 
 /** Returns the tree as a list, each command before its subcommands. */
@@ -54,6 +60,13 @@ export function flattenTree(tree: CommandWord): CommandWord[] {
 /** Reports whether a shell should complete file names for a value with this name. */
 export function isFileName(valueName: string): boolean {
   return /^(path|file|directory|dir|prefix|snapshots?|before|after)$/.test(valueName);
+}
+
+/** Returns the kind of the IDs that a value with this name can be. */
+export function idKindOf(valueName: string): IdKind | undefined {
+  if (valueName === 'operation') return 'operations';
+  if (valueName === 'copy') return 'copies';
+  return /^(id|snapshots?|before|after)$/.test(valueName) ? 'snapshots' : undefined;
 }
 
 function optionWord(option: Option): OptionWord {

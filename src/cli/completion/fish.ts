@@ -1,9 +1,14 @@
+import { IDS_COMMAND } from './ids.ts';
 import { valueOptions, type CompletionOption, type CompletionPlace, type CompletionValue } from './places.ts';
 
 /** For `vendor_completions.d`, under the name `lifeboat.fish`, or to be sourced. */
 export function fishCompletion(places: readonly CompletionPlace[]): string {
   const commands = places.filter(({ at }) => at !== '').map(({ at }) => `'${at}'`);
   return `# fish completion of lifeboat: \`lifeboat completion fish\` wrote it.
+function __lifeboat_ids
+  set -l typed (commandline -ct)
+  lifeboat ${IDS_COMMAND} $argv[1] -- "$typed" (commandline -opc)[2..-1] 2>/dev/null
+end
 function __lifeboat_at
   set -l at
   set -l skip 0
@@ -50,6 +55,9 @@ function optionWords({ long, short, description, value }: CompletionOption): str
 
 function offer(value: CompletionValue): string[] {
   if (value.kind === 'choices') return [`-a ${quoted(value.choices.join(' '))}`];
+  if (value.kind === 'ids') {
+    return [`-a '(__lifeboat_ids ${value.of})'`, ...(value.orFile ? ['-F'] : [])];
+  }
   return value.kind === 'file' ? ['-F'] : [];
 }
 

@@ -1,8 +1,11 @@
-import { flattenTree, isFileName, type CommandWord, type OptionWord } from './command-tree.ts';
+import type { IdKind } from '../../formats/control.ts';
+import { flattenTree, idKindOf, isFileName, type CommandWord, type OptionWord } from './command-tree.ts';
 
-/** The kind of a value: one of several words, a file name, or unknown to the shell. */
+/** The kind of a value: one of several words, an ID that the agent knows, a file name, or unknown to the shell. */
 export type CompletionValue =
-  { readonly kind: 'choices'; readonly choices: readonly string[] } | { readonly kind: 'file' | 'unknown' };
+  | { readonly kind: 'choices'; readonly choices: readonly string[] }
+  | { readonly kind: 'ids'; readonly of: IdKind; readonly orFile: boolean }
+  | { readonly kind: 'file' | 'unknown' };
 
 export interface CompletionOption {
   readonly long: string;
@@ -58,5 +61,7 @@ function completionOption({ long, short, description, value }: OptionWord): Comp
 
 function valueOf(name: string, choices: readonly string[]): CompletionValue {
   if (choices.length > 0) return { kind: 'choices', choices };
-  return { kind: isFileName(name) ? 'file' : 'unknown' };
+  const [of, isFile] = [idKindOf(name), isFileName(name)];
+  if (of !== undefined) return { kind: 'ids', of, orFile: isFile };
+  return { kind: isFile ? 'file' : 'unknown' };
 }

@@ -1,3 +1,4 @@
+import { IDS_COMMAND } from './ids.ts';
 import { valueOptions, type CompletionPlace, type CompletionValue } from './places.ts';
 
 /** For a directory of `fpath`, under the name `_lifeboat`, or to be sourced after `compinit`. */
@@ -5,6 +6,9 @@ export function zshCompletion(places: readonly CompletionPlace[]): string {
   const commands = places.filter(({ at }) => at !== '').map(({ at }) => `'${at}'`);
   return `#compdef lifeboat
 # zsh completion of lifeboat: \`lifeboat completion zsh\` wrote it.
+_lifeboat_ids() {
+  compadd -- \${(f)"$(lifeboat ${IDS_COMMAND} $1 -- "$words[CURRENT]" "\${(@)words[2,CURRENT-1]}" 2>/dev/null)"}
+}
 _lifeboat() {
   local at='' word i
   local -a offered
@@ -65,6 +69,7 @@ function placeCase({ at, commands, options, argument }: CompletionPlace): string
 
 function offer(value: CompletionValue): string {
   if (value.kind === 'choices') return `compadd -- ${value.choices.join(' ')}`;
+  if (value.kind === 'ids') return `_lifeboat_ids ${value.of}${value.orFile ? '; _files' : ''}`;
   return value.kind === 'file' ? '_files' : ':';
 }
 

@@ -12,16 +12,16 @@ export function addAgentCommand(program: Command, run: RunInSession): void {
 
 /**
  * The first SIGTERM or SIGINT stops the agent cleanly. The second ends the process at once. SIGHUP
- * reads the configuration again, and has no effect while the agent loads.
+ * applies a changed configuration, and has no effect while the agent loads.
  */
 async function serve(session: Session): Promise<number> {
   const { signals, endNow } = session.surroundings;
   using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
     endNow(1);
   });
-  let reload = (): Promise<void> => Promise.resolve();
+  let reload = (): void => undefined;
   signals.on('SIGHUP', () => {
-    reload().catch(() => undefined);
+    reload();
   });
   return await loadAndRun(session, stop.signal, (next) => {
     reload = next;
@@ -35,7 +35,7 @@ async function serve(session: Session): Promise<number> {
 async function loadAndRun(
   { configFile, surroundings }: Session,
   signal: AbortSignal,
-  onReload: (reload: () => Promise<void>) => void,
+  onReload: (reload: () => void) => void,
 ): Promise<number> {
   const { runAgent } = await import('../../agent/run-agent.ts');
   const { threadProgram, remoteProgram } = surroundings;

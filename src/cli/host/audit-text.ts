@@ -1,15 +1,26 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
 import { auditEvent, type AuditEvent, type AuditRecord } from '../../formats/audit-record.ts';
+import { shownHash } from '../../base/shown-hash.ts';
 import type { TakeoverOrder } from '../../formats/restore-journal.ts';
+import { lineWithText } from '../terminal/table.ts';
 import { formatTime } from '../terminal/times.ts';
 
 const EVENT_WIDTH = 'operation-decided'.length;
 
 /** `7  2026-11-23 15:00:41 UTC  operation-ended    20261123T150000Z-a1b2c3 finished` */
-export function auditLineText({ seq, at, event }: AuditRecord): string {
+export function auditLineText(record: AuditRecord): string {
+  return partsOf(record).join('  ');
+}
+
+/** Like `auditLineText`, for a terminal: a long text follows on its own lines. */
+export function auditLinesText(record: AuditRecord): string {
+  return lineWithText(...partsOf(record)).join('\n');
+}
+
+function partsOf({ seq, at, event }: AuditRecord): [line: string, text: string] {
   const known = auditEvent.safeParse(event);
   const text = known.success ? eventText(known.data) : unknownEventText(event);
-  return `${seq}  ${formatTime(at)}  ${event.event.padEnd(EVENT_WIDTH)}  ${oneLine(text)}`;
+  return [`${seq}  ${formatTime(at)}  ${event.event.padEnd(EVENT_WIDTH)}`, oneLine(text)];
 }
 
 /** Describes an event from another release. */
@@ -35,14 +46,16 @@ const EVENT_TEXTS: EventTexts = {
     `${stage}: from ${operation}, by ${requestedBy}${because(reason)}`,
   'hook-ended': ({ operation, hook, after = 'stopping', outcome, reason }) =>
     `${operation} restore.${hook} (${after}) ${outcome}${because(reason)}`,
-  'snapshot-deleted': ({ snapshot, sizeBytes, requestedBy, force }) =>
-    `${snapshot}, ${formatBytes(sizeBytes)}, by ${requestedBy ?? 'unknown user'}${force ? ', with --force' : ''}`,
-  'snapshot-pin': ({ snapshot, requestedBy, reason }) =>
-    `${snapshot} ${reason === undefined ? 'unpinned' : 'pinned'}, by ${requestedBy}${because(reason)}`,
+  'snapshot-deleted': ({ snapshot, sizeBytes, requestedBy, force, offsite }) =>
+    `${offsiteText(offsite)}${snapshot}, ${formatBytes(sizeBytes)}, by ${requestedBy ?? 'unknown user'}${force ? ', with --force' : ''}`,
+  'snapshot-pin': ({ snapshot, requestedBy, reason, offsite }) =>
+    `${offsiteText(offsite)}${snapshot} ${reason === undefined ? 'unpinned' : 'pinned'}, by ${requestedBy}${because(reason)}`,
   'restore-keys': restoreKeysText,
   'set-aside-removal': ({ stage, items, requestedBy, reason }) =>
     `${stage}: ${items.map(({ path }) => path).join(', ')}, by ${requestedBy}${because(reason)}`,
   member: memberText,
+  'agent-key': ({ action, agent = 'any new host', certificateSha256, by, replacesKey, reason }) =>
+    `${action}: ${agent}${certificateSha256 === undefined ? '' : `, key ${certificateSha256.slice(0, 16)}…`}${replacesKey === true ? ', may replace its key' : ''}${by === undefined ? '' : `, by ${by}`}${because(reason)}`,
   'peer-call': ({ peer, call, snapshot, repeats = 0 }) =>
     `${call}${snapshot === undefined ? '' : ` ${snapshot}`}, by agent ${peer}${repeats === 0 ? '' : ` (${formatCount(repeats)} more since the last line)`}`,
   'torn-line': ({ sizeBytes }) =>
@@ -58,7 +71,7 @@ function openedText(event: Extract<AuditEvent, { event: 'operation-opened' }>): 
   const { operation, requestedBy, coordinator, snapshot, undoes, planHash, accepting = [], without } = event;
   const source = undoes === undefined ? `from ${snapshot?.id ?? 'an unknown snapshot'}` : `undoes ${undoes}`;
   const flags = accepting.length === 0 ? '' : ` ${accepting.join(' ')}`;
-  return `${operation} ${source}, by ${requestedBy} on ${coordinator}, plan ${planHash.slice(0, 12)}…${flags}${withoutText(without)}${because(event.reason)}`;
+  return `${operation} ${source}, by ${requestedBy} on ${coordinator}, plan ${shownHash(planHash)}${flags}${withoutText(without)}${because(event.reason)}`;
 }
 
 const MEMBER_RELATION = {
@@ -109,4 +122,8 @@ function because(reason: string | undefined): string {
 
 function oneLine(text: string): string {
   return text.replaceAll(/\s*\n\s*/g, ' | ');
+}
+
+function offsiteText(offsite: true | undefined): string {
+  return offsite === undefined ? '' : 'copy outside of the hosts: ';
 }

@@ -6,17 +6,18 @@ import { readAudit, readAuditHead } from '../../audit/read-audit.ts';
 import { verifyAudit, type AuditVerdict } from '../../audit/verify-audit.ts';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
-import { loadConfig } from '../../config/load-config.ts';
 import type { AuditRecord, AuditHead } from '../../formats/audit-record.ts';
-import { operationId, sha256Hex } from '../../formats/identifiers.ts';
+import { sha256Hex } from '../../formats/identifiers.ts';
 import { exitStatusOfError } from '../exit-status.ts';
+import { wholeId } from '../ids/whole-id.ts';
+import { readConfig } from '../read-config.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { givenTimeMs } from '../terminal/option-values.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { formatTime } from '../terminal/times.ts';
 import { writeLines } from '../terminal/write-lines.ts';
-import { auditLineText } from './audit-text.ts';
+import { auditLinesText, auditLineText } from './audit-text.ts';
 
 /** `lifeboat audit …` reads the files itself and needs no agent. */
 export function addAuditCommands(program: Command, run: RunInSession): void {
@@ -36,7 +37,7 @@ export function addAuditCommands(program: Command, run: RunInSession): void {
     .command('show')
     .description('Show the audit log, oldest entry first')
     .argument('[files...]', 'audit log files, oldest first (default: all files of this host)')
-    .option('--operation <id>', 'show only this restore')
+    .option('--operation <operation>', 'show only this restore')
     .option('--since <when>', 'show only entries since a time (2026-11-23T15:00:00Z) or an age (12h, 7d)')
     .action((files: string[], options: Omit<ShowInput, 'files'>, command: Command) =>
       run(command, (session) => showAudit(session, { ...options, files })),
@@ -51,11 +52,17 @@ interface ShowInput {
 
 /** `lifeboat audit show`. With `-o json`, prints the lines of the file unchanged. */
 async function showAudit(session: Session, input: ShowInput): Promise<number> {
-  const isWanted = filterOf(input, session.surroundings.clock.now());
+  const { clock, terminal } = session.surroundings;
+  const sinceMs = input.since === undefined ? -Infinity : givenTimeMs('--since', input.since, clock.now());
   const check = new ChainCheck();
-  const lineOf = session.isJson ? (record: AuditRecord) => JSON.stringify(record) : auditLineText;
+  const textOf = terminal.stdout.isTTY === true ? auditLinesText : auditLineText;
+  const lineOf = session.isJson ? (record: AuditRecord) => JSON.stringify(record) : textOf;
   await readingAudit(async () => {
     const { files } = await findAudit(session, input.files);
+    const operation =
+      input.operation && (await wholeId(session, 'operations', input.operation, () => operationsIn(files)));
+    const isWanted = ({ at, event }: AuditRecord): boolean =>
+      Date.parse(at) >= sinceMs && (operation === undefined || event['operation'] === operation);
     await writeLines(linesOf(readAudit(files, check), isWanted, lineOf), session.surroundings);
   });
   check.end({ mayBeTorn: true });
@@ -67,16 +74,13 @@ async function showAudit(session: Session, input: ShowInput): Promise<number> {
   return 0;
 }
 
-function filterOf({ operation, since }: ShowInput, nowMs: number): (record: AuditRecord) => boolean {
-  if (operation !== undefined && !operationId.safeParse(operation).success) {
-    throw new AgentError(
-      'USAGE',
-      `--operation ${operation}: must be the ID of a restore, as \`restore status\` shows it`,
-    );
+async function operationsIn(files: readonly string[]): Promise<string[]> {
+  const ids = new Set<string>();
+  for await (const { event } of readAudit(files, new ChainCheck())) {
+    const { operation } = event;
+    if (typeof operation === 'string') ids.add(operation);
   }
-  const sinceMs = since === undefined ? -Infinity : givenTimeMs('--since', since, nowMs);
-  return ({ at, event }) =>
-    Date.parse(at) >= sinceMs && (operation === undefined || event['operation'] === operation);
+  return [...ids];
 }
 
 async function* linesOf(
@@ -161,7 +165,7 @@ interface FoundAudit {
 async function findAudit(session: Session, named: readonly string[]): Promise<FoundAudit> {
   const { workingDirectory } = session.surroundings;
   if (named.length > 0) return { files: named.map((file) => resolve(workingDirectory, file)) };
-  const { stateDir } = (await loadConfig(session.configFile)).agent;
+  const { stateDir } = (await readConfig(session.configFile)).agent;
   return { stateDir, files: await findAuditFiles(stateDir) };
 }
 

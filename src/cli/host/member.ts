@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult, JoinResult } from '../../formats/control.ts';
 import type { JoinDecision, JoinPlan } from '../../formats/membership.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
-import { confirmChange } from '../terminal/confirm.ts';
+import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 
 interface StartOptions {
@@ -57,18 +57,45 @@ export function addMemberCommands(program: Command, run: RunInSession): void {
     .action((replace: string, options: JoinOptions, command: Command) =>
       run(command, (session) => joinCluster(session, { replace }, options)),
     );
+  member
+    .command('forget')
+    .description('Remove the agent of a host that left the cluster from the peers of all agents')
+    .argument('<name>', 'name of the agent, as in `lifeboat status`')
+    .option('--yes', 'do not prompt')
+    .action((name: string, options: Pick<StartOptions, 'yes'>, command: Command) =>
+      run(command, (session) => forgetAgent(session, name, options)),
+    );
+}
+
+async function forgetAgent(
+  session: Session,
+  name: string,
+  { yes }: Pick<StartOptions, 'yes'>,
+): Promise<number> {
+  const { requestedBy } = session.surroundings;
+  const consequences = {
+    action: `Remove the agent ${name} from the peers of all agents`,
+    hosts: `all except ${name}`,
+    lost: 'nothing. To come back, the host needs a token',
+  };
+  await confirmChange(session, { consequences, question: 'Remove this agent?', yes });
+  const result = await session.call('mesh.forget', { name, requestedBy });
+  session.print(result, () => [`${name} is no longer a peer`]);
+  return 0;
 }
 
 async function startMember(session: Session, { newCluster = false, yes }: StartOptions): Promise<number> {
-  const { terminal, requestedBy } = session.surroundings;
+  const { requestedBy } = session.surroundings;
   if (newCluster && yes !== true) {
-    if (!session.canAsk) throw new AgentError('USAGE', 'cannot prompt without a terminal: use --yes');
+    requirePrompt(session, yes);
     const { etcd } = await session.call('status', {});
-    if (etcd.problem !== undefined) session.print(etcd.problem, (problem) => [problem, '']);
-    await confirmChange(
-      'Start etcd without data? If this host had data, an empty cluster can replace it on all hosts.',
-      terminal,
-    );
+    if (etcd.problem !== undefined) session.print(etcd.problem, (problem) => [problem]);
+    const consequences = {
+      action: 'Start etcd without data',
+      hosts: await session.thisHost(),
+      lost: 'if this host had data: all data, when an empty cluster replaces it',
+    };
+    await confirmChange(session, { consequences, question: 'Start a new cluster?', yes });
   }
   const result = await session.call('member.start', { newCluster, requestedBy });
   session.print(result, ({ pid }) => [`etcd was started${pid === undefined ? '' : `, process ${pid}`}`]);
@@ -77,17 +104,18 @@ async function startMember(session: Session, { newCluster = false, yes }: StartO
 
 async function unfenceMember(
   session: Session,
-  operation: string,
+  typed: string,
   { yes }: Pick<StartOptions, 'yes'>,
 ): Promise<number> {
-  const { terminal, requestedBy } = session.surroundings;
-  if (yes !== true) {
-    if (!session.canAsk) throw new AgentError('USAGE', 'cannot prompt without a terminal: use --yes');
-    await confirmChange(
-      `Ignore restore ${operation}? If it did take place, this host then serves outdated data.`,
-      terminal,
-    );
-  }
+  const { requestedBy } = session.surroundings;
+  requirePrompt(session, yes);
+  const operation = await wholeId(session, 'operations', typed);
+  const consequences = {
+    action: `Ignore restore ${operation}, and start etcd`,
+    hosts: await session.thisHost(),
+    lost: 'nothing. If the restore did take place, clients get outdated data',
+  };
+  await confirmChange(session, { consequences, question: 'Ignore this restore?', yes });
   const result = await session.call('member.unfence', { operation, requestedBy });
   session.print(result, ({ etcdRuns }) => [
     `this host ignores restore ${operation}`,
@@ -102,18 +130,27 @@ async function joinCluster(
   input: { readonly replace?: string },
   { stopEtcd = false, yes }: JoinOptions,
 ): Promise<number> {
-  const { terminal, requestedBy } = session.surroundings;
+  const { requestedBy } = session.surroundings;
   const planned = await session.call('member.plan', { ...input, stopEtcd });
   // With `-o json`, the only document is the result.
   if (!session.isJson) session.print(planned, joinPlanText);
-  if (yes !== true) {
-    if (!session.canAsk) throw new AgentError('USAGE', 'cannot prompt without a terminal: use --yes');
-    const hasData = planned.plan.setAside.length > 0;
-    await confirmChange(hasData ? 'Set the current data aside and continue?' : 'Continue?', terminal);
-  }
+  const consequences = joinConsequences(planned.plan, await session.thisHost());
+  await confirmChange(session, { consequences, question: 'Continue?', yes });
   const result = await session.call('member.join', { planHash: planned.plan.hash, requestedBy });
   session.print(result, joinResultText);
   return 0;
+}
+
+function joinConsequences({ decided, setAside }: JoinPlan, hosts: string): Consequences {
+  const { kind, clusterId, memberName } = decided;
+  return {
+    action:
+      kind === 'replace'
+        ? `Replace a lost member of cluster ${clusterId} with this host`
+        : `Add member ${memberName} to cluster ${clusterId} again, without data`,
+    hosts,
+    lost: setAside.length === 0 ? 'nothing: this host has no data' : 'nothing: its data is set aside',
+  };
 }
 
 /** Lists what joining will change on this host and in the cluster. */
@@ -140,7 +177,6 @@ function joinPlanText({ plan, done, failure }: ControlResult<'member.plan'>, pai
       ? []
       : ['The old data stays on this host. Only `lifeboat restore clean` removes it.']),
     ...insteadText(plan, paint),
-    '',
   ];
 }
 

@@ -1,12 +1,13 @@
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
+import { formatAge } from '../../base/age.ts';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { confirmChange } from '../terminal/confirm.ts';
+import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { givenDurationMs } from '../terminal/option-values.ts';
 import { formatTable, indent } from '../terminal/table.ts';
-import { formatAge } from '../terminal/times.ts';
 
 interface CleanOptions {
   readonly olderThan?: string;
@@ -38,49 +39,66 @@ async function clean(
   operation: string | undefined,
   { olderThan, dryRun, yes }: CleanOptions,
 ): Promise<number> {
-  const { requestedBy, terminal, clock } = session.surroundings;
+  const { requestedBy, clock } = session.surroundings;
   if (operation !== undefined && olderThan !== undefined) {
     throw new AgentError('USAGE', '--older-than has no effect for a single restore: leave it out');
   }
   const input = {
     requestedBy,
-    ...(operation === undefined ? {} : { operation }),
+    ...(operation === undefined ? {} : { operation: await wholeId(session, 'operations', operation) }),
     ...(olderThan === undefined ? {} : { olderThanMs: givenDurationMs('--older-than', olderThan) }),
   };
   const shown = await session.call('restore.clean', input);
   const confirmed = shown.items.flatMap(({ path, fate }) => (fate === 'removable' ? [path] : []));
-  const text = (cleaned: Cleaned): string[] => cleanText(cleaned, clock.now());
+  const text = (cleaned: Cleaned): string[] => cleanText(cleaned, input.operation, clock.now());
   if (dryRun === true || confirmed.length === 0) {
     session.print(shown, text);
     return 0;
   }
-  if (yes !== true) {
-    if (!session.canAsk) throw new AgentError('USAGE', 'cannot prompt without a terminal: use --yes');
-    session.print(shown, text);
-    await confirmChange('Remove this data? This cannot be undone', terminal);
-  }
+  requirePrompt(session, yes);
+  if (yes !== true) session.print(shown, text);
+  await confirmChange(session, {
+    consequences: consequencesOf(shown, await session.thisHost()),
+    question: 'Remove this data?',
+    yes,
+  });
   session.print(await session.call('restore.clean', { ...input, confirmed }), text);
   return 0;
 }
 
+function consequencesOf({ items }: Cleaned, hosts: string): Consequences {
+  const removable = items.filter(({ fate }) => fate === 'removable');
+  const operations = [...new Set(removable.map(({ operation }) => operation))];
+  const whose = operations.length > 2 ? `${operations.length} operations` : operations.join(' and ');
+  const bytes = removable.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  return {
+    action: `Delete ${formatBytes(bytes)} of old data`,
+    hosts,
+    lost: `the old data of ${whose}, which an undo needs`,
+  };
+}
+
 const COLUMNS = [
-  { header: 'PATH' },
   { header: 'OPERATION' },
   { header: 'SIZE', align: 'right' },
   { header: 'AGE' },
   { header: '' },
+  { header: 'PATH', isText: true },
 ] as const;
 
-function cleanText({ items, olderThanMs }: Cleaned, nowMs: number): string[] {
+function cleanText({ items, olderThanMs }: Cleaned, chosen: string | undefined, nowMs: number): string[] {
+  // A restore sets no data aside on a host that had none.
+  if (chosen !== undefined && !items.some(({ operation }) => operation === chosen))
+    return [`nothing to remove: this host has no old data from ${chosen}`];
   if (items.length === 0) return ['no old data on this host'];
   const bytesOf = (fate: string): number =>
     items.reduce((sum, item) => sum + (item.fate === fate ? item.sizeBytes : 0), 0);
   const rows = items.map(({ path, operation, sizeBytes, since, fate, why }) => [
-    path,
     operation,
     formatBytes(sizeBytes),
     formatAge(since, nowMs),
-    fate === 'kept' ? `kept: ${why ?? ''}` : fate,
+    fate,
+    why === undefined ? path : `${path} (kept: ${why})`,
   ]);
   const [removed, removable] = [bytesOf('removed'), bytesOf('removable')];
   return [

@@ -1,10 +1,13 @@
 import { Option, type Command } from 'commander';
+import { lossNumber } from '../../assessment/loss-text.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { TakeoverOrder } from '../../formats/restore-journal.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { confirmChange } from '../terminal/confirm.ts';
+import { confirmChange, type Consequences } from '../terminal/confirm.ts';
+import { hostsText } from '../terminal/hosts-text.ts';
 import { followOperation } from './follow-operation.ts';
 import { operationText } from './operation-text.ts';
 
@@ -38,7 +41,10 @@ export function addOperationCommands(restore: Command, run: RunInSession): void 
       .description(description)
       .argument('[operation]', 'ID of the restore (default: the latest)')
       .action((operation: string | undefined, options: ControlOptions, command: Command) =>
-        run(command, (session) => execute(session, operation, options)),
+        run(command, async (session) => {
+          const whole = operation && (await wholeId(session, 'operations', operation));
+          return await execute(session, whole, options);
+        }),
       );
   add('watch', 'Follow a running restore; Ctrl-C does not stop it', watch);
   add('abort', 'Abort a restore that is not decided yet', abort);
@@ -88,7 +94,7 @@ const abort: ControlCommand = async (session, operation) => {
 
 const accept: ControlCommand = async (session, operation, options) => {
   const { without = [] } = options;
-  const view = await confirmed(session, operation, options, (found) => acceptText(found, without));
+  const view = await confirmed(session, operation, options, (found) => acceptance(found, without));
   const { requestedBy } = session.surroundings;
   const request = { operation: view.operation, kind: 'accept', without, requestedBy } as const;
   return await followOperation(session, 'restore.request', request, 'finished');
@@ -96,21 +102,21 @@ const accept: ControlCommand = async (session, operation, options) => {
 
 const rollback: ControlCommand = async (session, operation, options) => {
   const { without = [] } = options;
-  const view = await confirmed(session, operation, options, (found) => rollbackText(found, without));
+  const view = await confirmed(session, operation, options, (found) => returnToOldData(found, without));
   const { requestedBy } = session.surroundings;
   const request = { operation: view.operation, kind: 'rollback', without, requestedBy } as const;
   return await followOperation(session, 'restore.request', request, 'rolled-back');
 };
 
 const resume: ControlCommand = async (session, operation, options) => {
-  const view = await confirmed(session, operation, options, resumeText);
+  const view = await confirmed(session, operation, options, resumption);
   const { requestedBy } = session.surroundings;
   return await followOperation(session, 'restore.resume', { operation: view.operation, requestedBy });
 };
 
 const takeOver: ControlCommand = async (session, operation, options) => {
   const order = orderOf(options);
-  const view = await confirmed(session, operation, options, (found) => takeoverText(found, order));
+  const view = await confirmed(session, operation, options, (found) => takeover(found, order));
   const { requestedBy } = session.surroundings;
   const request = { operation: view.operation, requestedBy, ...(order === undefined ? {} : { order }) };
   return await followOperation(session, 'restore.takeover', request);
@@ -130,6 +136,12 @@ function orderOf({ forceOutcome: outcome, without, reason }: ControlOptions): Fo
   throw new AgentError('USAGE', '--reason is empty: state how you know that these hosts are dead');
 }
 
+interface Change {
+  readonly consequences: Consequences;
+  /** What else the operator must know. Also shown with `--yes`. */
+  readonly notes: readonly string[];
+}
+
 /**
  * Shows what the command will do and asks for confirmation.
  *
@@ -139,7 +151,7 @@ async function confirmed(
   session: Session,
   operation: string | undefined,
   { yes }: ControlOptions,
-  textOf: (view: OperationView) => string[],
+  changeOf: (view: OperationView) => Change,
 ): Promise<OperationView> {
   const { operations } = await session.call('restore.status', {});
   const view =
@@ -152,11 +164,9 @@ async function confirmed(
         : `there is no restore ${operation} on this host`,
     );
   }
-  if (!session.isJson) session.note(textOf(view));
-  if (yes === true) return view;
-  if (!session.canAsk)
-    throw new AgentError('USAGE', 'cannot prompt without a terminal: read the text above, then add --yes');
-  await confirmChange('Continue?', session.surroundings.terminal);
+  const { consequences, notes } = changeOf(view);
+  session.note([`${consequences.action}.`, ...notes]);
+  await confirmChange(session, { consequences, question: 'Continue?', yes });
   return view;
 }
 
@@ -164,57 +174,85 @@ function named(operation: string | undefined): { operation?: string } {
   return operation === undefined ? {} : { operation };
 }
 
-function acceptText(view: OperationView, without: readonly string[]): string[] {
-  const hosts = remainingHosts(view, without);
-  return [
-    `Accept the ${view.undoes === undefined ? 'new' : 'old'} cluster of ${view.operation}, if etcd on ${list(hosts)} passes the acceptance gate.`,
-    ...withoutText(
-      without,
-      'Each of these hosts joins the new cluster when its agent is back. Replace a host that does not come back.',
-    ),
-    view.undoes === undefined
-      ? `The old data stays on every host. To return to it later: lifeboat restore undo ${view.operation}`
-      : 'You cannot undo this. The current data stays set aside on every host.',
-    'If the gate fails again, nothing changes, and you can choose again.',
-  ];
+function acceptance(view: OperationView, without: readonly string[]): Change {
+  const isUndo = view.undoes !== undefined;
+  return {
+    consequences: {
+      action: `Keep the ${isUndo ? 'old' : 'new'} cluster of ${view.operation}`,
+      hosts: hostsText(remainingHosts(view, without)),
+      lost: isUndo ? 'the way back: this cannot be undone' : 'nothing: the old data stays on every host',
+    },
+    notes: [
+      'etcd must pass the acceptance gate. If it fails again, nothing changes, and you can choose again.',
+      ...withoutText(
+        without,
+        'Each of these hosts joins the new cluster when its agent is back. Replace a host that does not come back.',
+      ),
+      ...(isUndo ? [] : [`To return to the old data later: lifeboat restore undo ${view.operation}`]),
+    ],
+  };
 }
 
-function rollbackText(view: OperationView, without: readonly string[]): string[] {
-  const hosts = remainingHosts(view, without);
-  return [
-    `Stop the ${view.undoes === undefined ? 'new' : 'old'} cluster of ${view.operation} on ${list(hosts)}, and return each host to the data from before.`,
-    'Writes since then are set aside, not deleted.',
-    ...withoutText(
-      without,
-      'They must not run the new data: keep them switched off until the other agents can reach their agents.',
-    ),
-  ];
+function returnToOldData(view: OperationView, without: readonly string[]): Change {
+  return {
+    consequences: {
+      action: `Return to the data from before ${view.operation}`,
+      hosts: hostsText(remainingHosts(view, without)),
+      lost: 'the writes since then: they are set aside, not deleted',
+    },
+    notes: [
+      `This stops the ${view.undoes === undefined ? 'new' : 'old'} cluster.`,
+      ...withoutText(
+        without,
+        'They must not run the new data: keep them switched off until the other agents can reach their agents.',
+      ),
+    ],
+  };
 }
 
-function resumeText(view: OperationView): string[] {
-  return [
-    `This host becomes the coordinator of ${view.operation}, with a new epoch. Phase: ${view.phase}.`,
-    ...continuationText(),
-    'Failed steps are retried.',
-  ];
+function resumption(view: OperationView): Change {
+  return {
+    consequences: {
+      action: `Continue ${view.operation}, with this host as coordinator`,
+      ...consequencesOfContinuing(view),
+    },
+    notes: [`Its phase is ${view.phase}.`, CONTINUATION, 'Failed steps are retried.'],
+  };
 }
 
-function takeoverText(view: OperationView, order: TakeoverOrder | undefined): string[] {
+function takeover(view: OperationView, order: TakeoverOrder | undefined): Change {
   const { operation, phase, coordinator = 'unknown' } = view;
-  const taking = `This host becomes the coordinator of ${operation} instead of ${coordinator}. Phase: ${phase}.`;
-  if (order === undefined) return [taking, ...continuationText()];
+  const notes = [`Its phase is ${phase}. Its coordinator was ${coordinator}.`];
+  if (order === undefined) {
+    const action = `Make this host the coordinator of ${operation}`;
+    return {
+      consequences: { action, ...consequencesOfContinuing(view) },
+      notes: [...notes, CONTINUATION],
+    };
+  }
   const hosts = remainingHosts(view, order.without);
-  return [
-    taking,
-    `${list(hosts)} decide without the other hosts: ${order.outcome}. An earlier decision that one of them knows takes precedence.`,
-    `You declare ${list(order.without)} dead (${order.reason ?? 'no reason given'}). If they decided otherwise and come back, two clusters will run.`,
-  ];
+  return {
+    consequences: {
+      action: `Decide ${operation} without a majority: ${order.outcome}`,
+      hosts: hostsText(hosts),
+      lost: 'unknown: see above',
+    },
+    notes: [
+      ...notes,
+      'An earlier decision that one of the remaining hosts knows takes precedence.',
+      `You declare ${list(order.without)} dead (${order.reason ?? 'no reason given'}). If they decided otherwise and come back, two clusters will run.`,
+    ],
+  };
 }
 
-function continuationText(): string[] {
-  return [
-    'If a majority of its hosts may have made a decision, the restore continues with it. Otherwise every host returns to its old state.',
-  ];
+const CONTINUATION =
+  'If a majority of its hosts may have made a decision, the restore continues with it. Otherwise every host returns to its old state.';
+
+function consequencesOfContinuing(view: OperationView): Omit<Consequences, 'action'> {
+  return {
+    hosts: hostsText(remainingHosts(view, [])),
+    lost: `${lossNumber(view)} if the restore continues, else nothing`,
+  };
 }
 
 function withoutText(without: readonly string[], consequence: string): string[] {

@@ -1,14 +1,18 @@
+import { AgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { callAgent } from '../control-client.ts';
 import { exitStatusOfPhase, exitStatusOfWanted, READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
+import { indent } from '../terminal/table.ts';
 import { openOperationDisplay, type OperationDisplay } from './operation-display.ts';
 import { operationText } from './operation-text.ts';
 
 type FollowMethod =
   'restore.run' | 'restore.watch' | 'restore.request' | 'restore.takeover' | 'restore.resume';
+
+const CONNECTION_ERRORS: readonly string[] = ['AGENT_UNREACHABLE', 'CANCELLED'];
 
 /**
  * Shows the progress of an operation until it ends. A signal ends only this command: the agents continue.
@@ -48,11 +52,19 @@ export async function followOperation<M extends FollowMethod>(
     return wanted === undefined ? exitStatusOfPhase(final.phase) : exitStatusOfWanted(final.phase, wanted);
   } catch (error) {
     display.clear();
-    printNextCommands(session, method, latest);
+    const isRefused = error instanceof AgentError && !CONNECTION_ERRORS.includes(error.code);
+    printNextCommands(session, { method, latest, isRefused });
     if (detach.received !== undefined) return SIGNAL_EXIT_STATUS[detach.received];
     if (stdoutGone.aborted) return READER_GONE_EXIT_STATUS;
     throw error;
   }
+}
+
+interface Interrupted {
+  readonly method: FollowMethod;
+  readonly latest: OperationView | undefined;
+  /** Whether the agent answered with an error. */
+  readonly isRefused: boolean;
 }
 
 function displayFor(session: Session): OperationDisplay {
@@ -66,15 +78,16 @@ function displayFor(session: Session): OperationDisplay {
   };
 }
 
-function printNextCommands(session: Session, method: FollowMethod, latest: OperationView | undefined): void {
+/** Prints the commands that the operation allows in its last known phase. */
+function printNextCommands(session: Session, { method, latest, isRefused }: Interrupted): void {
   const command = session.commandPrefix;
   if (latest !== undefined) {
     session.note([
       `Restore ${latest.operation} continues without this command (phase: ${latest.phase}).`,
-      `  follow it:  ${command} restore watch ${latest.operation}`,
-      `  abort it:   ${command} restore abort ${latest.operation}`,
+      'Next:',
+      ...indent(latest.next.map((next) => next.replace(/^lifeboat\b/, () => command))),
     ]);
-  } else if (method === 'restore.run') {
+  } else if (method === 'restore.run' && !isRefused) {
     session.note([`The restore may have started. To check: ${command} restore status`]);
   }
 }

@@ -8,9 +8,20 @@ export function lostKeysLines({ measured }: OperationPlan): string[] {
   return lostKeys === undefined ? [] : [`Lost: ${lostKeysText(lostKeys)}`];
 }
 
-function lostKeysText(lost: LostKeys): string {
+const MOST_CHARACTERS = 50;
+
+/** Like `lostKeysLines`, with as many groups as fit on the line above a confirmation. */
+export function shortLostKeysText(lost: LostKeys): string {
+  if ('unknown' in lost) return 'unknown keys';
+  let groups = lost.groups.length;
+  while (groups > 1 && lostKeysText(lost, groups).length > MOST_CHARACTERS) groups -= 1;
+  return lostKeysText(lost, groups);
+}
+
+function lostKeysText(lost: LostKeys, mostGroups = Infinity): string {
   if ('unknown' in lost) return `unknown keys, because they could not be read: ${lost.unknown}`;
-  const { keys, isAtLeast, groups } = lost;
+  const { keys, isAtLeast } = lost;
+  const groups = lost.groups.slice(0, mostGroups);
   if (keys === 0) return isAtLeast ? 'unknown keys' : 'no keys';
   const elsewhere = keys - groups.reduce((sum, group) => sum + group.keys, 0);
   const texts = [...groups.map(groupText), ...(elsewhere > 0 ? [`${formatCount(elsewhere)} elsewhere`] : [])];

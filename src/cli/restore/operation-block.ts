@@ -2,7 +2,7 @@ import { formatDuration } from '../../base/units.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatAmount } from '../terminal/progress-line.ts';
-import { formatTable, indent } from '../terminal/table.ts';
+import { formatTable, indent, lineWithText } from '../terminal/table.ts';
 
 const COLUMNS = [
   { header: 'AGENT' },
@@ -17,7 +17,10 @@ export function operationBlock(view: OperationView, nowMs: number, paint: Paint)
   const ran = formatDuration(Math.max(0, endMs - Date.parse(view.startedAt)));
   const phase = paintPhase(view.phase, paint);
   return [
-    `${paint('bold', view.operation)}  ${phase}  ${ran}  coordinator ${view.coordinator ?? 'unknown'}`,
+    ...lineWithText(
+      `${paint('bold', view.operation)}  ${phase}  ${ran}`,
+      `coordinator ${view.coordinator ?? 'unknown'}`,
+    ),
     ...indent(
       formatTable(
         COLUMNS,

@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../base/error-codes.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { Paint } from '../terminal/colour.ts';
-import { formatFields, indent } from '../terminal/table.ts';
+import { formatFields, indent, lineWithText } from '../terminal/table.ts';
 import { operationBlock } from './operation-block.ts';
 
 /** Formats an operation with its outcome, the old data on each host, and the next commands. */
@@ -64,13 +64,10 @@ function sourceFields({
       ['cluster', result?.clusterId],
     ];
   return [
-    ['snapshot', snapshot === undefined ? undefined : snapshotText(snapshot)],
+    ['snapshot', snapshot?.id],
+    ['size', snapshot === undefined ? undefined : formatBytes(snapshot.sizeBytes)],
     ['new cluster', result?.clusterId],
   ];
-}
-
-function snapshotText({ id, revision, sizeBytes }: NonNullable<OperationView['snapshot']>): string {
-  return `${id}, revision ${formatCount(revision)}, ${formatBytes(sizeBytes)}`;
 }
 
 function undoesText({ operation, clusterId, revision }: NonNullable<OperationView['undoes']>): string {
@@ -102,6 +99,8 @@ function setAsideLines(view: OperationView): string[] {
   return [
     '',
     'Old data, kept until you remove it:',
-    ...indent(hosts.flatMap((host) => (host.setAside ?? []).map((path) => `${host.agent}  ${path}`))),
+    ...indent(
+      hosts.flatMap((host) => (host.setAside ?? []).flatMap((path) => lineWithText(host.agent, path))),
+    ),
   ];
 }

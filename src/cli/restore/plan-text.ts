@@ -1,5 +1,6 @@
 import { lossNumber } from '../../assessment/loss-text.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import { shownHash } from '../../base/shown-hash.ts';
 import {
   isUndo,
   type OperationPlan,
@@ -10,6 +11,7 @@ import {
 import { layoutOf } from '../../restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, indent, formatTable } from '../terminal/table.ts';
+import { hostsText } from '../terminal/hosts-text.ts';
 import { formatTaken, formatTime } from '../terminal/times.ts';
 import { lostKeysLines } from './lost-keys-text.ts';
 import { deadHost, section, toleranceText, warningLines } from './plan-sections.ts';
@@ -23,11 +25,12 @@ export function planText(plan: OperationPlan, paint: Paint): string[] {
 function restorePlanText(plan: RestorePlan, paint: Paint): string[] {
   const { decided, measured, hash } = plan;
   return [
-    paint('bold', `Restore plan ${hash}`),
+    paint('bold', `Restore plan ${shownHash(hash)}`),
     ...indent(
       formatFields([
         ['operation', decided.operation],
-        ['created', `${formatTime(measured.at)} by ${decided.coordinator}, the coordinator`],
+        ['created', formatTime(measured.at)],
+        ['coordinator', decided.coordinator],
         ['cluster now', QUORUM[measured.quorum]],
       ]),
     ),
@@ -42,7 +45,9 @@ function restorePlanText(plan: RestorePlan, paint: Paint): string[] {
 
 /** Lists the actions that lose less data than this restore. */
 function alternatives({ measured, hash }: RestorePlan, paint: Paint): string[] {
-  const gentler = (measured.proposals ?? []).filter(({ command }) => command?.includes(hash) !== true);
+  const gentler = (measured.proposals ?? []).filter(
+    ({ action, command }) => action !== 'nothing' && command?.includes(shownHash(hash)) !== true,
+  );
   if (gentler.length === 0) return [];
   return section(
     paint,
@@ -59,7 +64,7 @@ export function planNextStep(plan: OperationPlan, command: string): string[] {
   return [
     '',
     'Nothing has been changed. To run this plan:',
-    `  ${command} restore run --confirm ${plan.hash}`,
+    `  ${command} restore run --confirm ${shownHash(plan.hash)}`,
   ];
 }
 
@@ -90,7 +95,7 @@ function snapshotLines({ decided, measured }: RestorePlan): string[] {
     ['sha256', snapshot.sha256],
     ['cluster', snapshot.clusterId ?? 'unknown'],
     ['etcd', snapshot.etcdVersion ?? 'unknown'],
-    ['stored on', holders.join(', ')],
+    ['stored on', hostsText(holders)],
     ['hash check', skipHashCheck ? `skipped, because: ${reason ?? '(no reason given)'}` : undefined],
   ]);
 }
@@ -159,11 +164,9 @@ type Measured = RestorePlan['measured']['hosts'][number];
 
 const COLUMNS = [
   { header: 'AGENT' },
-  { header: 'MEMBER' },
   { header: 'FOUND' },
   { header: 'REVISION', align: 'right' },
   { header: 'ETCD' },
-  { header: 'PEER URLS' },
 ] as const;
 
 /** Lists the hosts, and the paths of the new and the old data on each. */
@@ -183,11 +186,9 @@ function describeHosts(plan: RestorePlan, paint: Paint): string[] {
 function hostRow(host: PlanHost, seen: Measured | undefined): string[] {
   return [
     host.agent,
-    host.memberName,
     host.found,
     seen?.revision === undefined ? 'unknown' : formatCount(seen.revision),
     host.etcdVersion ?? 'unknown',
-    host.peerUrls.join(', '),
   ];
 }
 
@@ -199,6 +200,8 @@ function hostFields(
   const { member, setAsideMember, wal } = layoutOf(host, decided);
   const nothing = host.found === 'absent';
   return [
+    ['member', host.memberName],
+    ['peer URLs', host.peerUrls.join(', ')],
     ['restored to', wal === undefined ? member : `${member}, WAL in ${wal.dir}`],
     ['old data', nothing ? `none found at ${member}` : `kept as ${setAsideMember}`],
     ['old WAL', wal === undefined || nothing ? undefined : `kept as ${wal.setAside}`],

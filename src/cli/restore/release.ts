@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange } from '../terminal/confirm.ts';
 import { formatFields, indent } from '../terminal/table.ts';
@@ -29,15 +29,20 @@ async function release(
   operation: string | undefined,
   { keepStopped = false, yes }: ReleaseCommandOptions,
 ): Promise<number> {
-  const { requestedBy, terminal } = session.surroundings;
-  const input = { requestedBy, keepStopped, ...(operation === undefined ? {} : { operation }) };
+  const { requestedBy } = session.surroundings;
+  const input = {
+    requestedBy,
+    keepStopped,
+    ...(operation === undefined ? {} : { operation: await wholeId(session, 'operations', operation) }),
+  };
   const planned = await session.call('restore.release', input);
   if (!session.isJson) session.note(plannedText(planned));
-  if (yes !== true) {
-    if (!session.canAsk)
-      throw new AgentError('USAGE', 'cannot prompt without a terminal: read the text above, then add --yes');
-    await confirmChange('Release this host?', terminal);
-  }
+  const consequences = {
+    action: `Release this host from ${planned.release.operation}; etcd ${planned.release.etcd}`,
+    hosts: await session.thisHost(),
+    lost: 'nothing: no data is moved or deleted',
+  };
+  await confirmChange(session, { consequences, question: 'Release this host?', yes });
   const { hash } = planned;
   const confirmed = {
     ...input,

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
-import { operationId, sha256Hex } from '../../formats/identifiers.ts';
+import { planHashBeginning } from '../../formats/plan-hash.ts';
 import type { OperationPlan, UndoPlan } from '../../formats/restore-plan.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmPlan } from '../terminal/confirm.ts';
 import { isInteractive } from '../terminal/terminal.ts';
@@ -9,7 +10,7 @@ import { addCleanCommand } from './clean.ts';
 import { addOperationCommands } from './control.ts';
 import { addReleaseCommand } from './release.ts';
 import { followOperation } from './follow-operation.ts';
-import { lostKeysLines } from './lost-keys-text.ts';
+import { consequencesOfPlan } from './plan-consequences.ts';
 import { givenPlanFlags, planRequestOf, type PlanOptions } from './plan-request.ts';
 import { planNextStep, planText } from './plan-text.ts';
 
@@ -86,19 +87,19 @@ async function planToShow(session: Session, { undo, ...options }: ShowOptions): 
 }
 
 async function makePlan(session: Session, options: PlanOptions): Promise<OperationPlan> {
-  return await session.call('restore.plan', planRequestOf(options, session.surroundings.workingDirectory));
+  const request = planRequestOf(options, session.surroundings.workingDirectory);
+  const { source } = request;
+  if (source.from !== 'snapshot') return await session.call('restore.plan', request);
+  const id = await wholeId(session, 'snapshots-anywhere', source.id);
+  return await session.call('restore.plan', { ...request, source: { from: 'snapshot', id } });
 }
 
 async function makeUndoPlan(
   session: Session,
-  operation: string,
+  typed: string,
   { without = [] }: UndoOptions,
 ): Promise<UndoPlan> {
-  if (!operationId.safeParse(operation).success)
-    throw new AgentError(
-      'USAGE',
-      `${operation} is not a restore ID; \`lifeboat restore status\` shows the IDs`,
-    );
+  const operation = await wholeId(session, 'operations', typed);
   return await session.call('restore.undo.plan', { operation, without: [...new Set(without)] });
 }
 
@@ -122,10 +123,11 @@ function confirmedHash(hash: string, options: PlanOptions): string {
       `--confirm allows no other options, because the plan contains them: leave out ${others.join(', ')}`,
     );
   }
-  if (!sha256Hex.safeParse(hash).success) {
-    throw new AgentError('USAGE', '--confirm needs the complete hash: 64 lower-case hex digits');
-  }
-  return hash;
+  if (planHashBeginning.safeParse(hash).success) return hash;
+  throw new AgentError(
+    'USAGE',
+    `--confirm ${hash}: must be the hash that \`lifeboat restore plan\` prints, or at least its first 8 characters`,
+  );
 }
 
 /** @throws {AgentError} `USAGE` without a terminal, with the commands to use instead. */
@@ -138,13 +140,7 @@ function requireTerminal(session: Session, planCommand: string): void {
 }
 
 async function confirmAndRun(session: Session, plan: OperationPlan): Promise<number> {
-  session.print(plan, (made, paint) => [
-    ...planText(made, paint),
-    '',
-    ...lostKeysLines(made),
-    `Plan hash: ${made.hash}`,
-    '',
-  ]);
-  await confirmPlan(plan, session.surroundings.terminal);
+  session.print(plan, planText);
+  await confirmPlan(session, plan.hash, consequencesOfPlan(plan, session.surroundings.clock.now()));
   return await runPlan(session, plan.hash);
 }

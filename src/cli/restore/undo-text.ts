@@ -1,4 +1,5 @@
 import { formatCount } from '../../base/units.ts';
+import { shownHash } from '../../base/shown-hash.ts';
 import type { UndoHost, UndoPlan } from '../../formats/restore-plan.ts';
 import { servingHosts } from '../../restore/expected-cluster.ts';
 import { layoutOf } from '../../restore/layout.ts';
@@ -12,11 +13,12 @@ import { deadHost, section, toleranceText, warningLines } from './plan-sections.
 export function undoPlanText(plan: UndoPlan, paint: Paint): string[] {
   const { decided, measured, hash } = plan;
   return [
-    paint('bold', `Undo plan ${hash}`),
+    paint('bold', `Undo plan ${shownHash(hash)}`),
     ...indent(
       formatFields([
         ['operation', decided.operation],
-        ['created', `${formatTime(measured.at)} by ${decided.coordinator}, the coordinator`],
+        ['created', formatTime(measured.at)],
+        ['coordinator', decided.coordinator],
         ['cluster now', `${decided.supersedes.clusterId}: ${QUORUM[measured.quorum]}`],
       ]),
     ),
@@ -65,11 +67,9 @@ function lossLines(plan: UndoPlan): string[] {
 
 const COLUMNS = [
   { header: 'AGENT' },
-  { header: 'MEMBER' },
   { header: 'FOUND' },
   { header: 'REVISION', align: 'right' },
   { header: 'WILL' },
-  { header: 'ETCD' },
 ] as const;
 
 const WILL = {
@@ -83,14 +83,7 @@ function hostLines(plan: UndoPlan, paint: Paint): string[] {
   const rows = decided.hosts.map((host) => {
     const now = measured.hosts.find(({ agent }) => agent === host.agent)?.revision;
     const revision = now === undefined ? 'unknown' : formatCount(now);
-    return [
-      host.agent,
-      host.memberName,
-      host.found,
-      revision,
-      WILL[host.action],
-      host.etcdVersion ?? 'unknown',
-    ];
+    return [host.agent, host.found, revision, WILL[host.action]];
   });
   const details = decided.hosts.flatMap((host) => [
     '',
@@ -100,10 +93,16 @@ function hostLines(plan: UndoPlan, paint: Paint): string[] {
   return [...formatTable(COLUMNS, rows), ...details];
 }
 
+function versionOf({ etcdVersion = 'unknown' }: UndoHost): string {
+  return etcdVersion;
+}
+
 function hostFields({ decided }: UndoPlan, host: UndoHost): (readonly [string, string | undefined])[] {
   const { member, stagedMember, setAsideMember, wal } = layoutOf(host, decided);
   const isGone = host.action !== 'keep' && host.found !== 'absent';
   return [
+    ['member', host.memberName],
+    ['etcd', versionOf(host)],
     ['returns to', host.action === 'swap' ? `${stagedMember}, as ${member}` : undefined],
     ['WAL', host.action === 'swap' && wal !== undefined ? `${wal.staged}, in ${wal.dir}` : undefined],
     ['revision', host.action === 'swap' ? formatCount(host.revision) : undefined],

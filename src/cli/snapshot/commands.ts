@@ -2,16 +2,15 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import type { ControlResult } from '../../formats/control.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SaveResult } from '../../formats/snapshot-results.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import type { Session, RunInSession } from '../session.ts';
-import type { Paint } from '../terminal/colour.ts';
-import { formatFields, formatTable, indent } from '../terminal/table.ts';
-import { formatSnapshotAge } from '../terminal/times.ts';
+import { formatFields, indent } from '../terminal/table.ts';
+import { addDeleteCommand } from './delete.ts';
 import { addExportCommand } from './export.ts';
-import { addOffsiteCommands, offsiteListText } from './offsite.ts';
+import { offsiteListText, snapshotListText } from './list-text.ts';
+import { addOffsiteCommands } from './offsite.ts';
 import { addRestoreKeysCommand } from './restore-keys-command.ts';
 import { addTestRestoreCommand } from './test-restore.ts';
 import { addReadCommands } from './read-commands.ts';
@@ -83,24 +82,7 @@ function addKeeping(snapshot: Command, run: RunInSession): void {
     );
   addVerifyCommand(snapshot, run);
   addExportCommand(snapshot, run);
-  snapshot
-    .command('delete')
-    .description('Delete a snapshot from this host')
-    .argument('<id>', 'snapshot ID')
-    .option('--force', 'delete it even if no other snapshot has all of its data')
-    .action((id: string, options: { force?: boolean }, command: Command) =>
-      run(command, async (session) => {
-        session.print(
-          await session.call('snapshot.delete', {
-            id,
-            force: options.force ?? false,
-            requestedBy: session.surroundings.requestedBy,
-          }),
-          deleteText,
-        );
-        return 0;
-      }),
-    );
+  addDeleteCommand(snapshot, run);
 }
 
 /** Prints the result. A failed `postSnapshot` command sets the exit status, although the snapshot is stored. */
@@ -111,71 +93,6 @@ function printSaved(session: Session, result: SaveResult, verb: string): number 
   const error = new AgentError('POST_SNAPSHOT_FAILED', message);
   session.noteError(error);
   return exitStatusOfError(error.code);
-}
-
-function deleteText({ id, freedBytes }: ControlResult<'snapshot.delete'>): string[] {
-  return [`deleted ${id}, ${formatBytes(freedBytes)} freed`];
-}
-
-const COLUMNS = [
-  { header: 'ID' },
-  { header: 'TAKEN' },
-  { header: 'KIND' },
-  { header: 'GRADE' },
-  { header: 'REVISION', align: 'right' },
-  { header: 'KEYS', align: 'right' },
-  { header: 'SIZE', align: 'right' },
-  { header: 'NOTE' },
-] as const;
-
-export function snapshotListText(
-  { directory, snapshots, damaged, elsewhere = [], silent = [] }: ControlResult<'snapshot.list'>,
-  nowMs: number,
-  paint: Paint,
-): string[] {
-  const rows = snapshots.map((manifest) => rowOf(manifest, nowMs, paint));
-  const unreadable = damaged.map(({ id, message }) => paint('red', `damaged: ${id}: ${message}`));
-  const others = [...elsewhereText(elsewhere, nowMs, paint), ...silentText(silent)];
-  if (rows.length === 0) return [`no snapshots in ${directory}`, ...unreadable, ...others];
-  const columns = rows.some((row) => row.at(-1) !== '') ? COLUMNS : COLUMNS.slice(0, -1);
-  return [...formatTable(columns, rows), ...unreadable, ...others];
-}
-
-function elsewhereText(
-  elsewhere: NonNullable<ControlResult<'snapshot.list'>['elsewhere']>,
-  nowMs: number,
-  paint: Paint,
-): string[] {
-  if (elsewhere.length === 0) return [];
-  const columns = [...COLUMNS.slice(0, -1), { header: 'HOSTS' }];
-  const rows = elsewhere.map((each) => [...rowOf(each, nowMs, paint).slice(0, -1), each.holders.join(', ')]);
-  return [
-    '',
-    'Newer snapshots on other hosts, which `restore plan` also finds:',
-    ...formatTable(columns, rows),
-  ];
-}
-
-function silentText(silent: readonly string[]): string[] {
-  return silent.length === 0 ? [] : ['', `The snapshots on these hosts are unknown: ${silent.join(', ')}`];
-}
-
-function rowOf(manifest: SnapshotManifest, nowMs: number, paint: Paint): string[] {
-  return [
-    manifest.id,
-    formatSnapshotAge(manifest, nowMs),
-    manifest.kind,
-    paintGrade(manifest.grade, paint),
-    formatCount(manifest.revision),
-    manifest.keyCount === undefined ? '-' : formatCount(manifest.keyCount),
-    formatBytes(manifest.sizeBytes),
-    noteOf(manifest),
-  ];
-}
-
-function noteOf({ pin, receivedFrom }: SnapshotManifest): string {
-  const copied = receivedFrom === undefined ? [] : [`copy from ${receivedFrom}`];
-  return [...copied, ...(pin === undefined ? [] : [`pinned: ${pin.reason}`])].join(', ');
 }
 
 function saveText(result: SaveResult, verb: string): string[] {
@@ -225,9 +142,4 @@ function newerEntriesText(entries: number): string {
   if (entries === 0) return 'this copy contains all log entries';
   if (entries === 1) return '1 newer log entry is not in this copy';
   return `${formatCount(entries)} newer log entries are not in this copy`;
-}
-
-function paintGrade(grade: string, paint: Paint): string {
-  if (grade === 'failed') return paint('red', grade);
-  return grade === 'raw' ? paint('yellow', grade) : paint('green', grade);
 }

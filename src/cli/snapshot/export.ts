@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { formatBytes } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import { exportFile } from '../../snapshot/export-file.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 
@@ -16,7 +17,8 @@ export function addExportCommand(snapshot: Command, run: RunInSession): void {
     .action((id: string, path: string, _options: object, command: Command) =>
       run(command, async (session) => {
         const absolute = resolve(session.surroundings.workingDirectory, path);
-        session.print({ ...(await receive(session, id, absolute)), path: absolute }, exportText);
+        const whole = await wholeId(session, 'snapshots', id);
+        session.print({ ...(await receive(session, whole, absolute)), path: absolute }, exportText);
         return 0;
       }),
     );

@@ -3,13 +3,15 @@ import { access, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../files/durable-file.ts';
-import { loadConfig } from '../../config/load-config.ts';
-import { isSnapshotId, parseManifest, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { parseManifest, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { HistoryStore } from '../../history/history-store.ts';
 import { findStored } from '../../snapshot/find-stored.ts';
 import { requireUnpacked } from '../../snapshot/packed-file.ts';
 import type { SnapshotOrder } from '../../snapshot/ranking.ts';
 import { SnapshotDirectoryReader } from '../../snapshot/snapshot-directory.ts';
+import { looksLikeSnapshotId } from '../ids/match-id.ts';
+import { requireEnoughCharacters, wholeId } from '../ids/whole-id.ts';
+import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
 
 /** A snapshot file that exists and is readable. Its content is not verified. */
@@ -24,9 +26,9 @@ export interface FoundSnapshot {
 
 /**
  * Finds a snapshot without an agent. `which` is a file when it contains a `/` or names an existing file. Otherwise it
- * is an ID or `latest` in the configured snapshot directory.
+ * is an ID, which can be shortened, or `latest` in the configured snapshot directory.
  *
- * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `FILE_FORBIDDEN`, `FILE_UNREADABLE`, `FILE_PACKED`, `CONFIG_INVALID`.
+ * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `ID_AMBIGUOUS`, `FILE_FORBIDDEN`, `FILE_UNREADABLE`, `FILE_PACKED`, `CONFIG_INVALID`.
  */
 export async function findSnapshot(session: Session, which: string): Promise<FoundSnapshot> {
   const path = resolve(session.surroundings.workingDirectory, which);
@@ -43,16 +45,21 @@ export async function namesFile({ surroundings }: Session, which: string): Promi
   return which.includes('/') || (await isFile(resolve(surroundings.workingDirectory, which)));
 }
 
-/** @throws {AgentError} `SNAPSHOT_UNKNOWN` unless `which` is `latest` or has the form of an ID. */
+/**
+ * Requires `latest`, or the form of an ID, whole or shortened.
+ *
+ * @throws {AgentError} `SNAPSHOT_UNKNOWN`; `ID_AMBIGUOUS` if it is too short.
+ */
 export function requireId(which: string): void {
-  if (which === 'latest' || isSnapshotId(which)) return;
+  if (which === 'latest' || looksLikeSnapshotId(which)) return;
+  if (/^[0-9a-f]*$/.test(which)) requireEnoughCharacters(which);
   const shown = JSON.stringify(which.slice(0, 150));
   throw new AgentError('SNAPSHOT_UNKNOWN', `${shown} is neither an existing file nor a snapshot ID`);
 }
 
 async function stored(session: Session, which: string): Promise<FoundSnapshot> {
   requireId(which);
-  const { agent, snapshots } = await allowed(() => loadConfig(session.configFile));
+  const { agent, snapshots } = await allowed(() => readConfig(session.configFile));
   const { directory } = snapshots;
   try {
     const order = async (): Promise<SnapshotOrder> => {
@@ -63,7 +70,10 @@ async function stored(session: Session, which: string): Promise<FoundSnapshot> {
       };
     };
     const reader = new SnapshotDirectoryReader(directory);
-    const { id, ...found } = await allowed(() => findStored(reader, which, order));
+    const { id, ...found } = await allowed(async () => {
+      const whole = await wholeId(session, 'snapshots', which, () => reader.ids());
+      return await findStored(reader, whole, order);
+    });
     return { name: id, ...found };
   } catch (error) {
     if (error instanceof AgentError || systemCodeOf(error) === undefined) throw error;

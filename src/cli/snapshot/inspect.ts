@@ -171,16 +171,14 @@ function appliedText({ consistentIndex, term }: Inspection): string | undefined 
 const MEMBER_COLUMNS = [
   { header: 'MEMBER' },
   { header: 'NAME' },
-  { header: 'PEER URLS' },
-  { header: 'CLIENT URLS' },
+  { header: 'PEER AND CLIENT URLS', isText: true },
 ];
 
 function memberLines({ members = [], removedMemberIds = [] }: Inspection): string[] {
   const rows = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => [
     isLearner ? `${id} (learner)` : id,
     plainText(name) || '-',
-    plainText(peerUrls.join(',')) || '-',
-    plainText(clientUrls.join(',')) || '-',
+    plainText([...peerUrls, ...clientUrls].join(' ')) || '-',
   ]);
   return [
     ...(rows.length === 0 ? [] : ['', ...formatTable(MEMBER_COLUMNS, rows)]),

@@ -1,5 +1,6 @@
 import { etcdOptions } from '../../agent/settings.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { formatCount } from '../../base/units.ts';
 import type { Config } from '../../config/config-schema.ts';
 import { loadConfig } from '../../config/load-config.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client.ts';
@@ -14,7 +15,7 @@ import { callAgent } from '../control-client.ts';
 import { READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
-import { confirmChange } from '../terminal/confirm.ts';
+import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { openRestoreKeysOutput, type RestoreKeysOutput } from './restore-keys-output.ts';
 import { openRestoreKeysSnapshot, type RestoreKeysSnapshot } from './restore-keys-snapshot.ts';
 
@@ -40,7 +41,7 @@ export interface RestoreKeysInput {
  */
 export async function restoreKeys(session: Session, input: RestoreKeysInput): Promise<number> {
   const { signals, endNow, stdoutGone } = session.surroundings;
-  if (!input.dryRun && !input.yes) requireQuestion(session);
+  requirePrompt(session, input.dryRun || input.yes, 'use --yes, or --dry-run to see the keys first');
   const config = await loadConfig(session.configFile);
   using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
     endNow(1);
@@ -93,7 +94,8 @@ async function planAndWrite(
   if (input.dryRun) return undefined;
   if (plan.writes.count === 0) return await write(task, plan, signals.writing);
   if (cluster.isFull) throw new AgentError('ETCD_NO_SPACE', 'the cluster refuses writes: alarm NOSPACE');
-  if (!input.yes) await confirmChange(question(plan, cluster.clusterId), session.surroundings.terminal);
+  const consequences = consequencesOf(plan, `cluster ${cluster.clusterId} at ${endpoint}`);
+  await confirmChange(session, { consequences, question: 'Write these keys?', yes: input.yes });
   return await write(task, plan, signals.writing);
 }
 
@@ -189,21 +191,16 @@ function leftAloneText(overtaken: number, tooLarge: number): string {
   ].join(', ');
 }
 
-function question({ writes, counts }: RestoreKeysPlan, clusterId: string): string {
-  const keys = writes.count === 1 ? '1 key' : `${writes.count} keys`;
-  const replacing =
-    counts.overwrite === 0
-      ? ''
-      : `, replacing ${counts.overwrite} existing ${counts.overwrite === 1 ? 'value' : 'values'}`;
-  return `Write ${keys} into cluster ${clusterId}${replacing}?`;
-}
-
-function requireQuestion(session: Session): void {
-  if (session.canAsk) return;
-  throw new AgentError(
-    'USAGE',
-    'cannot prompt without a terminal: use --yes, or --dry-run to see the keys first',
-  );
+function consequencesOf({ writes, counts }: RestoreKeysPlan, cluster: string): Consequences {
+  const { overwrite } = counts;
+  return {
+    action: `Write ${writes.count === 1 ? '1 key' : `${formatCount(writes.count)} keys`}`,
+    hosts: `all members of ${cluster}`,
+    lost:
+      overwrite === 0
+        ? 'nothing: the cluster has none of these keys'
+        : `the present ${overwrite === 1 ? 'value of 1 key' : `values of ${formatCount(overwrite)} keys`}`,
+  };
 }
 
 interface AuditedWrite {

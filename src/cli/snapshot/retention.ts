@@ -1,12 +1,35 @@
 import type { Command } from 'commander';
+import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import type { RunInSession } from '../session.ts';
+import { readCredentials } from '../../remote/read-credentials.ts';
+import type { S3Credentials } from '../../remote/remote-settings.ts';
+import { shortIdOf } from '../ids/match-id.ts';
+import { wholeId } from '../ids/whole-id.ts';
+import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { confirmChange } from '../terminal/confirm.ts';
 import { formatTable } from '../terminal/table.ts';
-import { SNAPSHOT_COLUMNS, snapshotCells } from './snapshot-columns.ts';
+import { formatSnapshotAge } from '../terminal/times.ts';
+import { readSecretFile } from './read-secret-file.ts';
 
-type Pruned = ControlResult<'snapshot.prune'>['snapshots'][number];
+type PruneResult = ControlResult<'snapshot.prune'>;
+type Pruned = PruneResult['snapshots'][number];
+
+interface OffsiteOptions {
+  readonly offsite?: boolean;
+  readonly credentialsFile?: string;
+}
+
+interface PruneOptions extends OffsiteOptions {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+const CREDENTIALS_OPTION = [
+  '--credentials-file <path>',
+  'with --offsite: credentials that may delete, as in ~/.aws/credentials; - reads standard input',
+] as const;
 
 /** `lifeboat snapshot prune`, `pin` and `unpin` */
 export function addRetentionCommands(snapshot: Command, run: RunInSession): void {
@@ -14,25 +37,25 @@ export function addRetentionCommands(snapshot: Command, run: RunInSession): void
     .command('prune')
     .description('Remove the snapshots that the rules in `snapshots.keep` do not keep')
     .option('--dry-run', 'only show what would be removed, and why the others stay')
-    .action(({ dryRun = false }: { dryRun?: boolean }, command: Command) =>
-      run(command, async (session) => {
-        const { clock, requestedBy } = session.surroundings;
-        const result = await session.call('snapshot.prune', { dryRun, requestedBy });
-        session.print(result, ({ snapshots }, paint) => pruneText(snapshots, clock.now(), paint));
-        return 0;
-      }),
-    );
+    .option(
+      '--offsite',
+      'remove copies outside of the hosts instead, by the rules in `snapshots.offsite.keep`',
+    )
+    .option(...CREDENTIALS_OPTION)
+    .option('--yes', 'do not prompt; without a terminal, there is no prompt')
+    .action((options: PruneOptions, command: Command) => run(command, (session) => prune(session, options)));
   snapshot
     .command('pin')
     .description('Keep a snapshot until its pin is removed')
     .argument('<id>', 'snapshot ID')
     .requiredOption('--reason <text>', 'why the snapshot must stay; shown in lists')
-    .action((id: string, { reason }: { reason: string }, command: Command) =>
+    .option('--offsite', 'keep its copy outside of the hosts instead')
+    .action((typed: string, { reason, offsite }: { reason: string; offsite?: boolean }, command: Command) =>
       run(command, async (session) => {
         const { requestedBy } = session.surroundings;
-        session.print(await session.call('snapshot.pin', { id, reason, requestedBy }), () => [
-          `pinned ${id}`,
-        ]);
+        const id = await wholeId(session, offsite === true ? 'copies' : 'snapshots', typed);
+        const method = offsite === true ? 'snapshot.pin-offsite' : 'snapshot.pin';
+        session.print(await session.call(method, { id, reason, requestedBy }), () => [`pinned ${id}`]);
         return 0;
       }),
     );
@@ -40,25 +63,82 @@ export function addRetentionCommands(snapshot: Command, run: RunInSession): void
     .command('unpin')
     .description('Remove the pin of a snapshot')
     .argument('<id>', 'snapshot ID')
-    .action((id: string, _options: object, command: Command) =>
+    .option('--offsite', 'remove the pin of its copy outside of the hosts instead')
+    .option(...CREDENTIALS_OPTION)
+    .action((typed: string, options: OffsiteOptions, command: Command) =>
       run(command, async (session) => {
         const { requestedBy } = session.surroundings;
-        session.print(await session.call('snapshot.pin', { id, requestedBy }), () => [
-          `removed the pin of ${id}`,
-        ]);
+        const credentials = await credentialsIn(session, options);
+        const id = await wholeId(session, options.offsite === true ? 'copies' : 'snapshots', typed);
+        const result =
+          options.offsite === true
+            ? await session.call('snapshot.pin-offsite', { id, requestedBy, ...credentials })
+            : await session.call('snapshot.pin', { id, requestedBy });
+        session.print(result, () => [`removed the pin of ${id}`]);
         return 0;
       }),
     );
 }
 
-const COLUMNS = [...SNAPSHOT_COLUMNS, { header: 'RESULT' }, { header: 'REASON' }] as const;
+/** Shows the decisions for all snapshots, asks on a terminal, and removes those that no rule keeps. */
+async function prune(session: Session, options: PruneOptions): Promise<number> {
+  const { clock, requestedBy } = session.surroundings;
+  const { dryRun = false, offsite = false, yes = false } = options;
+  const credentials = await credentialsIn(session, options);
+  const decide = async (isDry: boolean): Promise<PruneResult> => {
+    const params = { dryRun: isDry, requestedBy };
+    return offsite
+      ? await session.call('snapshot.prune-offsite', { ...params, ...credentials })
+      : await session.call('snapshot.prune', params);
+  };
+  const show = (result: PruneResult): void => {
+    session.print(result, ({ snapshots }, paint) => pruneText(snapshots, clock.now(), paint));
+  };
+  if (session.canAsk && !yes && !dryRun) {
+    const planned = await decide(true);
+    const removable = planned.snapshots.filter(({ fate }) => fate === 'removable');
+    show(planned);
+    if (removable.length === 0) return 0;
+    const consequences = {
+      action: `Delete ${countText(removable)}`,
+      hosts: offsite ? 'none: the copies are outside of the hosts' : await session.thisHost(),
+      lost: 'these snapshots, which no rule keeps',
+    };
+    await confirmChange(session, { consequences, question: 'Delete them?', yes });
+  }
+  show(await decide(dryRun));
+  return 0;
+}
+
+/** @throws {AgentError} `USAGE`, and the errors of `readSecretFile` and `readCredentials`. */
+async function credentialsIn(
+  session: Session,
+  { offsite = false, credentialsFile }: OffsiteOptions,
+): Promise<{ credentials?: S3Credentials }> {
+  if (credentialsFile === undefined) return {};
+  if (!offsite) throw new AgentError('USAGE', '--credentials-file needs --offsite');
+  return { credentials: readCredentials(await readSecretFile(session, credentialsFile)) };
+}
+
+const COLUMNS = [
+  { header: 'ID' },
+  { header: 'TAKEN' },
+  { header: 'GRADE' },
+  { header: 'SIZE', align: 'right' },
+  { header: 'RESULT' },
+  { header: 'REASON', isText: true },
+] as const;
 
 const FATES = { kept: 'keep', removable: 'remove', removed: 'removed' } as const;
 
 function pruneText(snapshots: readonly Pruned[], nowMs: number, paint: Paint): string[] {
-  if (snapshots.length === 0) return ['no snapshots on this host'];
+  if (snapshots.length === 0) return ['no snapshots'];
+  const ids = snapshots.map(({ id }) => id);
   const rows = snapshots.map((each) => [
-    ...snapshotCells(each, nowMs),
+    shortIdOf(each.id, ids),
+    formatSnapshotAge(each, nowMs),
+    each.grade,
+    formatBytes(each.sizeBytes),
     paint(each.fate === 'kept' ? 'green' : 'yellow', FATES[each.fate]),
     each.reasons.join(', ') || 'no rule keeps it',
   ]);
@@ -67,8 +147,12 @@ function pruneText(snapshots: readonly Pruned[], nowMs: number, paint: Paint): s
 
 function summaryText(snapshots: readonly Pruned[]): string {
   const gone = snapshots.filter(({ fate }) => fate !== 'kept');
-  const size = formatBytes(gone.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0));
   if (gone.length === 0) return `keeps all ${snapshots.length} snapshots`;
-  const which = `${gone.length} of ${snapshots.length} snapshots, ${size}`;
-  return gone.some(({ fate }) => fate === 'removed') ? `removed ${which}` : `would remove ${which}`;
+  const verb = gone.some(({ fate }) => fate === 'removed') ? 'removed' : 'would remove';
+  return `${verb} ${gone.length} of ${countText(snapshots, gone)}`;
+}
+
+function countText(snapshots: readonly Pruned[], counted = snapshots): string {
+  const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  return `${snapshots.length} snapshot${snapshots.length === 1 ? '' : 's'}, ${formatBytes(bytes)}`;
 }

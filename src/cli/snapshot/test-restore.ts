@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { TestRestoreResult } from '../../formats/snapshot-results.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession } from '../session.ts';
-import { requireId } from './find-snapshot.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 
@@ -11,11 +11,11 @@ export function addTestRestoreCommand(snapshot: Command, run: RunInSession): voi
   snapshot
     .command('test-restore')
     .description('Test a snapshot: restore it to a scratch directory and start a temporary etcd on it')
-    .argument('[snapshot]', 'snapshot ID, or latest', 'latest')
+    .argument('[id]', 'snapshot ID, or latest', 'latest')
     .action((id: string, _options: object, command: Command) =>
       run(command, async (session) => {
-        requireId(id);
-        session.print(await session.call('snapshot.test-restore', { id }), testRestoreText);
+        const whole = await wholeId(session, 'snapshots', id);
+        session.print(await session.call('snapshot.test-restore', { id: whole }), testRestoreText);
         return 0;
       }),
     );

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import { isErrorCode } from '../../base/error-codes.ts';
 import { exitStatusOfError } from '../exit-status.ts';
+import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { namesFile, requireId } from './find-snapshot.ts';
 import {
@@ -52,7 +53,7 @@ async function splitArguments(
       continue;
     }
     requireId(word);
-    ids.push(word);
+    ids.push(await wholeId(session, 'snapshots', word));
   }
   return [paths, ids];
 }

@@ -1,42 +1,83 @@
 import { confirm, isCancel, text } from '@clack/prompts';
 import { AgentError } from '../../base/agent-error.ts';
-import { isUndo, type OperationPlan } from '../../formats/restore-plan.ts';
+import { shownHash } from '../../base/shown-hash.ts';
+import { beginsPlanHash } from '../../formats/plan-hash.ts';
+import type { Session } from '../session.ts';
 import { printable } from './printable.ts';
-import type { Terminal } from './terminal.ts';
+import { formatFields } from './table.ts';
+
+/** What the operator must know to answer. It stands directly above the question, with one line for each. */
+export interface Consequences {
+  /** What happens, for example `Delete 3 snapshots`. */
+  readonly action: string;
+  readonly hosts: string;
+  /** The data that is lost, or `nothing` with the reason. */
+  readonly lost: string;
+}
+
+interface Question {
+  readonly consequences: Consequences;
+  readonly question: string;
+  /** From `--yes`: do not ask. */
+  readonly yes: boolean | undefined;
+}
 
 /**
- * Asks a yes/no question. The default is no.
+ * Shows the consequences and asks a yes/no question. The default is no.
  *
- * @throws {AgentError} `CANCELLED` unless the answer is yes.
+ * @throws {AgentError} `USAGE` without a terminal; `CANCELLED` unless the answer is yes. Nothing has changed then.
  */
-export async function confirmChange(message: string, terminal: Terminal): Promise<void> {
+export async function confirmChange(
+  session: Session,
+  { consequences, question, yes }: Question,
+): Promise<void> {
+  requirePrompt(session, yes);
+  if (yes === true) return;
+  showConsequences(session, consequences);
+  const { stdin, stdout } = session.surroundings.terminal;
   const answer = await confirm({
-    message: printable(message),
+    message: printable(question),
     initialValue: false,
-    input: terminal.stdin,
-    output: terminal.stdout,
+    input: stdin,
+    output: stdout,
   });
   if (answer !== true) throw new AgentError('CANCELLED', 'not confirmed; nothing was changed');
 }
 
-const CONFIRM_CHARACTERS = 8;
+export const YES_OR_DRY_RUN = 'use --yes, or --dry-run to see the changes first';
 
 /**
- * Asks for the first characters of the plan's hash, so that the operator cannot confirm by habit.
+ * Call it before work that is useless without an answer.
+ *
+ * @throws {AgentError} `USAGE` without a terminal and without `--yes`.
+ */
+export function requirePrompt(session: Session, yes: boolean | undefined, instead = 'use --yes'): void {
+  if (yes === true || session.canAsk) return;
+  throw new AgentError('USAGE', `cannot prompt without a terminal: ${instead}`);
+}
+
+/**
+ * Shows the consequences and asks for the beginning of the plan's hash, so that the operator cannot confirm by habit.
  *
  * @throws {AgentError} `CANCELLED` when the operator cancels the prompt. No restore has started then.
  */
-export async function confirmPlan(plan: OperationPlan, terminal: Terminal): Promise<void> {
-  const expected = plan.hash.slice(0, CONFIRM_CHARACTERS);
+export async function confirmPlan(session: Session, hash: string, consequences: Consequences): Promise<void> {
+  showConsequences(session, consequences);
+  const { stdin, stdout } = session.surroundings.terminal;
+  const expected = shownHash(hash);
   const answer = await text({
-    message: `To ${isUndo(plan) ? 'return to the old data' : 'restore'} on ${plan.decided.hosts.length} host(s), type the first ${CONFIRM_CHARACTERS} characters of the plan hash:`,
+    message: `To continue, type the plan hash, ${expected}:`,
     validate: (typed) =>
-      typed?.trim() === expected
+      beginsPlanHash(typed?.trim() ?? '', hash)
         ? undefined
-        : 'This does not match the plan hash above. Press Ctrl-C to cancel.',
-    input: terminal.stdin,
-    output: terminal.stdout,
+        : `This is not the hash of the plan above. Type ${expected}, or press Ctrl-C to cancel.`,
+    input: stdin,
+    output: stdout,
   });
   if (isCancel(answer))
     throw new AgentError('CANCELLED', 'the plan was not confirmed; no restore was started');
+}
+
+function showConsequences(session: Session, { action, hosts, lost }: Consequences): void {
+  session.printText(['', ...formatFields(Object.entries({ action, hosts, lost }))]);
 }

@@ -3,20 +3,48 @@ import { stripVTControlCharacters } from 'node:util';
 export interface Column {
   readonly header: string;
   readonly align?: 'left' | 'right';
+  /** For the last column: a text that makes the line longer than 78 columns follows below it. */
+  readonly isText?: boolean;
 }
 
 const GAP = '  ';
 
-/** Formats a table. Ignores colour codes in the column widths. */
+/** A terminal has at least 80 columns, and tables are often indented by two. */
+const MAX_COLUMNS = 78;
+
+/** Formats a table. Ignores colour codes in the widths. */
 export function formatTable(columns: readonly Column[], rows: readonly (readonly string[])[]): string[] {
   const lines = [columns.map((column) => column.header), ...rows];
   const widths = columns.map((_, index) => Math.max(...lines.map((line) => widthOf(line[index] ?? ''))));
-  return lines.map((line) =>
-    columns
-      .map((column, index) => pad(line[index] ?? '', widths[index] ?? 0, column.align ?? 'left'))
-      .join(GAP)
-      .trimEnd(),
-  );
+  return lines.flatMap((line) => {
+    const cells = columns.map((column, index) =>
+      pad(line[index] ?? '', widths[index] ?? 0, column.align ?? 'left'),
+    );
+    const whole = cells.join(GAP).trimEnd();
+    if (columns.at(-1)?.isText !== true || widthOf(whole) <= MAX_COLUMNS) return [whole];
+    return withTextBelow(cells.slice(0, -1).join(GAP), line.at(-1) ?? '');
+  });
+}
+
+/** Formats one line, or puts `text` below it if the line would have more than 78 columns. */
+export function lineWithText(line: string, text: string, gap = GAP): string[] {
+  const whole = line + gap + text;
+  return widthOf(whole) <= MAX_COLUMNS ? [whole] : withTextBelow(line, text);
+}
+
+function withTextBelow(line: string, text: string): string[] {
+  return [line.trimEnd(), ...indent(wrapWords(text, MAX_COLUMNS - 2 * GAP.length), GAP + GAP)];
+}
+
+/** Breaks text between words. A longer word, such as a path, stays whole, so that it can be copied. */
+function wrapWords(text: string, width: number): string[] {
+  const lines: string[] = [];
+  for (const word of text.split(' ')) {
+    const longer = `${lines.at(-1) ?? ''} ${word}`;
+    if (lines.length > 0 && widthOf(longer) <= width) lines[lines.length - 1] = longer;
+    else lines.push(word);
+  }
+  return lines;
 }
 
 /** Formats `label  value` lines with aligned values. Skips pairs without a value. */

@@ -1,5 +1,4 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/clock.ts';
-import { formatDuration } from '../../base/units.ts';
+import { formatAge } from '../../base/age.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../../snapshot/dates.ts';
 
@@ -11,16 +10,6 @@ export function formatTime(time: number | string): string {
 /** `14:30:00Z`: the time of day in UTC, for progress lines. */
 export function formatClockTime(ms: number): string {
   return `${new Date(ms).toISOString().slice(11, 19)}Z`;
-}
-
-/**
- * Formats the age of `time`: `32m 0s ago`, or `2h 0m in the future` if a clock is wrong. Clocks of two hosts can differ by a
- * few seconds: then it is `just now`.
- */
-export function formatAge(time: string, nowMs: number): string {
-  const ageMs = nowMs - Date.parse(time);
-  if (ageMs < -MAX_CLOCK_DIFFERENCE_MS) return `${formatDuration(-ageMs)} in the future`;
-  return ageMs < 1000 ? 'just now' : `${formatDuration(ageMs)} ago`;
 }
 
 /** Formats the age of a snapshot, for lists. The age of the data in some files is unknown: see `undatedKind`. */

@@ -1,6 +1,6 @@
 import type { ClusterAssessment } from '../../assessment/assess-cluster.ts';
 import { lossOf } from '../../assessment/assess-cluster.ts';
-import { measuredLoss } from '../../assessment/loss-text.ts';
+import { measuredLoss } from '../../assessment/measured-loss.ts';
 import { urlsOfOtherMembers } from '../../assessment/other-members.ts';
 import { majorityOf } from '../../base/majority.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';

@@ -121,6 +121,7 @@ function planSnapshot(manifest: SnapshotManifest): PlanDecision['snapshot'] {
     ...(manifest.clusterId === undefined ? {} : { clusterId: manifest.clusterId }),
     ...(manifest.keyCount === undefined ? {} : { keyCount: manifest.keyCount }),
     ...(etcdVersion === undefined ? {} : { etcdVersion }),
+    ...(manifest.authEnabled === undefined ? {} : { authEnabled: manifest.authEnabled }),
     ...(manifest.logEnd === undefined ? {} : { logEnd: manifest.logEnd }),
   };
 }

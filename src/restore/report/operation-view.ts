@@ -62,7 +62,7 @@ export function viewOf(seen: LocalState): OperationView {
       lostRevisions: plan.measured.lostRevisions,
       lostAtMost: plan.measured.lostAtMost,
       lossUnknown: plan.measured.lossUnknown,
-      downtimeMs: downtimeOf(reports, gate?.servingSinceMs),
+      ...downtimeOf(reports, gate?.servingSinceMs),
       result: resultOf(gate),
       hooks: hooksView(seen.hooks),
       undoneBy: undoneBy(seen.place),
@@ -151,10 +151,14 @@ function withoutAbsent<T extends object>(fields: T): { [K in keyof T]?: Exclude<
 function downtimeOf(
   reports: Readonly<Record<string, ParticipantReport>>,
   servingSinceMs: number | undefined,
-): number | undefined {
+): Pick<OperationView, 'stoppedAt' | 'downtimeMs'> {
   const stops = Object.values(reports).flatMap(({ stopAskedAtMs }) => stopAskedAtMs ?? []);
-  if (stops.length === 0 || servingSinceMs === undefined) return undefined;
-  return Math.max(0, servingSinceMs - Math.min(...stops));
+  if (stops.length === 0) return {};
+  const firstMs = Math.min(...stops);
+  return {
+    stoppedAt: new Date(firstMs).toISOString(),
+    ...(servingSinceMs === undefined ? {} : { downtimeMs: Math.max(0, servingSinceMs - firstMs) }),
+  };
 }
 
 function resultOf(gate: GateRun | undefined): OperationView['result'] {

@@ -91,7 +91,7 @@ function verifySnapshot(context: RestoringHost): Step {
  */
 function verifyLogin(context: RestoringHost): Step {
   const { snapshot, plan, verifier, settings, log } = context;
-  let verified = false;
+  let verified = plan.decided.snapshot.authEnabled === false;
   return {
     name: 'verify-login',
     isDone: async () => verified || (await isStaged(context)),

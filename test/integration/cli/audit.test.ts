@@ -109,6 +109,8 @@ test('shows the log, filtered by restore or time, as text or JSON', async () => 
   const numbersOf = async (...args: string[]): Promise<string[]> =>
     (await host.audit('show', ...args)).stdout.split('\n').flatMap((line) => /^\d+/.exec(line)?.[0] ?? []);
   expect(await numbersOf('--operation', OPERATION)).toEqual(['1', '2']);
+  expect(await numbersOf('--operation', OPERATION.slice(-6))).toEqual(['1', '2']);
+  expect((await host.audit('show', '--operation', 'ffff')).stderr).toContain('error OPERATION_UNKNOWN: ');
   expect(await numbersOf('--since', '2026-11-23T15:30:00Z')).toEqual(['2', '3']);
   expect(await numbersOf('--since', '30m')).toEqual(['3']);
   const json = await host.audit('-o', 'json', 'show', '--since', '30m');
@@ -118,7 +120,6 @@ test('shows the log, filtered by restore or time, as text or JSON', async () => 
 test.each([
   [['verify', '--expect', '3'], 'must be NUMBER:SHA256'],
   [['show', '--since', 'yesterday'], 'must be a time like'],
-  [['show', '--operation', 'x'], 'must be the ID of a restore'],
 ])('%j is wrong usage', async (args, words) => {
   await using host = await hostWithLog();
   const { exitCode, stderr } = await host.audit(...args);

@@ -3,7 +3,7 @@ import { chmod, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import type { ErrorCode } from '../../../src/base/error-codes.ts';
 import { agentStatus, type ControlParams } from '../../../src/formats/control.ts';
@@ -71,7 +71,8 @@ test.each([
   [['restore', 'plan', '--skip-hash-check'], '--skip-hash-check and --reason must be used together'],
   [['restore', 'run'], 'cannot prompt without a terminal'],
   [['restore', 'run', '--confirm', PLAN_HASH, '--discard-current'], 'leave out --discard-current'],
-  [['restore', 'run', '--confirm', 'abc'], '64 lower-case hex digits'],
+  [['restore', 'run', '--confirm', '3f2a91c'], 'at least its first 8 characters'],
+  [['restore', 'run', '--confirm', '3F2A91C4'], 'at least its first 8 characters'],
   [['snapshot', 'verify'], 'name the snapshots to verify, or use --all'],
 ])('rejects %o as invalid usage', async (args, message) => {
   const { exitCode, stderr, stdout } = await typed([...args, '--socket', '/nonexistent']);
@@ -179,7 +180,7 @@ test('a plan ends with the command that runs it on the same agent', async () => 
   const { stdout } = await typed(['restore', 'plan', '--socket', agent.socketPath]);
 
   expect(stdout.trimEnd().split('\n').at(-1)).toBe(
-    `  lifeboat --socket ${agent.socketPath} restore run --confirm ${PLAN_HASH}`,
+    `  lifeboat --socket ${agent.socketPath} restore run --confirm 3f2a91c4`,
   );
 });
 
@@ -210,11 +211,12 @@ test('follows a restore as lines on stderr, or as one JSON document for each cha
   expect(views.map((view) => view.phase)).toEqual(['preparing', 'stopping', 'finished']);
 });
 
-test('when the agent stops during a restore, prints how to follow the restore', async () => {
+test('when the agent stops during a restore, prints only the commands that this phase allows', async () => {
   let closing: Promise<void> | undefined;
   await using agent = await startControlAgent({
     'restore.watch': async (_params, { onProgress, signal }) => {
-      onProgress({ phase: 'stopping', operation: sampleView({ phase: 'stopping' }) });
+      const next = [`lifeboat restore watch ${OPERATION}`];
+      onProgress({ phase: 'committing', operation: sampleView({ phase: 'committing', next }) });
       setImmediate(() => {
         closing = agent.server.close();
       });
@@ -226,7 +228,9 @@ test('when the agent stops during a restore, prints how to follow the restore', 
   await closing;
 
   expect(exitCode).toBe(6);
-  expect(stderr).toContain(`Restore ${OPERATION} continues without this command (phase: stopping).`);
+  expect(stderr).toContain(
+    `Restore ${OPERATION} continues without this command (phase: committing).\nNext:\n  lifeboat --socket ${agent.socketPath} restore watch ${OPERATION}\nerror `,
+  );
   expect(stderr).toContain('error AGENT_UNREACHABLE: the agent stopped during the request');
 });
 

@@ -110,7 +110,7 @@ test('who the cluster was is told, with those who left it', async () => {
     ]),
   );
   const { stdout } = await typed(['snapshot', 'inspect', path]);
-  expect(stdout).toMatch(/^[0-9a-f]{16} +first one +http:/m);
+  expect(stdout).toMatch(/^[0-9a-f]{16} +first one\s+http:/m);
   expect(stdout).toMatch(/^[0-9a-f]{16} \(learner\) /m);
   expect(stdout).toContain(`removed: ${left.padStart(16, '0')}`);
 });

@@ -61,7 +61,8 @@ test('Ctrl-C on a restore only detaches: the work goes on, and the operator is t
       signal.addEventListener('abort', () => {
         aborted.push(signal.reason);
       });
-      onProgress({ phase: 'preparing', operation: sampleView() });
+      const next = [`lifeboat restore watch ${OPERATION}`, `lifeboat restore abort ${OPERATION}`];
+      onProgress({ phase: 'preparing', operation: sampleView({ next }) });
       await ended;
       return finishedView();
     },
@@ -100,16 +101,19 @@ test.skipIf(noTerminal)(
     terminal.stdout.on('data', (chunk: Buffer) => {
       screen += chunk.toString();
     });
-    await expect.poll(() => screen, { timeout: 30_000 }).toContain('type the first 8 characters');
-    terminal.stdin.write('nonsense\r');
-    await expect.poll(() => screen, { timeout: 10_000 }).toContain('This does not match the plan hash above');
+    await expect.poll(() => screen, { timeout: 30_000 }).toContain('type the plan hash, 3f2a91c4');
+    terminal.stdin.write('3f2a91c\r');
+    await expect.poll(() => screen, { timeout: 10_000 }).toContain('This is not the hash of the plan above');
     expect(confirmed).toEqual([]);
-    terminal.stdin.write(`${'\u007F'.repeat(8)}${PLAN_HASH.slice(0, 8)}\r`);
+    terminal.stdin.write('4\r');
     const { exitCode } = await terminal;
 
     expect(exitCode).toBe(0);
     expect(confirmed).toEqual([PLAN_HASH]);
     expect(screen).toContain('29 revisions: everything written after revision 1,234');
+    expect(screen).toMatch(
+      /\naction {2}Stop etcd, and restore snapshot abc123, taken .* ago\r?\nhosts {3}h1, h2, h3\r?\nlost {4}29 revisions\r?\n/,
+    );
     expect(screen).toContain('finished');
   },
 );
@@ -137,7 +141,7 @@ test.skipIf(noTerminal)(
     terminal.stdout.on('data', (chunk: Buffer) => {
       screen += chunk.toString();
     });
-    await expect.poll(() => screen, { timeout: 30_000 }).toContain('type the first 8 characters');
+    await expect.poll(() => screen, { timeout: 30_000 }).toContain('type the plan hash, 3f2a91c4');
     terminal.stdin.write(`${PLAN_HASH.slice(0, 8)}\r`);
     const { exitCode } = await terminal;
 

@@ -16,7 +16,7 @@ import { silentLog } from '../../support/silent-log.ts';
 const BYTES = 4096;
 
 function idOf(revision: number): string {
-  return `20261123T143000Z-host-a-r${revision}-0a1b2c`;
+  return `20261123T143000Z-host-a-r${revision}-0a1b2${revision}`;
 }
 
 async function store(
@@ -69,12 +69,12 @@ test('prune shows a reason for each snapshot, and removes nothing with --dry-run
   expect(dry.stdout.replaceAll(/ +/g, ' ')).toMatch(
     new RegExp(
       [
-        '^ID TAKEN GRADE REVISION SIZE RESULT REASON',
-        `${idOf(5)} .* hashed 5 4\\.0 KiB keep newest verified, highest revision of its cluster, last`,
-        `${idOf(4)} .* hashed 4 4\\.0 KiB keep last`,
-        `${idOf(3)} .* hashed 3 4\\.0 KiB remove no rule keeps it`,
-        `${idOf(2)} .* booted 2 4\\.0 KiB keep newest booted`,
-        `${idOf(1)} .* hashed 1 4\\.0 KiB remove no rule keeps it`,
+        '^ID TAKEN GRADE SIZE RESULT REASON',
+        '0a1b25 .* hashed 4\\.0 KiB keep\n newest verified, highest revision of its cluster, last',
+        '0a1b24 .* hashed 4\\.0 KiB keep last',
+        '0a1b23 .* hashed 4\\.0 KiB remove no rule keeps it',
+        '0a1b22 .* booted 4\\.0 KiB keep newest booted',
+        '0a1b21 .* hashed 4\\.0 KiB remove no rule keeps it',
         '',
         'would remove 2 of 5 snapshots, 8\\.0 KiB\n$',
       ].join('\n'),
@@ -101,7 +101,9 @@ test('a pinned snapshot stays until it is unpinned', async () => {
   const refused = await agent.lifeboat('snapshot', 'delete', '--force', idOf(1));
 
   expect(await revisionsIn(agent.catalog)).toEqual([5, 4, 2, 1]);
-  expect((await agent.lifeboat('snapshot', 'list')).stdout).toMatch(/r1-.* pinned: before the upgrade\n/);
+  expect((await agent.lifeboat('snapshot', 'list')).stdout).toMatch(
+    /0a1b21 .*\s+pinned: before the upgrade\n/,
+  );
   expect(refused.stderr).toContain(`error SNAPSHOT_PINNED: ${idOf(1)} is pinned: before the upgrade`);
 
   await agent.lifeboat('snapshot', 'unpin', idOf(1));

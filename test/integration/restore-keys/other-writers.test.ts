@@ -4,7 +4,7 @@ import { planRestoreKeys, type RestoreKeysPlan } from '../../../src/restore-keys
 import type { KeySource } from '../../../src/restore-keys/key-source.ts';
 import { writePlanned, type SkippedKey, type WriteReport } from '../../../src/restore-keys/write-planned.ts';
 import { putInTransactions } from '../../support/put-many.ts';
-import { personAtTerminal } from './at-terminal.ts';
+import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { never, openSource, restoreKeysScene, type RestoreKeysScene } from './scene.ts';
 
 const EVERY_KEY = { keys: [], prefixes: [Buffer.alloc(0)] };
@@ -29,7 +29,7 @@ test('what a client writes while the question waits is never overwritten, and th
   await scene.put({ '/a': 'a', '/b': 'b', '/c': 'c' });
   const snapshot = await scene.save();
   await scene.client.deleteRange({ key: '/', rangeEnd: '0' }, never);
-  const person = personAtTerminal('Write 3 keys', () => scene.put({ '/b': 'somebody else' }), 'y');
+  const person = personAtTerminal('Write these keys?', () => scene.put({ '/b': 'somebody else' }), 'y');
 
   const { exitCode } = await scene.restoreKeys([snapshot, '--prefix', '/'], person);
   expect(exitCode).toBe(1);
@@ -43,7 +43,7 @@ test('with leave to overwrite, too, a value that was not seen is not replaced', 
   await scene.put({ '/a': 'a', '/b': 'b' });
   const snapshot = await scene.save();
   await scene.put({ '/a': 'seen', '/b': 'seen' });
-  const person = personAtTerminal('replacing 2', () => scene.put({ '/a': 'not seen' }), 'y');
+  const person = personAtTerminal('Write these keys?', () => scene.put({ '/a': 'not seen' }), 'y');
 
   const { exitCode } = await scene.restoreKeys([snapshot, '--prefix', '/', '--overwrite'], person);
   expect(exitCode).toBe(1);
@@ -55,7 +55,7 @@ test('whoever does not say yes has changed nothing', async () => {
   await scene.put({ '/a': 'a' });
   const snapshot = await scene.save();
   await scene.client.deleteRange({ key: '/a' }, never);
-  const person = personAtTerminal('Write 1 key', () => Promise.resolve(), 'n');
+  const person = personAtTerminal('Write these keys?', () => Promise.resolve(), 'n');
 
   expect(await scene.restoreKeys([snapshot, '/a'], person)).toMatchObject({ exitCode: 1 });
   expect(await scene.get()).toEqual({});

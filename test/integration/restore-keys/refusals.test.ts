@@ -9,7 +9,7 @@ import { typed } from '../../support/command-line.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { putInTransactions } from '../../support/put-many.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { personAtTerminal } from './at-terminal.ts';
+import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { linesOf, never, openSource, restoreKeysScene } from './scene.ts';
 
 const ALL = ['--prefix', '', '--yes'];
@@ -146,7 +146,7 @@ test('from a file that changes after it was verified nothing is taken', async ()
   const snapshot = await scene.save();
   await scene.client.deleteRange({ key: '/a' }, never);
   // As the database of a running member does, with the first key that is put back from it.
-  const person = personAtTerminal('Write 1 key', () => appendFile(snapshot, 'more'), 'y');
+  const person = personAtTerminal('Write these keys?', () => appendFile(snapshot, 'more'), 'y');
 
   expect(await scene.restoreKeys([snapshot, '/a'], person)).toMatchObject({ exitCode: 1 });
   expect(person.complained()).toContain('error COPY_TORN: ');

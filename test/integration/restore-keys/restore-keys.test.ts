@@ -9,7 +9,7 @@ import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { putInTransactions } from '../../support/put-many.ts';
 import { silentLog } from '../../support/silent-log.ts';
-import { personAtTerminal } from './at-terminal.ts';
+import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { linesOf, never, restoreKeysScene, sha256Of } from './scene.ts';
 
 test('deleted keys come back byte for byte, everything else is left alone, and a second run has nothing to do', async () => {
@@ -126,7 +126,7 @@ test('the audit log has the intent and the outcome of each restore-keys, and the
   expect(audit.state.head).toBeUndefined();
 
   // While the question waits, somebody writes one of the two keys.
-  const person = personAtTerminal('replacing 1', () => scene.put({ '/b': 'first' }), 'y');
+  const person = personAtTerminal('Write these keys?', () => scene.put({ '/b': 'first' }), 'y');
   const { exitCode } = await scene.restoreKeys([snapshot, '/a', '/b', '--overwrite', ...here], person);
   expect(exitCode).toBe(1);
 

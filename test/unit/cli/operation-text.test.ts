@@ -4,15 +4,8 @@ import type { Clock } from '../../../src/base/clock.ts';
 import { statusText } from '../../../src/cli/host/status.ts';
 import { openOperationDisplay, changesOf } from '../../../src/cli/restore/operation-display.ts';
 import { operationText } from '../../../src/cli/restore/operation-text.ts';
-import { snapshotListText } from '../../../src/cli/snapshot/commands.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
-import {
-  finishedView,
-  OPERATION,
-  sampleManifest,
-  sampleStatus,
-  sampleView,
-} from '../../support/control-samples.ts';
+import { finishedView, OPERATION, sampleStatus, sampleView } from '../../support/control-samples.ts';
 import { readWritten } from '../../support/read-written.ts';
 
 const NOW = Date.parse('2026-11-23T15:02:00Z');
@@ -28,7 +21,8 @@ test('a finished restore shows its result, the old data and the next commands', 
       h1     finished
       h2     finished
       h3     finished
-      snapshot     20261123T143000Z-h1-r1234-abc123, revision 1,234, 25.0 MiB
+      snapshot     20261123T143000Z-h1-r1234-abc123
+      size         25.0 MiB
       new cluster  7a6b5c4d3e2f1a0b
       revision     1,234
       HashKV       2907411332, equal on all members
@@ -69,7 +63,8 @@ test('a stuck restore shows the cause for each host and the next command', () =>
       h3: ETCD_START_FAILED: exit status 1
       gate: h3 has not been asked
       cause     PEER_UNREACHABLE: h3 has not answered since 15:01:30
-      snapshot  20261123T143000Z-h1-r1234-abc123, revision 1,234, 25.0 MiB
+      snapshot  20261123T143000Z-h1-r1234-abc123
+      size      25.0 MiB
 
     Next:
       lifeboat restore abort"
@@ -158,7 +153,7 @@ test('status starts with the state and the quorum of etcd', () => {
 
     snapshots
       stored           12 in /var/lib/etcd-lifeboat/snapshots, 300 MiB
-      newest verified  20261123T143000Z-h1-r1234-abc123, 32m 0s ago, revision 1,234, hashed
+      newest verified  abc123, 32m 0s ago, revision 1,234, hashed
 
     schedule
       when     */30 * * * * (UTC)
@@ -172,22 +167,4 @@ test('status starts with the state and the quorum of etcd', () => {
       h3    connecting  3m 0s ago  -
       h3: connect ECONNREFUSED 10.0.0.3:7400"
   `);
-});
-
-test('lists unreadable snapshots as damaged', () => {
-  const list = {
-    directory: '/snapshots',
-    snapshots: [{ ...sampleManifest(), path: '/snapshots/x/snapshot.db' }],
-    damaged: [{ id: 'broken', message: 'the manifest is not JSON' }],
-  };
-
-  expect(snapshotListText(list, NOW, plain).join('\n')).toMatchInlineSnapshot(`
-    "ID                                TAKEN       KIND      GRADE   REVISION   KEYS      SIZE
-    20261123T143000Z-h1-r1234-abc123  32m 0s ago  streamed  hashed     1,234  1,200  25.0 MiB
-    damaged: broken: the manifest is not JSON"
-  `);
-  expect(snapshotListText({ ...list, snapshots: [] }, NOW, plain)).toEqual([
-    'no snapshots in /snapshots',
-    'damaged: broken: the manifest is not JSON',
-  ]);
 });

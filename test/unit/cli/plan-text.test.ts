@@ -9,9 +9,10 @@ function rendered(plan: ReturnType<typeof samplePlan>): string {
 
 test('a plan shows the snapshot, the loss, the paths of old data and the next command', () => {
   expect(rendered(samplePlan())).toMatchInlineSnapshot(`
-    "Restore plan 3f2a91c400000000000000000000000000000000000000000000000000000000
+    "Restore plan 3f2a91c4
       operation    20261123T150000Z-a1b2c3
-      created      2026-11-23 15:00:00 UTC by h1, the coordinator
+      created      2026-11-23 15:00:00 UTC
+      coordinator  h1
       cluster now  lost quorum
 
     Snapshot
@@ -30,24 +31,30 @@ test('a plan shows the snapshot, the loss, the paths of old data and the next co
       29 revisions: everything written after revision 1,234 (h3 is at revision 1,263).
 
     Hosts (3)
-      AGENT  MEMBER  FOUND    REVISION  ETCD    PEER URLS
-      h1     m1      running     1,261  3.4.23  https://10.0.0.1:2380
-      h2     m2      running     1,262  3.4.23  https://10.0.0.2:2380
-      h3     m3      running     1,263  3.4.23  https://10.0.0.3:2380
+      AGENT  FOUND    REVISION  ETCD
+      h1     running     1,261  3.4.23
+      h2     running     1,262  3.4.23
+      h3     running     1,263  3.4.23
 
       h1
+        member       m1
+        peer URLs    https://10.0.0.1:2380
         restored to  /var/lib/etcd/member
         old data     kept as /var/lib/etcd/member.before-20261123T150000Z-a1b2c3
         space        80.0 MiB needed, 10.0 GiB free
         snapshot     present
 
       h2
+        member       m2
+        peer URLs    https://10.0.0.2:2380
         restored to  /var/lib/etcd/member
         old data     kept as /var/lib/etcd/member.before-20261123T150000Z-a1b2c3
         space        80.0 MiB needed, 10.0 GiB free
         snapshot     present
 
       h3
+        member       m3
+        peer URLs    https://10.0.0.3:2380
         restored to  /var/lib/etcd/member
         old data     kept as /var/lib/etcd/member.before-20261123T150000Z-a1b2c3
         space        80.0 MiB needed, 10.0 GiB free
@@ -60,7 +67,7 @@ test('a plan shows the snapshot, the loss, the paths of old data and the next co
       replaces  cluster cdf818194e3a8c32
 
     Nothing has been changed. To run this plan:
-      lifeboat restore run --confirm 3f2a91c400000000000000000000000000000000000000000000000000000000"
+      lifeboat restore run --confirm 3f2a91c4"
   `);
 });
 
@@ -91,9 +98,10 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
   const { newest: _newest, lostRevisions: _lost, lostAtMost: _most, ...unread } = plan.measured;
 
   expect(rendered({ ...plan, measured: unread })).toMatchInlineSnapshot(`
-    "Restore plan 3f2a91c400000000000000000000000000000000000000000000000000000000
+    "Restore plan 3f2a91c4
       operation    20261123T150000Z-a1b2c3
-      created      2026-11-23 15:00:00 UTC by h1, the coordinator
+      created      2026-11-23 15:00:00 UTC
+      coordinator  h1
       cluster now  no member is running
 
     Snapshot
@@ -113,10 +121,12 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
       Unknown: everything written after revision 1,234, and every write until etcd is stopped. No known data is newer.
 
     Hosts (1)
-      AGENT  MEMBER  FOUND    REVISION  ETCD    PEER URLS
-      h1     m1      stopped   unknown  3.4.23  https://10.0.0.1:2380
+      AGENT  FOUND    REVISION  ETCD
+      h1     stopped   unknown  3.4.23
 
       h1
+        member       m1
+        peer URLs    https://10.0.0.1:2380
         restored to  /var/lib/etcd/member, WAL in /wal/etcd
         old data     kept as /var/lib/etcd/member.before-20261123T150000Z-a1b2c3
         old WAL      kept as /wal/etcd/wal.before-20261123T150000Z-a1b2c3
@@ -137,8 +147,20 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
       ! the snapshot is 30m old
 
     Nothing has been changed. To run this plan:
-      lifeboat restore run --confirm 3f2a91c400000000000000000000000000000000000000000000000000000000"
+      lifeboat restore run --confirm 3f2a91c4"
   `);
+});
+
+test('a plan lists other actions first, but not for a cluster that needs none', () => {
+  const textWith = (action: 'nothing' | 'start'): string =>
+    rendered(
+      samplePlan({
+        measured: { proposals: [{ action, hosts: ['h1'], what: 'what to do', loss: 'nothing' }] },
+      }),
+    );
+
+  expect(textWith('start')).toContain('Before you restore');
+  expect(textWith('nothing')).not.toContain('Before you restore');
 });
 
 test('a plan sets nothing aside on a host without data', () => {

@@ -1,10 +1,12 @@
+import { formatAge } from '../../../src/base/age.ts';
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
+import { TransferRate } from '../../../src/base/transfer-rate.ts';
 import { LiveBlock } from '../../../src/cli/terminal/live-block.ts';
 import { progressLine } from '../../../src/cli/terminal/progress-line.ts';
-import { openProgressDisplay, TransferRate } from '../../../src/cli/terminal/progress.ts';
-import { formatAge, formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';
+import { openProgressDisplay } from '../../../src/cli/terminal/progress.ts';
+import { formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';
 import { readWritten } from '../../support/read-written.ts';
 
 const MIB = 2 ** 20;

@@ -23,6 +23,32 @@ test('ignores colour codes in the width of a cell', () => {
   expect(lines).toEqual(['A    B', '\u001B[31mred\u001B[39m  x']);
 });
 
+test('a text that does not fit on the line follows below it', () => {
+  const columns = [
+    { header: 'ID' },
+    { header: 'SIZE', align: 'right' },
+    { header: 'NOTE', isText: true },
+  ] as const;
+  const path = `/var/lib/${'x'.repeat(80)}`;
+  const words = 'before the upgrade of all members to the next release of etcd';
+
+  expect(
+    formatTable(columns, [
+      ['a', '7', 'short'],
+      ['b', '10', `${words}, ${words}`],
+      ['c', '1', path],
+    ]),
+  ).toEqual([
+    'ID  SIZE  NOTE',
+    'a      7  short',
+    'b     10',
+    `    ${words}, before the`,
+    '    upgrade of all members to the next release of etcd',
+    'c      1',
+    `    ${path}`,
+  ]);
+});
+
 test('prints only the headers of an empty table', () => {
   expect(formatTable([{ header: 'A' }, { header: 'B' }], [])).toEqual(['A  B']);
 });

@@ -22,6 +22,7 @@ test('the file tells its own release before the member that was saved does', () 
   );
   expect(versionOfSnapshot({ clusterVersion: '3.5.0', etcdVersion: '3.6.14' })).toBe('3.5.0');
   expect(versionOfSnapshot({ etcdVersion: '3.4.23' })).toBe('3.4.23');
+  expect(versionOfSnapshot({ clusterVersion: '3.4.0', etcdVersion: '3.4.23' })).toBe('3.4.23');
   expect(versionOfSnapshot({})).toBeUndefined();
 });
 

@@ -85,7 +85,7 @@ test('the text of an undo plan shows the lost data, where it is kept, and hosts 
     `6 revisions: everything written since ${OPERATION} finished (h1 is at revision 1,240).`,
   );
   expect(text).toContain(`set aside as member.before-${operation}, not deleted`);
-  expect(text).toMatch(/h3 +m3 +running +1,240 +have no member/);
+  expect(text).toMatch(/h3 +running +1,240 +have no member/);
   expect(text).toContain('its disk was lost');
   expect(text).toContain(`/var/lib/etcd/member.before-${OPERATION}, as /var/lib/etcd/member`);
   expect(text).toContain('3, of which 2 start at once');
