@@ -1,140 +1,115 @@
 import { execa } from 'execa';
-import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { markedProcesses } from '../demo/marked-processes.ts';
-import { etcdctl } from '../support/etcd-process.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
+import { killProcessesNaming, processesNaming } from '../support/lab-cluster.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
-// The demo as a newcomer runs it, and what is left of it when it is ended by force. `prepare.mjs` ran before.
-
 const ROOT = join(import.meta.dirname, '..', '..');
-const GONE_WITHIN = { timeout: 20_000, interval: 100 };
+const MOST_LINES = 30;
+const MOST_COLUMNS = 80;
 
-interface KeptDemo {
-  readonly endpoints: readonly string[];
-  readonly hosts: readonly { readonly agentPid: number; readonly etcdPid: number }[];
-}
+test('the demo restores all acknowledged keys in 30 lines, and keeps the cluster until it is stopped', async () => {
+  await using place = await placeForDemo();
+  const { exitCode, all } = await startDemo(place.path, '--keep');
+  const lines = all.trimEnd().split('\n');
 
-test('the demo loses quorum, restores, verifies, and leaves nothing behind', async () => {
-  await using place = await emptyPlace();
-  const { exitCode, stdout } = await startDemo(place.directory);
+  expect({ exitCode, all }).toMatchObject({ exitCode: 0 });
+  expect(lines.slice(MOST_LINES)).toEqual([]);
+  expect(lines.filter((line) => line.length > MOST_COLUMNS)).toEqual([]);
 
-  expect({ exitCode, stdout }).toMatchObject({ exitCode: 0 });
-  expect(stdout).toContain('✓ HashKV is');
-  expect(stdout).toMatch(/✓ the cluster ID is \w+; it was \w+/);
-  expect(stdout).toMatch(/✓ lost: \d+ revisions/);
-  expect(await leftOf(place.directory)).toEqual([]);
+  const restored = find(all, /^3 members, (\S+) keys, 0 lost, .* of downtime$/m).replace(',', '');
+  const environment = find(all, /^Use it in sh: (\. \S+)$/m);
+  const members = await runInShell(`${environment}; etcdctl endpoint hashkv --cluster`);
+  const keys = await runInShell(`${environment}; etcdctl get key- --prefix --keys-only | grep -c .`);
+  const status = await runInShell(`${environment}; lifeboat status --all`);
+  const page = await fetch(new URL('metrics', find(all, /^Web page: +(\S+)$/m)));
+
+  expect(members.split('\n')).toHaveLength(3);
+  // etcd may have stored the last key without being able to acknowledge it.
+  expect([Number(restored), Number(restored) + 1]).toContain(Number(keys));
+  expect(status).toContain('3 of 3 members');
+  expect(page.status).toBe(200);
+
+  process.kill(Number(find(all, /^Remove it: +kill (\d+)$/m)), 'SIGTERM');
+  await expect.poll(() => leftIn(place.path)).toEqual([]);
 });
 
-test('a demo that is kept leaves three healthy members, whose agents end them when asked to stop', async () => {
-  await using place = await emptyPlace();
-  const { exitCode, stdout } = await startDemo(place.directory, '--keep');
+test.runIf(RUNS_ALL)(
+  'with --verbose, the demo shows the plan and what etcd reports, and leaves nothing behind',
+  async () => {
+    await using place = await placeForDemo();
+    const { exitCode, all } = await startDemo(place.path, '--verbose');
 
-  expect({ exitCode, stdout }).toMatchObject({ exitCode: 0 });
+    expect({ exitCode, all }).toMatchObject({ exitCode: 0 });
+    expect(all).toContain('What will be lost');
+    expect(all).toContain('$ etcdctl endpoint hashkv --cluster');
+    expect(await leftIn(place.path)).toEqual([]);
+  },
+);
 
-  const { endpoints, hosts } = JSON.parse(
-    await readFile(join(place.directory, 'demo.json'), 'utf8'),
-  ) as KeptDemo;
-  const counts = await Promise.all(endpoints.map((endpoint) => etcdctl(endpoint, ['get', 'restored'])));
+test('after Ctrl-C during the restore, the demo leaves nothing behind', async () => {
+  await using place = await placeForDemo();
+  const demo = startDemo(place.path);
+  let output = '';
+  for await (const line of demo) {
+    output += `${line}\n`;
+    // A terminal sends SIGINT to all processes in the foreground.
+    if (/plan hash.*: \w{8}$/.test(line)) process.kill(-(demo.pid ?? 0), 'SIGINT');
+  }
+  const { exitCode } = await demo;
 
-  expect(counts).toEqual(['restored\nyes', 'restored\nyes', 'restored\nyes']);
-  expect((await markedProcesses(place.directory)).sort()).toEqual(
-    hosts.flatMap(({ agentPid, etcdPid }) => [agentPid, etcdPid]).sort(),
-  );
-
-  for (const { agentPid } of hosts) process.kill(agentPid, 'SIGTERM');
-  await expect.poll(() => markedProcesses(place.directory), GONE_WITHIN).toEqual([]);
-});
-
-test.each([2, 6])('a demo that is killed in its step %i leaves nothing behind', async (step) => {
-  await using place = await emptyPlace();
-  const demo = startDemo(place.directory);
-  await printed(demo, `\n${step}. `);
-  demo.kill('SIGKILL');
-  await expect.poll(() => leftOf(place.directory), GONE_WITHIN).toEqual([]);
-});
-
-test('an npm that is killed takes the demo with it', async () => {
-  await using place = await emptyPlace();
-  const npm = execa('npm', ['run', 'demo', '--', '--dir', place.directory], { cwd: ROOT, reject: false });
-  await printed(npm, '\n4. ');
-  npm.kill('SIGKILL');
-  await expect.poll(() => leftOf(place.directory), GONE_WITHIN).toEqual([]);
-});
-
-test('Ctrl-C ends the demo as a failure, and leaves nothing behind', async () => {
-  await using place = await emptyPlace();
-  const npm = execa('npm', ['run', 'demo', '--', '--dir', place.directory], {
-    cwd: ROOT,
-    reject: false,
-    detached: true,
-  });
-  await printed(npm, 'restore run --confirm');
-  // As a terminal does: to everything in the foreground.
-  process.kill(-(npm.pid ?? 0), 'SIGINT');
-  const { exitCode, stdout } = await npm;
-
+  expect(output).not.toContain('of downtime');
   expect(exitCode).not.toBe(0);
-  expect(stdout).toContain('SIGINT: everything is ended and removed');
-  expect(await leftOf(place.directory)).toEqual([]);
+  await expect.poll(() => leftIn(place.path)).toEqual([]);
 });
 
-test('a directory that holds something is refused, and nothing in it is touched', async () => {
-  const { exitCode, stderr } = await startDemo(join(ROOT, 'docs'));
-
-  expect({ exitCode, stderr }).toMatchObject({
-    exitCode: 2,
-    stderr: expect.stringContaining('is not empty') as string,
+test('a demo that fails says why, and leaves only its files', async () => {
+  await using place = await placeForDemo();
+  const { exitCode, stdout } = await execa('npm', ['run', 'demo'], {
+    ...{ cwd: ROOT, reject: false, stdin: 'ignore' },
+    env: { TMPDIR: place.path, LIFEBOAT_ETCD_BIN: '/without-etcd' },
   });
-  expect(existsSync(join(ROOT, 'docs', 'architecture.md'))).toBe(true);
+
+  expect({ exitCode, stdout }).toMatchObject({ exitCode: 1 });
+  expect(stdout).toContain('The demo failed. etcd is missing');
+  expect(await leftIn(place.path)).toEqual([expect.stringMatching(/^lifeboat-demo-/)]);
 });
 
-type Running = Pick<ReturnType<typeof startDemo>, 'stdout'>;
-
-function startDemo(directory: string, ...options: string[]) {
-  const main = join(ROOT, 'test', 'demo', 'main.ts');
-  return execa(process.execPath, ['--import', 'tsx', main, '--dir', directory, ...options], {
-    cwd: ROOT,
-    reject: false,
-    stdin: 'ignore',
-  });
-}
-
-async function printed({ stdout }: Running, words: string): Promise<void> {
-  let text = '';
-  await new Promise<void>((resolve, reject) => {
-    stdout.on('data', (chunk: Buffer) => {
-      text += chunk.toString();
-      if (text.includes(words)) resolve();
-    });
-    stdout.on('end', () => {
-      reject(new Error(`the demo ended without "${words}":\n${text}`));
-    });
-  });
-}
-
-/** Processes that carry the directory's mark or name, and the directory itself. */
-async function leftOf(directory: string): Promise<string[]> {
-  const marked = await markedProcesses(directory);
-  const { stdout: named } = await execa('pgrep', ['-fa', '--', directory], { reject: false });
-  return [
-    ...marked.map((pid) => `process ${pid}`),
-    ...named.split('\n').filter((line) => line !== ''),
-    ...(existsSync(directory) ? [directory] : []),
-  ];
-}
-
-/** A path that does not exist yet; whatever a failed test leaves of it goes with the scope. */
-async function emptyPlace(): Promise<{ directory: string } & AsyncDisposable> {
-  const scratch = await temporaryDirectory();
-  const directory = join(scratch.path, 'demo');
+/** Creates a directory. Disposing also ends a demo that still runs there after a failed test. */
+async function placeForDemo(): Promise<{ path: string } & AsyncDisposable> {
+  const directory = await temporaryDirectory();
   return {
-    directory,
+    path: directory.path,
     [Symbol.asyncDispose]: async () => {
-      for (const pid of await markedProcesses(directory)) process.kill(pid, 'SIGKILL');
-      await scratch[Symbol.asyncDispose]();
+      await killProcessesNaming(`${directory.path}/`);
+      await directory[Symbol.asyncDispose]();
     },
   };
+}
+
+/** Runs `npm run demo` in its own process group, with its files below `directory`. */
+function startDemo(directory: string, ...options: string[]) {
+  return execa('npm', ['run', 'demo', '--', ...options], {
+    ...{ cwd: ROOT, env: { TMPDIR: directory }, stdin: 'ignore', all: true, reject: false, detached: true },
+  });
+}
+
+function find(text: string, pattern: RegExp): string {
+  const found = pattern.exec(text)?.[1];
+  if (found === undefined) throw new Error(`the output lacks ${String(pattern)}:\n${text}`);
+  return found;
+}
+
+async function runInShell(command: string): Promise<string> {
+  const { stdout } = await execa('sh', ['-c', command]);
+  return stdout;
+}
+
+/** Returns the processes and directories of the demo. tsx has its cache in the same place. */
+async function leftIn(directory: string): Promise<string[]> {
+  const pids = await processesNaming(join(directory, 'lifeboat-demo-'));
+  const names = await readdir(directory);
+  return [...pids.map(String), ...names.filter((name) => name.startsWith('lifeboat-'))];
 }

@@ -1,86 +1,111 @@
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Guard } from './guard.ts';
-import { leaveRunning } from './keep.ts';
-import { Narrator } from './narrator.ts';
-import type { DemoOptions } from './options.ts';
-import { tellStory } from './story.ts';
+import { formatCount, formatDuration } from '../../src/base/units.ts';
+import { killProcessesNaming, startLab, type LabCluster, type LabHost } from '../support/lab-cluster.ts';
+import { putInTransactions } from '../support/put-many.ts';
+import { until } from '../support/until.ts';
+import { Client, keyName } from './client.ts';
+import { restoreAndConfirm } from './confirm-restore.ts';
+import { countKeys, memberFacts, type MemberFacts } from './member-facts.ts';
+import type { Output } from './output.ts';
+import { showDetails, typeCommand } from './type-command.ts';
 
-const EXIT_STATUS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
-const LONGEST_MS = 180_000;
-/** A Ctrl-C ends our commands too, and may be seen by them first. */
-const SIGNAL_MAY_FOLLOW_MS = 500;
+const FIRST_KEYS = 5000;
+/** The client writes at least this number of keys before the disks are lost. */
+const MORE_KEYS = 100;
+const MEMBER_TABLE = 'etcdctl endpoint status --cluster -w table';
 
-type Outcome =
-  | { readonly is: 'told' }
-  | { readonly is: 'failed'; readonly error: unknown }
-  | { readonly is: 'interrupted'; readonly signal: keyof typeof EXIT_STATUS };
+interface Demo {
+  readonly lab: LabCluster;
+  readonly output: Output;
+  /** Keeps its disk. */
+  readonly survivor: LabHost;
+  readonly lost: readonly LabHost[];
+}
 
 /**
- * Runs the demo in an empty directory. Nothing stays that was not asked for: a guard process sees to it, also when
- * this one is killed. After a failure the directory stays, for its logs.
+ * Starts a cluster, destroys a majority of its members, restores it and checks the result.
  *
- * @returns The exit status: 0 only when everything was verified.
+ * @returns The restored cluster, which is still running.
+ * @throws {Error} for the first check that fails. The cluster is then still running, too.
  */
-export async function runDemo(options: DemoOptions): Promise<number> {
-  const narrator = new Narrator();
-  const interrupted = firstSignal();
-  const guard = await Guard.start(options);
-  const outcome = await Promise.race([story(options, narrator), interrupted, timeLimit()]);
-  if (outcome.is === 'told') {
-    await guard.finish(options.keep ? 'let-go' : 'remove');
-    return 0;
-  }
-  if (outcome.is === 'interrupted') {
-    narrator.failure(`${outcome.signal}: everything is ended and removed`);
-    narrator.hush();
-    await guard.finish('remove');
-    return EXIT_STATUS[outcome.signal];
-  }
-  narrator.failure(`The demo failed: ${messageOf(outcome.error)}`);
-  narrator.plain(['Its processes are ended. What they said:', ...logFiles(options.directory)].join('\n  '));
-  narrator.hush();
-  await guard.finish('end');
-  return 1;
+export async function runDemo(directory: string, output: Output): Promise<LabCluster> {
+  const lab = await startLab({ hosts: 3, directory, agentsOutlive: true });
+  await lab.untilHealthy();
+  const [survivor, ...lost] = [lab.host(0), lab.host(1), lab.host(2)];
+  const demo: Demo = { lab, output, survivor, lost };
+  const before = await startWithKeys(demo);
+  const keys = await loseDisks(demo);
+  await showLostQuorum(demo);
+  output.step(`One command restores the cluster from the data of ${survivor.name}`);
+  await restoreAndConfirm(survivor, "--from-member --skip-hash-check --reason 'newest data'", output);
+  await checkCluster(demo, before, keys);
+  return lab;
 }
 
-async function story({ directory, keep }: DemoOptions, narrator: Narrator): Promise<Outcome> {
-  const startedAt = Date.now();
-  try {
-    const lab = await tellStory(directory, narrator);
-    narrator.success(`Everything was verified. It took ${((Date.now() - startedAt) / 1000).toFixed(1)} s.`);
-    if (keep) await leaveRunning(directory, lab, narrator);
-    return { is: 'told' };
-  } catch (error) {
-    await sleep(SIGNAL_MAY_FOLLOW_MS);
-    return { is: 'failed', error };
-  }
+async function startWithKeys({ lab, output, survivor }: Demo): Promise<MemberFacts> {
+  await putInTransactions({ endpoint: survivor.clientUrl }, FIRST_KEYS, 100);
+  const keys = await countKeys(lab, survivor, FIRST_KEYS);
+  check(keys === FIRST_KEYS, 'all keys are written', String(keys));
+  output.step(
+    `${lab.hosts.length} etcd members with ${formatCount(keys)} keys, and a lifeboat agent beside each`,
+  );
+  await showDetails(survivor, ['lifeboat status --all', MEMBER_TABLE], output);
+  return await memberFacts(lab, survivor);
 }
 
-/** Ctrl-C reaches a process group several times, through npm and tsx: the first is enough. */
-async function firstSignal(): Promise<Outcome> {
-  const signals = Object.keys(EXIT_STATUS) as (keyof typeof EXIT_STATUS)[];
-  return await new Promise((resolve) => {
-    for (const signal of signals) {
-      process.on(signal, () => {
-        resolve({ is: 'interrupted', signal });
-      });
-    }
-  });
+/** @returns The number of keys that etcd acknowledged. */
+async function loseDisks({ lab, output, survivor, lost }: Demo): Promise<number> {
+  output.step(`${lost.map(({ name }) => name).join(' and ')} lose their disks while a client writes`);
+  const client = new Client(survivor, FIRST_KEYS);
+  await until('the client writes', () => Promise.resolve(client.acknowledgedKeys >= FIRST_KEYS + MORE_KEYS));
+  await Promise.all(
+    lost.map(async (host) => {
+      await lab.stopAgent(host, 'SIGKILL');
+      await killProcessesNaming(`${host.directory}/`);
+      for (const path of [host.dataDir, join(host.directory, 'state')]) await rm(path, { recursive: true });
+    }),
+  );
+  const keys = await client.stop();
+  output.line(`etcd acknowledged ${formatCount(keys)} keys. Only ${survivor.name} still has them.`);
+  return keys;
 }
 
-async function timeLimit(): Promise<Outcome> {
-  await sleep(LONGEST_MS, undefined, { ref: false });
-  return { is: 'failed', error: new Error(`it did not end within ${LONGEST_MS / 1000} s`) };
+/** The hosts return with empty disks. Their agents do not start etcd, because it would create a new cluster. */
+async function showLostQuorum({ lab, output, survivor, lost }: Demo): Promise<void> {
+  await Promise.all(lost.map((host) => lab.startAgent(host)));
+  output.step('etcd has no quorum and does not answer');
+  const read = await typeCommand(survivor, `etcdctl get ${keyName(0)} --command-timeout 1s`, output);
+  check(read.exitCode !== 0, 'etcd does not answer', read.text);
+  const running = await Promise.all(lost.map((host) => lab.etcdPid(host)));
+  check(
+    running.every((pid) => pid === 0),
+    'no etcd starts without data',
+    running.join(' '),
+  );
+  await showDetails(survivor, ['lifeboat status --all'], output);
 }
 
-function logFiles(directory: string): string[] {
-  return ['h1', 'h2', 'h3'].flatMap((host) => [
-    join(directory, host, 'agent.log'),
-    join(directory, host, 'state', 'etcd.log'),
-  ]);
+/** Compares what etcd itself reports with the state before. */
+async function checkCluster(demo: Demo, before: MemberFacts, keys: number): Promise<void> {
+  const { lab, output, survivor } = demo;
+  const details = ['lifeboat restore status', MEMBER_TABLE, 'etcdctl endpoint hashkv --cluster'];
+  await showDetails(survivor, details, output);
+  const members = await Promise.all(lab.hosts.map((host) => memberFacts(lab, host)));
+  const differentMembers = new Set(members.map((facts) => JSON.stringify(facts)));
+  check(differentMembers.size === 1, 'all members have the same data', [...differentMembers].join(' '));
+  check(members[0]?.clusterId !== before.clusterId, 'the cluster is a new one', before.clusterId);
+  const found = await countKeys(lab, survivor, keys);
+  check(found === keys, `all ${keys} acknowledged keys exist`, String(found));
+  await lab.ctl(survivor, 'put', 'restored', 'yes');
+  const { operations } = await lab.ask(survivor, 'restore.status', {});
+  const downtimeMs = operations[0]?.downtimeMs;
+  if (downtimeMs === undefined) throw new Error('the restore reports no downtime');
+  output.success(
+    `${members.length} members, ${formatCount(found)} keys, ${keys - found} lost, ${formatDuration(downtimeMs)} of downtime`,
+  );
 }
 
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+function check(isTrue: boolean, expected: string, found: string): void {
+  if (!isTrue) throw new Error(`expected: ${expected}. Found: ${found}`);
 }
