@@ -10,6 +10,15 @@ export interface CpuComparison {
   readonly limits: { readonly etcd: number; readonly total: number };
 }
 
+/** What each benchmark gets. */
+export interface BenchmarkRun {
+  readonly sizeMib: number;
+  readonly rounds: number;
+  /** Empty, and removed afterwards. */
+  readonly directory: string;
+  readonly say: (text: string) => void;
+}
+
 export interface BenchmarkResult {
   readonly name: string;
   readonly pairs: readonly Pair[];

@@ -10,6 +10,8 @@ const BYTES_TOGETHER = 64 * 1024;
 export interface ValueSizes {
   readonly smallestBytes: number;
   readonly largestBytes: number;
+  /** Default: random bytes. */
+  readonly makeValue?: (sizeBytes: number) => Buffer;
 }
 
 const MIXED_VALUES: ValueSizes = { smallestBytes: 1024, largestBytes: 64 * 1024 };
@@ -22,11 +24,11 @@ export const LARGE_DATABASE_FLAGS = [
   '2000',
 ] as const;
 
-/** Puts values of mixed size that do not compress until the database has `sizeMib`. Small ones go together. */
+/** Puts values of mixed size until the database has `sizeMib`. Small ones go together. */
 export async function fillDatabase(
   endpoint: string,
   sizeMib: number,
-  { smallestBytes, largestBytes }: ValueSizes = MIXED_VALUES,
+  { smallestBytes, largestBytes, makeValue = randomBytes }: ValueSizes = MIXED_VALUES,
 ): Promise<void> {
   const etcd = connectEtcd({ endpoint, requestTimeoutMs: 60_000 });
   const { signal } = new AbortController();
@@ -36,7 +38,7 @@ export async function fillDatabase(
   let putBytes = 0;
   const putsAtOnce = Math.max(1, Math.min(PUTS_TOGETHER, Math.floor(BYTES_TOGETHER / largestBytes)));
   function nextPut(): { kind: 'put'; key: string; value: Buffer } {
-    const value = randomBytes(randomInt(smallestBytes, largestBytes + 1));
+    const value = makeValue(randomInt(smallestBytes, largestBytes + 1));
     putBytes += value.length;
     next += 1;
     return { kind: 'put', key: `bench/${String(next).padStart(8, '0')}`, value };

@@ -5,9 +5,11 @@ import { isWithinLimits, type BenchmarkResult } from './benchmark-result.ts';
 import type { ValueSizes } from './fill-database.ts';
 import { parseOptions, USAGE, type BenchOptions } from './options.ts';
 import { formatJson, formatTable } from './report.ts';
+import { benchmarkPage } from './page-benchmark.ts';
 import { benchmarkRestore } from './restore-benchmark.ts';
 import { benchmarkStage } from './stage-benchmark.ts';
 import { benchmarkNoWait, benchmarkSave } from './save-benchmark.ts';
+import { benchmarkUpload } from './upload-benchmark.ts';
 import { benchmarkVerify } from './verify-benchmark.ts';
 
 const LARGE_FACTOR = 4;
@@ -35,6 +37,8 @@ function benchmarksOf({ sizeMib, rounds }: BenchOptions): Record<string, Benchma
     'snapshot-verify': verify('snapshot-verify', LARGER_VALUES),
     'snapshot-verify-small': verify('snapshot-verify-small', SMALL_VALUES),
     'restore-stage': (directory) => benchmarkStage({ sizeMib, rounds, directory, say }),
+    page: (directory) => benchmarkPage({ sizeMib, rounds, directory, say }),
+    upload: (directory) => benchmarkUpload({ sizeMib, rounds, directory, say }),
     restore: (directory) => benchmarkRestore({ sizeMib, rounds, directory, say }),
   };
 }

@@ -12,14 +12,14 @@ const HEAD = [
   'name',
   'rounds',
   'lifeboat',
-  'etcd tool',
+  'other tool',
   'ratio (min–max)',
   'limit',
   'CPU: etcd + agent + client',
   'CPU: etcd + tool',
   'CPU ratio: etcd, total',
   'lifeboat RSS',
-  'etcd tool RSS',
+  'other tool RSS',
   '',
 ] as const;
 

@@ -4,19 +4,12 @@ import { findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startEtcd } from '../support/etcd-process.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
 import { AvailabilityProbe } from './availability-probe.ts';
-import type { BenchmarkResult } from './benchmark-result.ts';
+import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { planHandCluster, type HandCluster } from './hand-cluster.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
 import { settleDisk } from './save-benchmark.ts';
-
-interface RestoreBenchmark {
-  readonly sizeMib: number;
-  readonly rounds: number;
-  readonly directory: string;
-  readonly say: (text: string) => void;
-}
 
 const HOSTS = 3;
 /** Ours also hashes, decides by majority and compares HashKV. The restore tool of etcd 3.4 is slower than later ones. */
@@ -36,7 +29,7 @@ interface Restored {
  *
  * Each side has a cluster of its own, and only the one that is measured runs.
  */
-export async function benchmarkRestore(benchmark: RestoreBenchmark): Promise<readonly BenchmarkResult[]> {
+export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonly BenchmarkResult[]> {
   const { rounds, directory, say } = benchmark;
   const snapshot = join(directory, 'filled.db');
   await saveFilled(benchmark, snapshot);
@@ -78,7 +71,7 @@ export async function benchmarkRestore(benchmark: RestoreBenchmark): Promise<rea
   ];
 }
 
-async function saveFilled({ sizeMib, say }: RestoreBenchmark, path: string): Promise<void> {
+async function saveFilled({ sizeMib, say }: BenchmarkRun, path: string): Promise<void> {
   say(`restore: filling a database of ${sizeMib} MiB`);
   // Its helper leaves out the syncs: only the file that comes out counts here.
   await using etcd = await startEtcd({ flags: LARGE_DATABASE_FLAGS });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdBinary } from '../support/etcd-binaries.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
-import type { BenchmarkResult } from './benchmark-result.ts';
+import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { withCpuTimes, type CpuTimes } from './process-cpu.ts';
@@ -12,12 +12,8 @@ import { peakRssMib, resetPeakRss } from './process-memory.ts';
 import { slowestPutsDuring } from './put-latency.ts';
 import { mountReflinkDisk } from './reflink-disk.ts';
 
-interface SaveBenchmark {
+interface SaveBenchmark extends BenchmarkRun {
   readonly name: string;
-  readonly sizeMib: number;
-  readonly rounds: number;
-  readonly directory: string;
-  readonly say: (text: string) => void;
 }
 
 /** No slower than the tool that verifies nothing and leaves its name unsynced. */

@@ -5,24 +5,17 @@ import { memberBuilder } from '../../src/restored-member/member-builder.ts';
 import { etcdBinary, findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startEtcd } from '../support/etcd-process.ts';
 import { bundledThread } from '../support/thread-programs.ts';
-import type { BenchmarkResult } from './benchmark-result.ts';
+import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { settleDisk } from './save-benchmark.ts';
-
-interface StageBenchmark {
-  readonly sizeMib: number;
-  readonly rounds: number;
-  readonly directory: string;
-  readonly say: (text: string) => void;
-}
 
 /** Ours changes a few pages. The tool copies and reads the whole file. */
 const LIMIT = 0.02;
 const MEMBER = { name: 'm1', peerUrl: 'http://127.0.0.1:1' } as const;
 
 /** A received and synced snapshot that becomes the data of a member: by the agent, and by etcd's restore tool. */
-export async function benchmarkStage(benchmark: StageBenchmark): Promise<readonly BenchmarkResult[]> {
+export async function benchmarkStage(benchmark: BenchmarkRun): Promise<readonly BenchmarkResult[]> {
   const { sizeMib, rounds, directory, say } = benchmark;
   const snapshot = join(directory, 'filled.db');
   say(`restore-stage: filling a database of ${sizeMib} MiB`);

@@ -1,18 +1,14 @@
 import { execa } from 'execa';
 import { etcdBinary, findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
-import type { BenchmarkResult } from './benchmark-result.ts';
+import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS, type ValueSizes } from './fill-database.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { peakRssMib, peakRssOfRun, resetPeakRss } from './process-memory.ts';
 
-interface VerifyBenchmark {
+interface VerifyBenchmark extends BenchmarkRun {
   readonly name: string;
-  readonly sizeMib: number;
   readonly valueBytes: ValueSizes;
-  readonly rounds: number;
-  readonly directory: string;
-  readonly say: (text: string) => void;
 }
 
 interface Side {
