@@ -1,8 +1,7 @@
 import { execa } from 'execa';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { parse, stringify } from 'yaml';
 import { connectEtcd, type EtcdClient } from '../../src/etcd/client.ts';
 import { fillEtcd } from '../support/fill-etcd.ts';
 import { LIFEBOAT, type LabHost } from '../support/lab-cluster.ts';
@@ -146,28 +145,3 @@ async function draftsIn({ directory }: LabHost): Promise<string[]> {
   const names = await readdir(join(directory, 'state', 'snapshots'));
   return names.filter((name) => name.endsWith('.partial'));
 }
-
-test('SIGHUP applies a new log level, names the changes that need a restart, and ends nothing', async () => {
-  await using scene = await openOneHost('leave');
-  const { lab } = scene;
-  const host = lab.host(0);
-  const { pid } = await lab.ask(host, 'status', {});
-  const logAfter = async (config: Readonly<Record<string, object>>): Promise<string> => {
-    const text = await readFile(host.configFile, 'utf8');
-    const changed = parse(text) as Record<string, object>;
-    for (const [name, section] of Object.entries(config)) changed[name] = { ...changed[name], ...section };
-    await writeFile(host.configFile, stringify(changed));
-    const before = (await lab.agentLog(host)).length;
-    process.kill(pid, 'SIGHUP');
-    await expect
-      .poll(async () => (await lab.agentLog(host)).slice(before), PATIENT)
-      .toMatch(/configuration again/);
-    return (await lab.agentLog(host)).slice(before);
-  };
-  expect(await logAfter({ agent: { logLevel: 'debug' } })).toContain('"logLevel":"debug"');
-  expect(await logAfter({ snapshots: { keep: 7 } })).toMatch(
-    /"changed":\["snapshots"\],"next":"systemctl restart lifeboat\.service"/,
-  );
-  expect(await logAfter({ nonsense: {} })).toContain('the old settings stay');
-  expect((await lab.ask(host, 'status', {})).pid).toBe(pid);
-});

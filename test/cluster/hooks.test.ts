@@ -79,6 +79,11 @@ async function cleanAt({ lab }: Scene, host: LabHost, operation: string): Promis
     '--yes',
   );
   expect(items).toMatchObject([{ path, operation, kind: 'before', fate: 'removed' }]);
+  const again = await lab.cli(host, 'restore', 'clean', operation, '--yes');
+  expect(again).toMatchObject({
+    exitCode: 0,
+    stdout: expect.stringContaining('nothing to remove') as string,
+  });
   expect((await readdir(host.dataDir)).toSorted()).toEqual(['member']);
   const shown = await lab.cli(host, '--config', host.configFile, 'audit', 'show');
   expect(shown.stdout).toMatch(

@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { formatManifest, type SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { ask, impersonate } from './impersonate.ts';
 import {
@@ -21,8 +22,6 @@ import {
   untilQuorumIsLost,
 } from './restore-scene.ts';
 
-/** `npm run test:matrix` sets this. The test takes a minute. */
-const RUNS_ALL = process.env['LIFEBOAT_ALL_CASES'] !== undefined;
 const FORGED = '20990101T000000Z-abcdef';
 const FORGED_CLUSTER = 'f'.repeat(16);
 

@@ -2,6 +2,7 @@ import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import { etcdBinary } from '../support/etcd-binaries.ts';
 import { startEtcd, type RunningEtcd } from '../support/etcd-process.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
@@ -17,8 +18,6 @@ import {
 } from './misconfigured-agents.ts';
 import { save, threeOf, type Scene } from './restore-scene.ts';
 
-/** `npm run test:matrix` sets this. Otherwise only the first case of each setting runs. */
-const RUNS_ALL = process.env['LIFEBOAT_ALL_CASES'] !== undefined;
 const KEYS = ['first', 'second', 'third'];
 
 /** Outcomes of a restore, and then of its undo or of `member rejoin`. */

@@ -60,7 +60,9 @@ test('a cluster that has quorum is not restored, unless its present is to be dis
 
 test('a snapshot whose file is gone is not planned, and status, doctor and the list report it', async () => {
   const { id } = await save(scene, h2);
-  expect((await plan(scene, h1, '--discard-current')).decided.snapshot.id).toBe(id);
+  // Found on another host by the last part of its ID.
+  const named = await plan(scene, h1, '--discard-current', '--snapshot', id.slice(-6));
+  expect(named.decided.snapshot.id).toBe(id);
   const { snapshots } = await scene.lab.ask(h2, 'snapshot.list', {});
   await rm(snapshots.find((manifest) => manifest.id === id)?.path ?? '');
 
@@ -68,9 +70,13 @@ test('a snapshot whose file is gone is not planned, and status, doctor and the l
   expect(await refused(scene, h1, 'restore', 'plan', '--discard-current', '--snapshot', id)).toMatchObject({
     code: 'SNAPSHOT_UNKNOWN',
   });
-  for (const words of [['status'], ['doctor'], ['snapshot', 'list']]) {
+  for (const [shown, ...words] of [
+    [id, 'status'],
+    [id, 'doctor'],
+    [id.slice(-6), 'snapshot', 'list'],
+  ]) {
     const { stdout } = await scene.lab.cli(h2, ...words);
-    expect(stdout).toContain(`${id}: `);
+    expect(stdout).toContain(`${shown}: `);
     expect(stdout).toContain('snapshot.db is missing');
   }
   await scene.lab.cli(h2, 'snapshot', 'delete', id);

@@ -186,7 +186,7 @@ export interface Ended {
   readonly phases: readonly string[];
 }
 
-/** `restore run --confirm`, followed to its end. */
+/** `restore run --confirm` with the part of the hash that a plan shows, followed to its end. */
 export async function run(scene: Scene, host: LabHost, { hash }: OperationPlan): Promise<Ended> {
   const { exitCode, stdout, stderr } = await scene.lab.cli(
     host,
@@ -195,7 +195,7 @@ export async function run(scene: Scene, host: LabHost, { hash }: OperationPlan):
     'restore',
     'run',
     '--confirm',
-    hash,
+    hash.slice(0, 8),
   );
   const lines = stdout.trim().split('\n');
   const view = JSON.parse(lastLine(stdout)) as OperationView;

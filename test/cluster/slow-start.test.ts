@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { workOf } from '../../src/procfs/process-work.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import { etcdThatMayFail, flags } from './obstacles.ts';
 import {
   contentsOf,
@@ -14,8 +15,6 @@ import {
 } from './restore-scene.ts';
 
 const TIMEOUT_MS = 6000;
-/** It takes longer than the timeout of the gate, so only the matrix runs it. */
-const RUNS_ALL = process.env['LIFEBOAT_ALL_CASES'] !== undefined;
 
 test.skipIf(!RUNS_ALL)(
   'a restore waits for an etcd that loads its data for longer than the timeout of the gate',

@@ -2,6 +2,7 @@ import { mkdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { connectEtcd } from '../../src/etcd/client.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import type { LabOptions } from '../support/lab-cluster.ts';
 import { putInTransactions } from '../support/put-many.ts';
 import { openHealthyScene, PATIENT, refused, save } from './restore-scene.ts';
@@ -69,7 +70,7 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
-test.skipIf(process.getuid?.() !== 0 || process.env['LIFEBOAT_ALL_CASES'] === undefined)(
+test.skipIf(process.getuid?.() !== 0 || !RUNS_ALL)(
   'etcd serves for ten minutes on a small disk while a snapshot is taken every ten seconds (only with all cases, as root)',
   async () => {
     const schedule = { cron: '*/10 * * * * *', jitterSeconds: 0 };

@@ -1,6 +1,7 @@
 import { access, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { ERROR_CODES } from '../../src/base/error-codes.ts';
 import type { OperationPlan } from '../../src/formats/restore-plan.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { etcdThatMayFail, refuseNothing, refuseWithout } from './obstacles.ts';
@@ -144,7 +145,7 @@ test('an undo that fails leaves the present cluster as it was, the next one goes
   }
   await access(join(h3.dataDir, `member.before-${view.operation}`, 'snap', 'db'));
 
-  const twice = await refused(scene, h1, 'restore', 'plan', '--undo', operation);
+  const twice = await refused(scene, h1, 'restore', 'plan', '--undo', operation.slice(-6));
   expect(twice).toMatchObject({ exitCode: 3, code: 'UNDO_REFUSED' });
   expect(twice.message).toContain(`was already undone by ${view.operation}`);
   expect(await refused(scene, h1, 'restore', 'plan', '--undo', view.operation)).toMatchObject({
@@ -158,7 +159,15 @@ test('an undo that fails leaves the present cluster as it was, the next one goes
   await expectContentsEverywhere(scene, old);
   await expectNewCluster(scene, again, newId);
   for (const host of scene.hosts) expect((await scene.lab.ask(host, 'status', {})).fence).toBeUndefined();
+  await expectSetAsideIsUsable(scene, h1, view.operation);
 });
+
+/** The hint of an impossible undo, with the data that the undo `operation` replaced. The cluster has quorum. */
+async function expectSetAsideIsUsable(scene: Scene, host: LabHost, operation: string): Promise<void> {
+  const command = /`lifeboat (.*)`/.exec(ERROR_CODES.UNDO_INCOMPLETE.hint)?.[1] ?? '';
+  const words = command.replace('DATA_DIR', host.dataDir).replace('OPERATION', operation).split(' ');
+  expect(await scene.lab.cli(host, ...words)).toMatchObject({ exitCode: 0 });
+}
 
 test('a host that missed the undo is fenced when it comes back, and rejoins the old cluster when it is told to', async () => {
   await using scene = await openHealthyScene({ hosts: 3, launcher });

@@ -9,7 +9,7 @@ import { flags } from '../cluster/obstacles.ts';
 import { processesNaming, type LabHost } from '../support/lab-cluster.ts';
 import { contentsAt, putOne } from './cluster-keys.ts';
 import type { LaneScene, SceneKind } from './kill-lane.ts';
-import { until } from './until.ts';
+import { until } from '../support/until.ts';
 
 /** Data from before the restore that must still exist afterwards. */
 export interface Before {

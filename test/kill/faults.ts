@@ -3,15 +3,15 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LabHost } from '../support/lab-cluster.ts';
 import type { LaneScene } from './kill-lane.ts';
-import type { Relay } from './relay.ts';
 import { fill, makeRoom } from '../support/small-disk.ts';
-import { until } from './until.ts';
+import type { TcpProxy } from '../support/tcp-proxy.ts';
+import { until } from '../support/until.ts';
 
 export interface FaultScene {
   readonly scene: LaneScene;
   readonly victim: LabHost;
-  /** The relays between h1 and h2, one for each direction. */
-  readonly relays: readonly Relay[];
+  /** Between h1 and h2, one for each direction. */
+  readonly proxies: readonly TcpProxy[];
 }
 
 export interface Fault {
@@ -147,12 +147,12 @@ const nothing = (): Promise<void> => Promise.resolve();
 const apart: Fault = {
   victim: 'h2',
   points: PARTICIPANT_POINTS,
-  start: async ({ relays }) => {
-    for (const relay of relays) relay.silence();
+  start: async ({ proxies }) => {
+    for (const proxy of proxies) proxy.silence();
     await nothing();
   },
-  end: async ({ relays }) => {
-    for (const relay of relays) relay.resume();
+  end: async ({ proxies }) => {
+    for (const proxy of proxies) proxy.resume();
     await nothing();
   },
 };
@@ -189,12 +189,12 @@ export const FAULTS = {
   'transfer stalls': {
     victim: 'h2',
     points: ['after preparing/fetch-snapshot/started'],
-    start: async ({ relays }) => {
-      for (const relay of relays) relay.silence(16_384);
+    start: async ({ proxies }) => {
+      for (const proxy of proxies) proxy.silence(16_384);
       await nothing();
     },
-    end: async ({ relays }) => {
-      for (const relay of relays) relay.resume();
+    end: async ({ proxies }) => {
+      for (const proxy of proxies) proxy.resume();
       await nothing();
     },
   },

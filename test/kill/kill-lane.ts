@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { LabCluster, startLab, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
 import { etcdThatMayFail, flags } from '../cluster/obstacles.ts';
 import { freePorts } from '../support/free-port.ts';
+import { TcpProxy } from '../support/tcp-proxy.ts';
 import { contentsAt, putKeys } from './cluster-keys.ts';
-import { Relay } from './relay.ts';
-import { until } from './until.ts';
+import { until } from '../support/until.ts';
 
 /**
  * `lost`: the cluster has no quorum. h1 runs, the etcd of h2 has data but does not start, and h3
@@ -41,8 +41,8 @@ interface LaneOptions {
   readonly hasTestRestore: boolean;
   readonly configure?: LabOptions['configure'];
   readonly takeoverAfterSeconds?: number;
-  /** Connect the agents of h1 and h2 through relays in this process. */
-  readonly isRelayed?: boolean;
+  /** Connect the agents of h1 and h2 through proxies in this process. */
+  readonly isProxied?: boolean;
 }
 
 /** A cluster that is created once and reset before each run. Runs one test at a time. */
@@ -53,15 +53,16 @@ export class KillLane {
   readonly #takeoverAfterSeconds: number;
   readonly #configure: LabOptions['configure'];
   readonly #launchers = new Map<string, readonly string[]>();
-  readonly #isRelayed: boolean;
-  readonly #relays: Relay[] = [];
+  readonly #isProxied: boolean;
+  readonly #listening: Promise<TcpProxy>[] = [];
+  #proxies: readonly TcpProxy[] = [];
   #hosts: readonly LabHost[] = [];
   #contents: Contents = { snapshot: [], last: [], clusterId: '' };
 
   constructor(directory: string, options: LaneOptions) {
-    const { kind, hasTestRestore, configure, isRelayed = false, takeoverAfterSeconds = 0 } = options;
+    const { kind, hasTestRestore, configure, isProxied = false, takeoverAfterSeconds = 0 } = options;
     this.#takeoverAfterSeconds = takeoverAfterSeconds;
-    this.#isRelayed = isRelayed;
+    this.#isProxied = isProxied;
     this.#directory = directory;
     this.#kind = kind;
     this.#hasTestRestore = hasTestRestore;
@@ -72,7 +73,7 @@ export class KillLane {
   async prepare(): Promise<void> {
     await rm(this.#directory, { recursive: true, force: true });
     await mkdir(this.#directory, { recursive: true });
-    const ports = this.#isRelayed ? await freePorts(2) : [];
+    const ports = this.#isProxied ? await freePorts(2) : [];
     const lab = await startLab({
       hosts: 3,
       directory: this.#live,
@@ -85,9 +86,10 @@ export class KillLane {
           takeoverAfterSeconds: this.#takeoverAfterSeconds,
         },
       }),
-      configure: (config, host) => this.#relayed(this.#configure?.(config, host) ?? config, host, ports),
+      configure: (config, host) => this.#proxied(this.#configure?.(config, host) ?? config, host, ports),
     });
     this.#hosts = lab.hosts;
+    this.#proxies = await Promise.all(this.#listening);
     await using _lab = lab;
     this.#contents = await this.#fill(lab);
     await lab[Symbol.asyncDispose]();
@@ -130,9 +132,9 @@ export class KillLane {
     return this.#hosts;
   }
 
-  /** The relays between h1 and h2. Empty without `isRelayed`. */
-  get relays(): readonly Relay[] {
-    return this.#relays;
+  /** Between h1 and h2. Empty without `isProxied`. */
+  get proxies(): readonly TcpProxy[] {
+    return this.#proxies;
   }
 
   get directory(): string {
@@ -147,16 +149,15 @@ export class KillLane {
     return join(this.#directory, 'template');
   }
 
-  /** Replaces the URL of the other host by that of a relay, in the configurations of h1 and h2. */
-  #relayed(config: Config, { name }: LabHost, ports: readonly number[]): Config {
+  /** Replaces the URL of the other host by that of a proxy, in the configurations of h1 and h2. */
+  #proxied(config: Config, { name }: LabHost, ports: readonly number[]): Config {
     const other = name === 'h1' ? 'h2' : 'h1';
-    const port = ports[this.#relays.length];
+    const port = ports[this.#listening.length];
     const peers = config['mesh']?.['peers'] as { readonly name: string; readonly url: string }[];
     const peer = peers.find((each) => each.name === other);
     if (port === undefined || name === 'h3' || peer === undefined) return config;
-    const relay = new Relay(Number(new URL(peer.url).port));
-    this.#relays.push(relay);
-    relay.listen(port);
+    const proxy = new TcpProxy({ targetPort: Number(new URL(peer.url).port) });
+    this.#listening.push(proxy.listen(port));
     const through = peers.map((each) => (each === peer ? { ...peer, url: `ws://127.0.0.1:${port}` } : each));
     return { ...config, mesh: { ...config['mesh'], peers: through } };
   }

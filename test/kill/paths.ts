@@ -34,7 +34,7 @@ export function laneOf(path: Path, directory: string, takeoverAfterSeconds = 0):
   });
 }
 
-/** Returns the lane for faults. The cluster has no quorum, and relays connect h1 and h2. */
+/** Returns the lane for faults. The cluster has no quorum, and proxies connect h1 and h2. */
 export function faultLane(directory: string): KillLane {
-  return new KillLane(directory, { kind: 'lost', hasTestRestore: false, isRelayed: true });
+  return new KillLane(directory, { kind: 'lost', hasTestRestore: false, isProxied: true });
 }

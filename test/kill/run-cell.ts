@@ -6,7 +6,7 @@ import { checkEnd, recordBefore } from './end-state.ts';
 import type { KillLane, LaneScene } from './kill-lane.ts';
 import { GONE_AT, SCENE_OF, type Path } from './paths.ts';
 import { settle, type Settled } from './settle.ts';
-import { until } from './until.ts';
+import { until } from '../support/until.ts';
 
 /**
  * The agent that is killed.

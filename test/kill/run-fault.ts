@@ -8,7 +8,7 @@ import type { KillLane, LaneScene } from './kill-lane.ts';
 import { begin } from './run-cell.ts';
 import { settle } from './settle.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
-import { until } from './until.ts';
+import { until } from '../support/until.ts';
 
 export interface FaultResult {
   readonly end: string;
@@ -57,7 +57,7 @@ export async function runFault(lane: KillLane, name: FaultName, point: string): 
   const { operation } = await begin(scene, 'commit');
   const pid = scene.lab.agentPid(victim);
   await until(`the agent of ${victim.name} is frozen at "${point}"`, () => isStopped(pid), 60_000);
-  const at: FaultScene = { scene, victim, relays: lane.relays };
+  const at: FaultScene = { scene, victim, proxies: lane.proxies };
   await fault.start(at);
   if (fault.staysFrozen !== true) process.kill(pid, 'SIGCONT');
   const awake = fault.staysFrozen === true ? scene.hosts.filter((host) => host !== victim) : scene.hosts;

@@ -13,15 +13,24 @@ const NEWEST_IN_USE = '3.6';
 const OTHERS = ['3.5', '3.7'];
 /** Every test that starts etcd imports this file, directly or through others. */
 const ETCD_AT_HAND = 'test/support/etcd-binaries.ts';
-const RESTORES = ['test/scenes/lost-quorum.test.ts', 'test/cluster/revision-bump.test.ts'];
+const RESTORES = ['test/scenes/lost-quorum.test.ts'];
 
 /** They read and write the files of etcd, whose content depends on its release. */
 const FORMATS = ['test/integration/restored-member', 'test/integration/member-data'];
 
 /** They take minutes. `npm run test:all` and the matrix run them. */
+const LONG_CLUSTER_TESTS = `
+  clock cluster-status dead-members hooks login mixed-cluster never-down offline-lineage offsite-faults
+  rejoin release revision-bump rival-clusters shapes takeover undo wrong-settings
+`;
 const LONG_TESTS = [
-  ...['never-down', 'rejoin', 'release', 'shapes', 'takeover', 'undo'].map((name) => `cluster/${name}`),
+  ...LONG_CLUSTER_TESTS.trim()
+    .split(/\s+/)
+    .map((name) => `cluster/${name}`),
+  'hosts/first-backup',
   'hosts/wrong-unit',
+  'integration/offsite/prune-copies',
+  'integration/offsite/prune-killed',
 ].flatMap((name) => ['--exclude', `test/${name}.test.ts`]);
 
 const started = performance.now();

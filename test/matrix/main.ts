@@ -2,7 +2,8 @@ import { pinnedReleases } from '../support/etcd-releases.ts';
 import { cellsOf, type Cell } from './cells.ts';
 import { NODE_RELEASES, provideNode } from './node-releases.ts';
 import { parseOptions, USAGE } from './options.ts';
-import { builtEtcd, systemEtcd, type ProvidedEtcd } from './provide-etcd.ts';
+import { installSeaweedfs } from '../support/seaweedfs.ts';
+import { builtEtcd, provideS3Server, systemEtcd, type ProvidedEtcd } from './provide-etcd.ts';
 import { formatFailures, formatSum, formatTable, sumOf, type Row } from './report.ts';
 import { runTests } from './run-tests.ts';
 
@@ -42,6 +43,8 @@ async function main(args: readonly string[]): Promise<void> {
     process.stdout.write(USAGE);
     return;
   }
+  await provideS3Server();
+  await installSeaweedfs();
   const ownNode = process.versions.node.split('.', 1)[0] ?? '';
   const rows: Row[] = [];
   const provided = new Map<string, ProvidedEtcd>();

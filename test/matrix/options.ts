@@ -12,7 +12,7 @@ export interface MatrixOptions {
   readonly node?: readonly string[];
 }
 
-const DEFAULT_SUITES: readonly Suite[] = ['scenes', 'integration', 'cluster'];
+const DEFAULT_SUITES: readonly Suite[] = ['contract', 'scenes', 'integration', 'cluster'];
 
 export const USAGE = `npm run test:matrix [-- [--etcd LIST] [--suite LIST] [--node LIST]]
 

@@ -68,12 +68,24 @@ export async function startEtcd(options: EtcdOptions = {}): Promise<RunningEtcd>
   return etcd;
 }
 
-/** Runs the installed etcdctl with one endpoint and returns the standard output. */
+/**
+ * Runs the installed etcdctl with one endpoint and returns the standard output. Repeats a change of
+ * members for up to 30 seconds: after a start, etcd refuses it until its members have been connected
+ * for five seconds and have published their names.
+ */
 export async function etcdctl(endpoint: string, args: readonly string[]): Promise<string> {
-  const { stdout } = await execa(etcdBinary('etcdctl'), ['--endpoints', endpoint, ...args], {
-    env: { ETCDCTL_API: '3' },
-  });
-  return stdout;
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      const { stdout } = await execa(etcdBinary('etcdctl'), ['--endpoints', endpoint, ...args], {
+        env: { ETCDCTL_API: '3' },
+      });
+      return stdout;
+    } catch (error) {
+      const isTooEarly = /unhealthy cluster|not enough started members/.test(String(error));
+      if (attempt === 30 || !isTooEarly) throw error;
+      await sleep(1000);
+    }
+  }
 }
 
 function etcdFlags(member: { name: string; dataDir: string; endpoint: string; peerUrl: string }): string[] {

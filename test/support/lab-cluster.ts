@@ -55,6 +55,8 @@ export interface LabOptions {
   readonly loopback?: string;
   /** Arguments in front of each agent's command line, for example `env` with variables. */
   readonly launcher?: (host: LabHost) => readonly string[];
+  /** The `node` that runs the agents and the commands. Default: that of this process. */
+  readonly node?: string;
   /** More flags for every etcdctl. */
   readonly ctlFlags?: readonly string[];
   /** The number of agents to start. The other hosts are only configured. Default: all. */
@@ -130,9 +132,9 @@ export class LabCluster implements AsyncDisposable {
 
   /** Runs `lifeboat ARGS` against a host's agent, as an operator on that host would. */
   async cli(host: LabHost, ...args: string[]): Promise<CliResult> {
-    const result = await execa(process.execPath, [LIFEBOAT, '--socket', host.socket, ...args], {
-      reject: false,
-    });
+    const { node = process.execPath } = this.#launch;
+    const words = [LIFEBOAT, '--socket', host.socket, ...args];
+    const result = await execa(node, words, { reject: false });
     return { exitCode: result.exitCode ?? -1, stdout: result.stdout, stderr: result.stderr };
   }
 
@@ -187,7 +189,8 @@ export class LabCluster implements AsyncDisposable {
     await Promise.all(
       this.hosts.map(async (host) => {
         await this.stopAgent(host, 'SIGKILL');
-        await killLeftoversOf(host);
+        // etcd survives a crash of the agent.
+        await killProcessesNaming(`${host.directory}/`);
       }),
     );
   }
@@ -316,10 +319,10 @@ function ctlFlagsOf({ clientTls, ctlFlags = [] }: Pick<LabOptions, 'clientTls' |
   return ['--cacert', caFile, '--cert', certFile, '--key', keyFile, ...ctlFlags];
 }
 
-type AgentLaunch = Pick<LabOptions, 'env' | 'agentsOutlive' | 'clientTls' | 'ctlFlags' | 'launcher'>;
+type AgentLaunch = Pick<LabOptions, 'env' | 'agentsOutlive' | 'clientTls' | 'ctlFlags' | 'launcher' | 'node'>;
 
-function spawnAgent(host: LabHost, { env = {}, agentsOutlive = false, launcher }: AgentLaunch) {
-  const agentWords = [process.execPath, LIFEBOAT, 'agent', '--config', host.configFile];
+function spawnAgent(host: LabHost, { env = {}, agentsOutlive = false, launcher, node }: AgentLaunch) {
+  const agentWords = [node ?? process.execPath, LIFEBOAT, 'agent', '--config', host.configFile];
   const [program = '', ...words] = [...(launcher?.(host) ?? []), ...agentWords];
   const agent = execa(program, words, {
     env,
@@ -335,18 +338,15 @@ function spawnAgent(host: LabHost, { env = {}, agentsOutlive = false, launcher }
   return agent;
 }
 
-/**
- * Kills the processes of a host that survived a crash of the agent, such as etcd.
- * Their command lines contain the host's directory.
- */
-async function killLeftoversOf(host: LabHost): Promise<void> {
+/** Kills all other processes whose command line contains `text`, and waits until they have ended. */
+export async function killProcessesNaming(text: string): Promise<void> {
   for (let attempt = 0; attempt < 100; attempt += 1) {
-    const pids = await processesNaming(`${host.directory}/`);
+    const pids = await processesNaming(text);
     if (pids.length === 0) return;
     for (const pid of pids) kill(pid);
     await sleep(20);
   }
-  throw new Error(`a process of ${host.name} does not end`);
+  throw new Error(`a process with ${text} in its command line does not end`);
 }
 
 /** Returns the IDs of other processes whose command line contains `text`. */

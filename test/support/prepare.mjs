@@ -58,7 +58,7 @@ function provideEtcd() {
   const directories = [...(process.env.PATH ?? '').split(delimiter), join(cache, 'usr', 'bin')];
   const has = (name) => directories.some((directory) => isExecutable(join(directory, name)));
   if (has('etcd') && (has('etcdctl') || has('etcdutl'))) return;
-  say(`etcd is not installed: unpacking Debian's packages into ${cache}`);
+  say(`unpacking Debian's etcd packages into ${cache.replace(homedir(), '~')}`);
   rmSync(cache, { recursive: true, force: true });
   mkdirSync(cache, { recursive: true });
   try {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { bundleThread } from '../../packaging/bundle-agent.ts';
-import type { ThreadProgram } from '../../src/base/run-in-thread.ts';
+import type { ThreadProgram } from '../../src/base/threads/run-in-thread.ts';
 import { openVerifier } from '../../src/snapshot/verifier.ts';
 
 /**

@@ -21,7 +21,7 @@ describe('the matrix', () => {
       '3.7 own cluster',
       'system 22 cluster',
     ]);
-    expect(asked()).toHaveLength(12);
+    expect(asked()).toHaveLength(16);
   });
 
   test('runs what it is asked for and nothing else', () => {
