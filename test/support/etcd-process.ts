@@ -81,7 +81,8 @@ export async function etcdctl(endpoint: string, args: readonly string[]): Promis
       });
       return stdout;
     } catch (error) {
-      const isTooEarly = /unhealthy cluster|not enough started members/.test(String(error));
+      // Without the prefix, the text is from `endpoint health`.
+      const isTooEarly = /etcdserver: unhealthy cluster|not enough started members/.test(String(error));
       if (attempt === 30 || !isTooEarly) throw error;
       await sleep(1000);
     }
