@@ -15,9 +15,10 @@ async function kindsOfCollections(): Promise<number[]> {
       for (const { detail } of list.getEntries()) kinds.add(detail.kind);
     });
     observer.observe({ entryTypes: ['gc'] });
-    // 64 MiB begin a marking: this is enough for many.
+    // 64 MiB begin a marking. Buffers stay for a while, or the young generation frees them first.
+    const kept = [];
     for (let turn = 0; turn < 200; turn += 1) {
-      for (let piece = 0; piece < 64; piece += 1) Buffer.allocUnsafeSlow(64 * 1024);
+      for (let piece = 0; piece < 64; piece += 1) kept[(turn % 32) * 64 + piece] = Buffer.allocUnsafeSlow(64 * 1024);
       await nextTurn();
     }
     observer.disconnect();

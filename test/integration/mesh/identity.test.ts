@@ -318,6 +318,7 @@ function steppedClock(): { clock: Clock; pass(): Promise<void> } {
           await systemClock.sleep(ms, signal);
           return;
         }
+        signal?.throwIfAborted();
         await new Promise<void>((resolve, reject) => {
           waiting.add(resolve);
           signal?.addEventListener('abort', () => {
