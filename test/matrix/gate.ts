@@ -18,16 +18,18 @@ const RESTORES = ['test/scenes/lost-quorum.test.ts'];
 /** They read and write the files of etcd, whose content depends on its release. */
 const FORMATS = ['test/integration/restored-member', 'test/integration/member-data'];
 
-/** They take minutes. `npm run test:all` and the matrix run them. */
+/** They take minutes. `npm run test:matrix` and `npm run test:hosts` run them. */
 const LONG_CLUSTER_TESTS = `
-  clock cluster-status dead-members hooks login mixed-cluster never-down offline-lineage offsite-faults
-  rejoin release revision-bump rival-clusters shapes takeover undo wrong-settings
+  clock cluster-status copies dead-members hooks login mixed-cluster never-down offline-lineage
+  offsite-faults rejoin release revision-bump rival-clusters shapes small-disk takeover
+  test-restores undo wiped-hosts wrong-settings
 `;
 const LONG_TESTS = [
   ...LONG_CLUSTER_TESTS.trim()
     .split(/\s+/)
     .map((name) => `cluster/${name}`),
   'hosts/first-backup',
+  'hosts/unit-rights',
   'hosts/wrong-unit',
   'integration/offsite/prune-copies',
   'integration/offsite/prune-killed',
