@@ -64,7 +64,8 @@ export function planNextStep(plan: OperationPlan, command: string): string[] {
   return [
     '',
     'Nothing has been changed. To run this plan:',
-    `  ${command} restore run --confirm ${shownHash(plan.hash)}`,
+    // Scripts read the complete hash from this line.
+    `  ${command} restore run --confirm ${plan.hash}`,
   ];
 }
 

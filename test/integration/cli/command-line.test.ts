@@ -180,7 +180,7 @@ test('a plan ends with the command that runs it on the same agent', async () => 
   const { stdout } = await typed(['restore', 'plan', '--socket', agent.socketPath]);
 
   expect(stdout.trimEnd().split('\n').at(-1)).toBe(
-    `  lifeboat --socket ${agent.socketPath} restore run --confirm 3f2a91c4`,
+    `  lifeboat --socket ${agent.socketPath} restore run --confirm ${samplePlan().hash}`,
   );
 });
 

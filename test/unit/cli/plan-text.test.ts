@@ -67,7 +67,7 @@ test('a plan shows the snapshot, the loss, the paths of old data and the next co
       replaces  cluster cdf818194e3a8c32
 
     Nothing has been changed. To run this plan:
-      lifeboat restore run --confirm 3f2a91c4"
+      lifeboat restore run --confirm 3f2a91c400000000000000000000000000000000000000000000000000000000"
   `);
 });
 
@@ -147,7 +147,7 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
       ! the snapshot is 30m old
 
     Nothing has been changed. To run this plan:
-      lifeboat restore run --confirm 3f2a91c4"
+      lifeboat restore run --confirm 3f2a91c400000000000000000000000000000000000000000000000000000000"
   `);
 });
 
