@@ -102,9 +102,7 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
   // The empty hosts start a new cluster.
   await lab.untilHealthy();
   const fetch = ['snapshot', 'fetch', 'latest', '--identity-file', identityFile];
-  expect((await lab.cli(h2, 'snapshot', 'list', '--offsite')).stdout).toContain(
-    `not trusted: ${forgedId.slice(-6)}`,
-  );
+  expect((await lab.cli(h2, 'snapshot', 'list', '--offsite')).stdout).toContain(`not trusted: ${forgedId}`);
   expect(await refused(scene, h2, 'snapshot', 'fetch', forgedId)).toMatchObject({ code: 'COPY_UNSIGNED' });
   const { stderr } = await lab.cli(h2, 'restore', 'plan', '--discard-current');
   expect(stderr).toContain(`lifeboat snapshot fetch ${saved.id}`);
@@ -112,7 +110,7 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
   const [manifest = '', data = ''] = await filesOf(join(store.copies, saved.id));
   await withChangedByte(manifest, async () => {
     const { stdout } = await lab.cli(h2, 'snapshot', 'list', '--offsite');
-    expect(stdout).toMatch(new RegExp(`(not trusted|damaged): ${saved.id.slice(-6)}`));
+    expect(stdout).toMatch(new RegExp(`(not trusted|damaged): ${saved.id}`));
     expect(await refused(scene, h2, ...fetch)).toMatchObject({ code: 'SNAPSHOT_UNKNOWN' });
   });
   await withChangedByte(data, async () => {

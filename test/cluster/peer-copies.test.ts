@@ -53,6 +53,6 @@ test('two other hosts get the newest snapshot, and a host that lost its disk sti
 
   await expect
     .poll(async () => (await lab.cli(h1, 'snapshot', 'list')).stdout, PATIENT)
-    .toMatch(new RegExp(`^no snapshots in [^]*other hosts[^]*${second.id.slice(-6)} .* h3\n`));
+    .toMatch(new RegExp(`^no snapshots in [^]*other hosts[^]*${second.id} .* h3\n`));
   await expect.poll(() => storedOn(scene, h1), PATIENT).toEqual([[second.id, 'h3']]);
 });

@@ -70,13 +70,9 @@ test('a snapshot whose file is gone is not planned, and status, doctor and the l
   expect(await refused(scene, h1, 'restore', 'plan', '--discard-current', '--snapshot', id)).toMatchObject({
     code: 'SNAPSHOT_UNKNOWN',
   });
-  for (const [shown, ...words] of [
-    [id, 'status'],
-    [id, 'doctor'],
-    [id.slice(-6), 'snapshot', 'list'],
-  ]) {
+  for (const words of [['status'], ['doctor'], ['snapshot', 'list']]) {
     const { stdout } = await scene.lab.cli(h2, ...words);
-    expect(stdout).toContain(`${shown}: `);
+    expect(stdout).toContain(`${id}: `);
     expect(stdout).toContain('snapshot.db is missing');
   }
   await scene.lab.cli(h2, 'snapshot', 'delete', id);

@@ -68,14 +68,15 @@ function addKeeping(snapshot: Command, run: RunInSession): void {
     .action(({ offsite = false }: { offsite?: boolean }, command: Command) =>
       run(command, async (session) => {
         const nowMs = session.surroundings.clock.now();
+        const target = session.surroundings.terminal.stdout.isTTY === true ? 'terminal' : 'pipe';
         if (offsite) {
           session.print(await session.call('snapshot.list-offsite', {}), (list, paint) =>
-            offsiteListText(list, nowMs, paint),
+            offsiteListText(list, nowMs, paint, target),
           );
           return 0;
         }
         session.print(await session.call('snapshot.list', {}), (list, paint) =>
-          snapshotListText(list, nowMs, paint),
+          snapshotListText(list, nowMs, paint, target),
         );
         return 0;
       }),

@@ -18,15 +18,35 @@ const COLUMNS = [
   { header: 'SIZE', align: 'right' },
 ] as const;
 
-/** Formats the result of `snapshot list`, with shortened IDs: with whole ones, no line would fit on a terminal. */
+type Target = 'terminal' | 'pipe';
+
+/** Whole IDs do not fit on a terminal. Scripts need them, and one line for each snapshot. */
+function styleFor(
+  target: Target,
+  listed: readonly { readonly id: string }[],
+): { shownId: (id: string) => string; table: typeof formatTable } {
+  const ids = listed.map(({ id }) => id);
+  if (target === 'terminal') return { shownId: (id) => shortIdOf(id, ids), table: formatTable };
+  return {
+    shownId: (id) => id,
+    table: (columns, rows) =>
+      formatTable(
+        columns.map((column) => ({ ...column, isText: false })),
+        rows,
+      ),
+  };
+}
+
+/** Formats the result of `snapshot list`. */
 export function snapshotListText(
   { directory, snapshots, damaged, elsewhere = [], silent = [] }: ListedSnapshots,
   nowMs: number,
   paint: Paint,
+  target: Target = 'terminal',
 ): string[] {
-  const ids = [...snapshots, ...damaged, ...elsewhere].map(({ id }) => id);
+  const { shownId, table } = styleFor(target, [...snapshots, ...damaged, ...elsewhere]);
   const cellsOf = (manifest: SnapshotManifest): string[] => [
-    shortIdOf(manifest.id, ids),
+    shownId(manifest.id),
     formatSnapshotAge(manifest, nowMs),
     paintGrade(manifest.grade, paint),
     formatCount(manifest.revision),
@@ -38,17 +58,17 @@ export function snapshotListText(
     ? [...COLUMNS, { header: 'NOTE', isText: true }]
     : COLUMNS;
   return [
-    ...(rows.length === 0 ? [`no snapshots in ${directory}`] : formatTable(columns, rows)),
+    ...(rows.length === 0 ? [`no snapshots in ${directory}`] : table(columns, rows)),
     ...damaged.flatMap(({ id, message }) =>
       // The path contains the whole ID.
-      problemLines(`damaged: ${shortIdOf(id, ids)}`, message.replace(`${directory}/${id}/`, ''), paint),
+      problemLines(`damaged: ${shownId(id)}`, message.replace(`${directory}/${id}/`, ''), paint),
     ),
     ...(elsewhere.length === 0
       ? []
       : [
           '',
           'Newer snapshots on other hosts, which `restore plan` also finds:',
-          ...formatTable(
+          ...table(
             [...COLUMNS, { header: 'HOSTS', isText: true }],
             elsewhere.map((each) => [...cellsOf(each), each.holders.join(', ')]),
           ),
@@ -72,10 +92,15 @@ const COPY_COLUMNS = [
 ] as const;
 
 /** Formats the result of `snapshot list --offsite`. */
-export function offsiteListText({ copies, damaged }: ListedCopies, nowMs: number, paint: Paint): string[] {
-  const ids = [...copies, ...damaged].map(({ id }) => id);
+export function offsiteListText(
+  { copies, damaged }: ListedCopies,
+  nowMs: number,
+  paint: Paint,
+  target: Target = 'terminal',
+): string[] {
+  const { shownId, table } = styleFor(target, [...copies, ...damaged]);
   const rows = copies.map((copy) => [
-    shortIdOf(copy.id, ids),
+    shownId(copy.id),
     formatSnapshotAge(copy, nowMs),
     formatCount(copy.revision),
     formatBytes(copy.stored.sizeBytes),
@@ -86,13 +111,13 @@ export function offsiteListText({ copies, damaged }: ListedCopies, nowMs: number
     ({ expiredAt, pinReason }) => expiredAt !== undefined && pinReason === undefined,
   );
   return [
-    ...(rows.length === 0 ? ['no copies'] : formatTable(COPY_COLUMNS, rows)),
+    ...(rows.length === 0 ? ['no copies'] : table(COPY_COLUMNS, rows)),
     ...copies.flatMap(({ id, signatureProblem }) =>
       signatureProblem === undefined
         ? []
-        : problemLines(`not trusted: ${shortIdOf(id, ids)}`, signatureProblem, paint),
+        : problemLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
     ),
-    ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shortIdOf(id, ids)}`, message, paint)),
+    ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shownId(id)}`, message, paint)),
     ...(isExpired ? ['Remove expired copies: `lifeboat snapshot prune --offsite`'] : []),
   ];
 }

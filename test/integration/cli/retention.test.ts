@@ -102,7 +102,7 @@ test('a pinned snapshot stays until it is unpinned', async () => {
 
   expect(await revisionsIn(agent.catalog)).toEqual([5, 4, 2, 1]);
   expect((await agent.lifeboat('snapshot', 'list')).stdout).toMatch(
-    /0a1b21 .*\s+pinned: before the upgrade\n/,
+    new RegExp(`^${idOf(1)} .* pinned: before the upgrade$`, 'm'),
   );
   expect(refused.stderr).toContain(`error SNAPSHOT_PINNED: ${idOf(1)} is pinned: before the upgrade`);
 
