@@ -1,7 +1,6 @@
 import { AgentError } from '../base/agent-error.ts';
 import { isSnapshotId, type SnapshotManifest } from '../formats/snapshot-manifest.ts';
-import { isVerified } from '../snapshot/grade.ts';
-import { isTrusted, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import { isTrusted, isUsable, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
 
 /**
  * Returns the copy to fetch. Never one without a valid signature.
@@ -15,7 +14,7 @@ export function chooseCopy(
   which: string,
 ): OffsiteCopy['manifest'] {
   if (which === 'latest') {
-    const best = copies.find((copy) => isTrusted(copy) && isVerified(copy.manifest));
+    const best = copies.find(isUsable);
     if (best !== undefined) return best.manifest;
     const found = `none of the ${copies.length + damaged.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
     throw new AgentError('SNAPSHOT_UNKNOWN', found);
@@ -41,7 +40,7 @@ export function findHigherRevision(
   latest: SnapshotManifest,
 ): string | undefined {
   const higher = copies
-    .filter((copy) => isTrusted(copy) && isVerified(copy.manifest))
+    .filter(isUsable)
     .filter(({ manifest }) => manifest.revision > latest.revision)
     .toSorted((a, b) => b.manifest.revision - a.manifest.revision);
   return higher[0]?.manifest.id;

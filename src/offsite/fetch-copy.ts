@@ -4,10 +4,9 @@ import { OneAtATime } from '../base/one-at-a-time.ts';
 import type { CopyManifest } from '../formats/offsite/copy-manifest.ts';
 import { isSnapshotId, type SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
-import { isVerified } from '../snapshot/grade.ts';
 import { chooseCopy, findHigherRevision, findNewerUnusable } from './choose-copy.ts';
 import { dataNameOf } from './copy-names.ts';
-import { isTrusted, listCopies, type OffsiteCopies } from './list-copies.ts';
+import { isUsable, listCopies, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
@@ -65,9 +64,7 @@ export async function fetchCopy(
 /** The next call would choose the same damaged copy. So the error names the best other one. */
 function withOtherCopy(error: unknown, { copies }: OffsiteCopies, damagedId: string): unknown {
   if (!(error instanceof AgentError) || error.code !== 'SNAPSHOT_DAMAGED') return error;
-  const other = copies.find(
-    (copy) => isTrusted(copy) && isVerified(copy.manifest) && copy.manifest.id !== damagedId,
-  )?.manifest;
+  const other = copies.find((copy) => isUsable(copy) && copy.manifest.id !== damagedId)?.manifest;
   if (other === undefined) return error;
   const found = `fetch the copy with revision ${other.revision}, taken at ${other.takenAt}`;
   const proposals = [`${found}: lifeboat snapshot fetch ${other.id} --identity-file PATH`];

@@ -6,7 +6,7 @@ import { undatedKind } from '../snapshot/dates.ts';
 import { isVerified } from '../snapshot/grade.ts';
 import type { KeepPolicy } from '../snapshot/keep-rules.ts';
 import { COPIES_PREFIX } from './copy-names.ts';
-import { isTrusted, listCopies } from './list-copies.ts';
+import { isUsable, listCopies } from './list-copies.ts';
 import { markExpired } from './mark-expired.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { findInterrupted } from './prepared-upload.ts';
@@ -116,7 +116,7 @@ async function uploadUnlessNew(
   const { state } = run;
   run.onProgress({ phase: 'listing the copies' });
   const { copies } = await listCopies(context, run.signal);
-  const usable = copies.filter((copy) => isTrusted(copy) && isVerified(copy.manifest));
+  const usable = copies.filter(isUsable);
   const newestCopy = usable.find(({ manifest }) => !hasLostData(manifest, latest))?.manifest;
   if (newestCopy !== undefined) {
     state.newestAt = newestCopy.stored.at;

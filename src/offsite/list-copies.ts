@@ -2,6 +2,7 @@ import { parseCopyManifest, textToSign, type CopyManifest } from '../formats/off
 import { pinReasonIn } from '../formats/offsite/copy-pin.ts';
 import { findSignatureProblem, type MeshIdentity } from '../mesh/agent-signature.ts';
 import type { RemoteFile } from '../remote/remote-store.ts';
+import { isVerified } from '../snapshot/grade.ts';
 import { rankCandidates } from '../snapshot/ranking.ts';
 import { withBootedMark } from './booted-mark.ts';
 import {
@@ -47,6 +48,11 @@ export interface OffsiteCopies {
 /** Whether a host of this cluster made the copy. */
 export function isTrusted({ signatureProblem }: OffsiteCopy): boolean {
   return signatureProblem === undefined;
+}
+
+/** Whether the copy is trusted, and its snapshot is verified. */
+export function isUsable(copy: OffsiteCopy): boolean {
+  return isTrusted(copy) && isVerified(copy.manifest);
 }
 
 /**
