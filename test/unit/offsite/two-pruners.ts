@@ -13,6 +13,7 @@ import type { RemoteFile } from '../../../src/remote/remote-store.ts';
 import type { KeepPolicy } from '../../../src/snapshot/keep-rules.ts';
 import type { Lineage } from '../../../src/snapshot/ranking.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
+import { anyPolicyUpTo } from '../snapshot/any-policy.ts';
 
 const DAY_MS = 86_400_000;
 const STORE_NOW_MS = Date.parse('2026-12-23T18:00:00Z');
@@ -71,15 +72,7 @@ const anyCopy = fc
     }),
   );
 
-const count = fc.option(fc.nat({ max: 3 }), { nil: undefined });
-const anyPolicy = fc.record({
-  last: count,
-  hourly: count,
-  daily: count,
-  weekly: count,
-  monthly: count,
-  withinMs: fc.option(fc.nat({ max: 40 * DAY_MS }), { nil: undefined }),
-});
+const anyPolicy = anyPolicyUpTo(3);
 
 export const anyScene: fc.Arbitrary<Scene> = fc.record({
   copies: fc

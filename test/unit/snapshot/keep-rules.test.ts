@@ -5,6 +5,7 @@ import { isVerified } from '../../../src/snapshot/grade.ts';
 import { applyKeepRules, type KeepDecision, type KeepPolicy } from '../../../src/snapshot/keep-rules.ts';
 import { newestFirst, type Lineage } from '../../../src/snapshot/ranking.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
+import { anyPolicyUpTo } from './any-policy.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -87,15 +88,7 @@ const anyManifest = fc
   })
   .map((facts) => sampleManifest(facts));
 
-const count = fc.option(fc.nat({ max: 5 }), { nil: undefined });
-const anyPolicy = fc.record({
-  last: count,
-  hourly: count,
-  daily: count,
-  weekly: count,
-  monthly: count,
-  withinMs: fc.option(fc.nat({ max: 40 * DAY_MS }), { nil: undefined }),
-});
+const anyPolicy = anyPolicyUpTo(5);
 
 const anyScene: fc.Arbitrary<Scene> = fc.record({
   stored: fc
