@@ -215,7 +215,7 @@ snapshots:
   #    - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
   #  everyMinutes: 30
   #  # These rules count the copies of all hosts together. `lifeboat snapshot prune --offsite` removes the
-  #  # others. If unset: the same without `within`.
+  #  # copies that no rule keeps. Default: the rules below, without `within`.
   #  keep: { last: 12, hourly: 24, daily: 7, weekly: 4, monthly: 12, within: 2d }
 
   # A command that runs after each new snapshot, for example to copy it to another site. Its

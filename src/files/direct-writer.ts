@@ -6,8 +6,8 @@ import { SYNC_STEP_BYTES } from './write-fully.ts';
  * Writes large files without the page cache of the kernel (`O_DIRECT`). So a copy does not replace
  * the data of other programs in the cache, and costs less CPU time: the kernel needs no new memory.
  *
- * Some file systems do not support this, and none does for a part of a block. The writer then uses
- * the page cache, and syncs each `SYNC_STEP_BYTES`.
+ * This needs whole blocks and a file system that supports it. Otherwise the writer uses the page
+ * cache, and syncs each `SYNC_STEP_BYTES`.
  *
  * Blocks. Use it only in worker threads. The caller syncs the file at the end.
  */
