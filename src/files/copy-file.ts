@@ -25,8 +25,6 @@ export interface FileCopy {
   readonly sha256?: string;
 }
 
-const CHUNK_BYTES = 1 << 20;
-
 /**
  * Copies a file to a new file with mode 0600 and syncs it. Does not sync the directory: the caller renames the file and
  * then syncs the directory. If the source grows during the copy, the new bytes are ignored.
@@ -109,10 +107,9 @@ async function copyAndSync(job: CopyJob, options: CopyOptions): Promise<FileCopy
   const writer = new OverlappedWriter(target, (block) => hash?.update(block), { syncStepBytes });
   try {
     const { size: sizeBytes } = await source.stat();
-    const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     while (writer.sizeBytes < sizeBytes) {
       options.signal.throwIfAborted();
-      await writer.append(await readChunk(job, buffer, { position: writer.sizeBytes, sizeBytes }));
+      await writer.append(await readChunk(job, writer.space, { position: writer.sizeBytes, sizeBytes }));
       options.onBytes?.(writer.sizeBytes);
     }
     await writer.end();

@@ -55,12 +55,21 @@ export class OverlappedWriter {
   }
 
   /**
+   * The memory for the next bytes. Read into it, and pass the filled part to `append`: the bytes then
+   * need no copy. Valid until the next `append` or `flush`. Do not use it while one of them is pending.
+   */
+  get space(): Buffer {
+    return this.#filling.subarray(this.#filledBytes);
+  }
+
+  /**
    * Appends bytes. The caller can reuse its buffer when this returns. If it returns a promise, wait
    * for it before the next call: the disk is slower than the caller. It rejects with the error of an
    * earlier write or sync.
    */
   append(bytes: Buffer): Promise<void> | undefined {
-    const copied = bytes.copy(this.#filling, this.#filledBytes);
+    const isInPlace = bytes.buffer === this.#filling.buffer && bytes.byteOffset === this.#filledBytes;
+    const copied = isInPlace ? bytes.length : bytes.copy(this.#filling, this.#filledBytes);
     this.#filledBytes += copied;
     if (this.#filledBytes < this.#filling.length) return undefined;
     const nextBytes = bytes.copy(this.#next, 0, copied);

@@ -146,10 +146,13 @@ async function fillOnce(partial: PartialFile, download: Download, port: Download
 async function receive(partial: PartialFile, download: Download, range: RangeBody): Promise<void> {
   const { onBytes, peer } = download;
   try {
-    await range.read((bytes) => {
-      const appended = partial.append(bytes);
-      onBytes?.(partial.sizeBytes);
-      return appended;
+    await range.read({
+      space: () => partial.space,
+      take: (bytes) => {
+        const appended = partial.append(bytes);
+        onBytes?.(partial.sizeBytes);
+        return appended;
+      },
     });
     onBytes?.(partial.sizeBytes);
   } catch (cause) {

@@ -5,7 +5,7 @@ import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';
 import { etagOf, filePath } from './file-request.ts';
-import { HttpExchange, type ResponseHead, type TakeBytes } from './http-exchange.ts';
+import { HttpExchange, type BodyReceiver, type ResponseHead } from './http-exchange.ts';
 
 export interface RangeRequest {
   readonly fileId: string;
@@ -19,8 +19,8 @@ export interface RangeRequest {
 /** A response whose body starts at byte `firstByte` of the expected file. */
 export interface RangeBody {
   readonly firstByte: number;
-  /** Reads the complete body. Throws errors from `take` and from the connection. */
-  read(take: TakeBytes): Promise<void>;
+  /** Reads the complete body. Throws errors from the receiver and from the connection. */
+  read(receiver: BodyReceiver): Promise<void>;
   /** Stops the transfer if it is still running. */
   close(): void;
 }
@@ -61,7 +61,7 @@ export async function fetchRange(
     const head = await exchange.readHead();
     const firstByte = await checkHead(peer, wanted, head, exchange);
     const lengthBytes = wanted.expected.sizeBytes - firstByte;
-    return { firstByte, read: (take) => exchange.readBody(lengthBytes, take), close };
+    return { firstByte, read: (receiver) => exchange.readBody(lengthBytes, receiver), close };
   } catch (error) {
     close();
     throw dialError(peer, error);

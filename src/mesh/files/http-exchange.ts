@@ -8,25 +8,32 @@ export interface ResponseHead {
   readonly headers: ReadonlyMap<string, string>;
 }
 
-/**
- * Must copy the bytes before it returns, because the buffer is reused. Reading pauses until its
- * promise resolves.
- */
-export type TakeBytes = (bytes: Buffer) => Promise<void> | undefined;
+export interface BodyReceiver {
+  /**
+   * Returns memory for the next bytes, so that they need no copy. It must not be empty, and must stay
+   * unused until the next `take`.
+   */
+  readonly space?: (() => Buffer) | undefined;
+  /**
+   * Must copy bytes that are not in `space` before it returns, because their buffer is reused. Reading
+   * pauses until its promise resolves.
+   */
+  readonly take: (bytes: Buffer) => Promise<void> | undefined;
+}
 
-interface Consumer {
-  readonly take: TakeBytes;
+interface Consumer extends BodyReceiver {
   readonly isDone: () => boolean;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
 }
 
-const READ_BYTES = 1024 * 1024;
+/** For the head, and for the first bytes after a pause. */
+const OWN_BUFFER_BYTES = 64 * 1024;
 const MAX_HEAD_BYTES = 16_384;
 
 /**
- * One HTTP/1.1 request and its response, read into one reused buffer. The HTTP client of Node.js
- * needs a third more CPU time for a transfer, most of it in its parser (docs/benchmarks.md).
+ * One HTTP/1.1 request and its response, read into the memory of the receiver. The HTTP client of
+ * Node.js needs a third more CPU time for a transfer, most of it in its parser (docs/benchmarks.md).
  * Supports only the responses of file-server.ts: a head, and a body with a Content-Length.
  */
 export class HttpExchange {
@@ -45,8 +52,10 @@ export class HttpExchange {
    * @param tls - The TLS options. Without them, the connection uses plain TCP.
    */
   constructor(target: URL, request: string, tls: ConnectionOptions | undefined) {
+    const own = Buffer.allocUnsafeSlow(OWN_BUFFER_BYTES);
     const onread = {
-      buffer: Buffer.allocUnsafeSlow(READ_BYTES),
+      // Node calls this after each read. After a pause, waiting bytes fill the receiver's memory first.
+      buffer: (): Buffer => (this.#wantsMore() ? this.#consumer?.space?.() : undefined) ?? own,
       callback: (count: number, buffer: Uint8Array): boolean =>
         this.#receive(Buffer.from(buffer.buffer, buffer.byteOffset, count)),
     };
@@ -78,57 +87,49 @@ export class HttpExchange {
   async readHead(): Promise<ResponseHead> {
     let seen = Buffer.alloc(0);
     let end = -1;
-    await this.#consume(
-      (bytes) => {
-        seen = Buffer.concat([seen, bytes]);
-        end = seen.indexOf('\r\n\r\n');
-        if (end < 0 && seen.length > MAX_HEAD_BYTES) throw new Error('the response headers are too long');
-        return undefined;
-      },
-      () => end >= 0,
-    );
+    const take = (bytes: Buffer): undefined => {
+      seen = Buffer.concat([seen, bytes]);
+      end = seen.indexOf('\r\n\r\n');
+      if (end < 0 && seen.length > MAX_HEAD_BYTES) throw new Error('the response headers are too long');
+    };
+    await this.#consume({ take }, () => end >= 0);
     if (end + 4 < seen.length) this.#waiting.unshift(seen.subarray(end + 4));
     return parseHead(seen.toString('latin1', 0, end));
   }
 
   /**
-   * Passes exactly `lengthBytes` of the body to `take`.
+   * Passes exactly `lengthBytes` of the body to the receiver.
    *
-   * @throws {AgentError} `STORAGE_CORRUPTED` if more arrives. Also errors from `take` and from the
-   *   connection.
+   * @throws {AgentError} `STORAGE_CORRUPTED` if more arrives. Also errors from the receiver and from
+   *   the connection.
    */
-  async readBody(lengthBytes: number, take: TakeBytes): Promise<void> {
+  async readBody(lengthBytes: number, receiver: BodyReceiver): Promise<void> {
     let received = 0;
-    await this.#consume(
-      (bytes) => {
-        received += bytes.length;
-        if (received <= lengthBytes) return take(bytes);
-        throw new AgentError('STORAGE_CORRUPTED', `received more than the announced ${lengthBytes} bytes`);
-      },
-      () => received === lengthBytes,
-    );
+    const take: BodyReceiver['take'] = (bytes) => {
+      received += bytes.length;
+      if (received <= lengthBytes) return receiver.take(bytes);
+      throw new AgentError('STORAGE_CORRUPTED', `received more than the announced ${lengthBytes} bytes`);
+    };
+    await this.#consume({ space: receiver.space, take }, () => received === lengthBytes);
   }
 
   /** Reads up to `maxBytes` of the body, for an error message. */
   async readText(maxBytes: number): Promise<string> {
     let text = '';
+    const take = (bytes: Buffer): undefined => {
+      text += bytes.toString('latin1');
+    };
     try {
-      await this.#consume(
-        (bytes) => {
-          text += bytes.toString('latin1');
-          return undefined;
-        },
-        () => text.length >= maxBytes,
-      );
+      await this.#consume({ take }, () => text.length >= maxBytes);
     } catch {
       // The connection was closed. Return the text that arrived.
     }
     return text.slice(0, maxBytes);
   }
 
-  async #consume(take: TakeBytes, isDone: () => boolean): Promise<void> {
+  async #consume(receiver: BodyReceiver, isDone: () => boolean): Promise<void> {
     await new Promise<void>((resolve, reject) => {
-      this.#consumer = { take, isDone, resolve, reject };
+      this.#consumer = { ...receiver, isDone, resolve, reject };
       this.#drain();
     });
   }

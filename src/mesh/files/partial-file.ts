@@ -57,6 +57,11 @@ export class PartialFile {
     return this.#writer.sizeBytes;
   }
 
+  /** See `OverlappedWriter.space`. */
+  get space(): Buffer {
+    return this.#writer.space;
+  }
+
   /**
    * Appends bytes. The caller can reuse its buffer when this returns. If it returns a promise, wait
    * for the promise before the next call.

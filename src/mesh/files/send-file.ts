@@ -8,7 +8,8 @@ interface SendOptions {
   readonly stallMs: number;
 }
 
-const BUFFER_BYTES = 1024 * 1024;
+/** With buffers of 1 MiB, a transfer took a tenth longer. */
+const BUFFER_BYTES = 4 << 20;
 
 /**
  * Sends a file from `firstByte` as the body of a response. The head must be written. Memory use is

@@ -45,6 +45,23 @@ test.each([
   expect(seen.digest('hex')).toBe(createHash('sha256').update(content).digest('hex'));
 });
 
+test('bytes that were read into its space mix with bytes that it copies', async () => {
+  await using directory = await temporaryDirectory();
+  const path = join(directory.path, 'file');
+  const content = pattern(7 * MIB + 5);
+  await using file = await open(path, 'wx');
+  const writer = new OverlappedWriter(file, () => undefined);
+
+  for (let turn = 0; writer.sizeBytes < content.length; turn += 1) {
+    const piece = content.subarray(writer.sizeBytes, writer.sizeBytes + 300_000);
+    const { space } = writer;
+    await writer.append(turn % 3 === 0 ? piece : space.subarray(0, piece.copy(space)));
+  }
+  await writer.end();
+
+  expect((await readFile(path)).equals(content)).toBe(true);
+});
+
 test('a disk that refuses a write fails the save, not the process', async () => {
   await using directory = await temporaryDirectory();
   const path = join(directory.path, 'file');

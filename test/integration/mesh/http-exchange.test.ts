@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
@@ -27,14 +28,37 @@ test('passes the bytes in order to a slow consumer', async () => {
   await server.exchange.readHead();
   let taken = '';
   let taking = false;
-  await server.exchange.readBody(text.length, async (bytes) => {
-    expect(taking).toBe(false);
-    taking = true;
-    taken += bytes.toString();
-    await nextTurn();
-    taking = false;
+  await server.exchange.readBody(text.length, {
+    take: async (bytes) => {
+      expect(taking).toBe(false);
+      taking = true;
+      taken += bytes.toString();
+      await nextTurn();
+      taking = false;
+    },
   });
   expect(taken === text).toBe(true);
+});
+
+test('reads into the memory of a receiver that pauses', async () => {
+  const text = randomBytes(2 << 20).toString('hex');
+  await using server = await answering([`HTTP/1.1 200 OK\r\nContent-Length: ${text.length}\r\n\r\n`, text]);
+  await server.exchange.readHead();
+  const memory = Buffer.alloc(text.length + 1);
+  let [filledBytes, copiedBytes, takes] = [0, 0, 0];
+
+  await server.exchange.readBody(text.length, {
+    space: () => memory.subarray(filledBytes, filledBytes + 100_000),
+    take: (bytes) => {
+      if (bytes.buffer !== memory.buffer) copiedBytes += bytes.copy(memory, filledBytes);
+      filledBytes += bytes.length;
+      takes += 1;
+      return takes % 10 === 0 ? nextTurn() : undefined;
+    },
+  });
+
+  expect(memory.toString('latin1', 0, filledBytes) === text).toBe(true);
+  expect(copiedBytes).toBeLessThan(text.length / 2);
 });
 
 test('rejects a body that is longer than announced', async () => {
@@ -47,17 +71,15 @@ test('reports a body that ends early, even while the consumer is busy', async ()
   await using server = await answering([`${HEAD}01234`]);
   await server.exchange.readHead();
   server.end();
-  await expect(
-    server.exchange.readBody(10, async () => {
-      await nextTurn();
-    }),
-  ).rejects.toThrow('the connection was closed');
+  await expect(server.exchange.readBody(10, { take: nextTurn })).rejects.toThrow('the connection was closed');
 });
 
 test('throws errors from the consumer and closes the connection', async () => {
   await using server = await answering([`${HEAD}01234`]);
   await server.exchange.readHead();
-  const failing = server.exchange.readBody(10, () => Promise.reject(new AgentError('NO_SPACE', 'full')));
+  const failing = server.exchange.readBody(10, {
+    take: () => Promise.reject(new AgentError('NO_SPACE', 'full')),
+  });
   await expect(failing).rejects.toMatchObject({ code: 'NO_SPACE' });
   if (!server.socket().closed) await once(server.socket(), 'close');
   expect(server.socket().destroyed).toBe(true);
@@ -135,9 +157,11 @@ function exchangeHasNoSocket(): never {
 
 async function bodyOf(exchange: HttpExchange, lengthBytes: number): Promise<string> {
   let text = '';
-  await exchange.readBody(lengthBytes, (bytes) => {
-    text += bytes.toString();
-    return undefined;
+  await exchange.readBody(lengthBytes, {
+    take: (bytes) => {
+      text += bytes.toString();
+      return undefined;
+    },
   });
   return text;
 }
