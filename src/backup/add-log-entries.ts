@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { messageOf } from '../base/agent-error.ts';
 import type { MemberStatus } from '../etcd/maintenance.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
+import type { Membership } from '../mvcc/membership.ts';
 import { scratchRoot } from '../temporary-etcd/scratch.ts';
 import type { BackupContext, OnBackupProgress } from './backup-context.ts';
 import { databasePath } from './copy-database.ts';
@@ -36,10 +37,10 @@ export async function addLogEntries(
   const { path, wal, status } = copy;
   if (wal.facts === undefined || status?.leaderId !== undefined) return {};
   const { lastIndex, lastTerm } = wal.facts;
-  const database = await context.verifier.readFacts(path, signal);
-  const { consistentIndex: afterIndex = 0, revision: committedRevision } = database;
+  const { facts, membership } = await context.verifier.readFactsAndMembers(path, signal);
+  const { consistentIndex: afterIndex = 0, revision: committedRevision } = facts;
   if (lastIndex < afterIndex) return {};
-  const mismatch = await findMismatch(context, copy, signal);
+  const mismatch = findMismatch(membership, wal);
   if (mismatch !== undefined) return { note: mismatch };
   if (lastIndex === afterIndex) return { logEnd: { term: lastTerm, index: lastIndex, committedRevision } };
   try {
@@ -76,12 +77,7 @@ const EXPIRED_LEASES =
   'Leases with a short time to live expired while the log was applied. Their keys are missing.';
 
 /** Returns a note if the log is from another cluster. Its entries would change the wrong keys. */
-async function findMismatch(
-  { verifier }: BackupContext,
-  { path, wal }: Pick<CopyToComplete, 'path' | 'wal'>,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const { members } = await verifier.readMembership(path, signal);
+function findMismatch({ members }: Membership, wal: CopyToComplete['wal']): string | undefined {
   const { memberId } = wal.identity ?? {};
   if (members.length === 0 || members.some(({ id }) => id === memberId)) return undefined;
   return `The log in ${wal.directory} is from member ${memberId ?? 'unknown'}, which the database does not list. Check etcd.walDir in the configuration.`;

@@ -30,7 +30,7 @@ interface RunningMember {
 
 interface Source {
   readonly files: MemberFiles;
-  readonly verifier: Pick<Verifier, 'readFacts' | 'readMembership'>;
+  readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   /** Missing if etcd is stopped or does not respond. */
   readonly running?: RunningMember | undefined;
 }
@@ -87,7 +87,7 @@ type MemberRecord = Membership['members'][number];
 /**
  * Reads the data of a stopped member from its files.
  *
- * @throws {AgentError} The errors of `readWal` and `Verifier.readFacts`.
+ * @throws {AgentError} The errors of `readWal` and `Verifier.readFactsAndMembers`.
  */
 export async function readStoppedMember(
   { member, wal }: MemberFiles,
@@ -95,7 +95,7 @@ export async function readStoppedMember(
   signal: AbortSignal,
 ): Promise<StoppedMember> {
   const [{ facts: database, membership }, configuration] = await Promise.all([
-    readDatabase(join(member, 'snap', 'db'), verifier, signal),
+    verifier.readFactsAndMembers(join(member, 'snap', 'db'), signal),
     readNewestConfiguration(join(member, 'snap')),
   ]);
   const { consistentIndex: appliedIndex = 0, authEnabled, alarms } = database;
@@ -114,14 +114,6 @@ export function dataOfStoppedMember({ log, database, writes, members }: StoppedM
   const { revision } = database;
   const data = dataOf(log, { revision, writes, members: members.map(toMemberId) });
   return { ...data, committedRevision: revision };
-}
-
-async function readDatabase(path: string, verifier: Source['verifier'], signal: AbortSignal) {
-  const [facts, membership] = await Promise.all([
-    verifier.readFacts(path, signal),
-    verifier.readMembership(path, signal),
-  ]);
-  return { facts, membership };
 }
 
 async function readTail(wal: string, start: TailStart, signal: AbortSignal) {

@@ -39,7 +39,7 @@ interface Inspection {
   readonly supervisor: Supervisor;
   readonly etcd: EtcdClient;
   readonly catalog: Catalog;
-  readonly verifier: Pick<Verifier, 'readFacts' | 'readMembership'>;
+  readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   readonly history: HistoryStore;
   readonly activeOperation: string | undefined;
   readonly findDifferences: FindDifferences;

@@ -8,7 +8,7 @@ import { setAsidePathsOf } from './layout.ts';
 
 interface Inspection {
   readonly host: Pick<HostIdentity, 'agent' | 'dataDir' | 'walDir'>;
-  readonly verifier: Pick<Verifier, 'readFacts' | 'readMembership'>;
+  readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   readonly operation: string;
 }
 

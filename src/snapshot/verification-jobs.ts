@@ -24,7 +24,11 @@ export const VERIFICATION_JOBS = {
   'verify-keyspace': ({ path, ...extent }: FileToVerify, onBytes) =>
     verifyKeyspace(path, { ...extent, onBytes }),
   'read-facts': ({ path }: FileToRead) => readLiveFile(path, unchanged(readKeyspaceFacts)),
-  'read-membership': ({ path }: FileToRead) => readLiveFile(path, unchanged(readMembership)),
+  'read-facts-and-members': ({ path }: FileToRead) =>
+    readLiveFile(
+      path,
+      unchanged((file) => ({ facts: readKeyspaceFacts(file), membership: readMembership(file) })),
+    ),
   'count-changed-keys': ({ path, ...changes }: FileToRead & ChangesToCount) =>
     readLiveFile(path, (file) => countChangedKeys(file, changes)),
   'check-login': async ({ path, login }: FileToRead & LoginToCheck) => {

@@ -39,7 +39,7 @@ export class VerificationQueue {
           verifier.verifyFile(path, { ...options, ...watched }),
         ),
       readFacts: (path, signal) => verifier.readFacts(path, signal),
-      readMembership: (path, signal) => verifier.readMembership(path, signal),
+      readFactsAndMembers: (path, signal) => verifier.readFactsAndMembers(path, signal),
       countChangedKeys: (path, changes, signal) => verifier.countChangedKeys(path, changes, signal),
       checkLogin: (path, login, signal) => verifier.checkLogin(path, login, signal),
     };

@@ -60,11 +60,14 @@ export interface Verifier {
    */
   readFacts(path: string, signal: AbortSignal): Promise<KeyspaceFacts>;
   /**
-   * Reads the member list from the file, without verifying the file.
+   * Like `readFacts`, and reads the member list from the same state of the file.
    *
-   * @throws {AgentError} `SNAPSHOT_DAMAGED`
+   * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`
    */
-  readMembership(path: string, signal: AbortSignal): Promise<Membership>;
+  readFactsAndMembers(
+    path: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly facts: KeyspaceFacts; readonly membership: Membership }>;
   /**
    * Counts the keys that changed after a revision, without verifying the file.
    *
@@ -92,7 +95,7 @@ export function openVerifier(program: ThreadProgram): Verifier {
   return {
     verifyKeyspace: (path, options) => run('verify-keyspace', path, options),
     readFacts: (path, signal) => run('read-facts', path, { signal }),
-    readMembership: (path, signal) => run('read-membership', path, { signal }),
+    readFactsAndMembers: (path, signal) => run('read-facts-and-members', path, { signal }),
     countChangedKeys: async (path, changes, signal) =>
       (await runInThread(
         program,

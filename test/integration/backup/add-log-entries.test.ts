@@ -58,8 +58,8 @@ test(
     const before = await stateOf(member.endpoint);
     await member.stop('SIGKILL');
     const database = join(member.dataDir, 'member', 'snap', 'db');
-    const members = await testVerifier.readMembership(database, NEVER);
-    const { clusterVersion, storageVersion } = await testVerifier.readFacts(database, NEVER);
+    const old = await testVerifier.readFactsAndMembers(database, NEVER);
+    const { clusterVersion, storageVersion } = old.facts;
     await using its = await backupOf(member, STOPPED);
 
     const manifest = await copyOf(its);
@@ -68,8 +68,8 @@ test(
     expect(manifest.logEnd).toMatchObject(await endOfLog(member));
     expect(manifest.note).toBeUndefined();
     const path = its.catalog.pathOf(manifest.id);
-    expect(await testVerifier.readMembership(path, NEVER)).toEqual(members);
-    const facts = await testVerifier.readFacts(path, NEVER);
+    const { facts, membership } = await testVerifier.readFactsAndMembers(path, NEVER);
+    expect(membership).toEqual(old.membership);
     expect([facts.clusterVersion, facts.storageVersion]).toEqual([clusterVersion, storageVersion]);
     await using restored = await startRestored(path, { skipHashCheck: true });
     expect(await stateOf(restored.endpoint)).toEqual(before);

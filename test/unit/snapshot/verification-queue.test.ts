@@ -29,7 +29,7 @@ function heldVerifier(): {
     verifier: {
       ...{ verifyKeyspace: hold, verifyFile: hold },
       readFacts: () => Promise.reject(REFUSAL),
-      readMembership: () => Promise.reject(REFUSAL),
+      readFactsAndMembers: () => Promise.reject(REFUSAL),
       countChangedKeys: () => Promise.reject(REFUSAL),
       checkLogin: () => Promise.reject(REFUSAL),
     },
