@@ -100,9 +100,14 @@ export class DirectoryStore implements RemoteStore {
   async remove(name: string, signal: AbortSignal): Promise<void> {
     await this.#at(name, signal, async (path) => {
       if (!(await pathExists(path))) return;
-      await requireNoLink(this.location, dirname(path));
-      await rm(path, { force: true });
-      await syncDirectory(dirname(path));
+      try {
+        await requireNoLink(this.location, dirname(path));
+        await rm(path, { force: true });
+        await syncDirectory(dirname(path));
+      } catch (error) {
+        // Another host has removed the last file, and then its directory.
+        if (systemCodeOf(error) !== 'ENOENT') throw error;
+      }
       for (let parent = dirname(path); parent !== this.location; parent = dirname(parent)) {
         await removeIfEmpty(parent);
       }
