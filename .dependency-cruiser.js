@@ -87,6 +87,7 @@ export default {
     owns('remote-speaks-s3', '@aws-sdk/[^/]+|@smithy/[^/]+', '^src/remote/'),
     owns('one-door-to-cron', 'node-cron', '^src/schedule/'),
     owns('one-door-to-hash-wasm', 'hash-wasm', '^src/base/(bcrypt|crc32c)[.]ts$'),
+    owns('compression-in-sealing', 'minizlib', '^src/sealing/'),
     owns('age-in-sealing', 'age-encryption', '^src/sealing/'),
     owns(
       'certificates-in-identity',

@@ -214,6 +214,8 @@ snapshots:
   #  encryptTo:
   #    - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
   #  everyMinutes: 30
+  #  # Slow down uploads while clients write to etcd, so that their writes are not delayed.
+  #  throttle: true
   #  # These rules count the copies of all hosts together. `lifeboat snapshot prune --offsite` removes the
   #  # copies that no rule keeps. Default: the rules below, without `within`.
   #  keep: { last: 12, hourly: 24, daily: 7, weekly: 4, monthly: 12, within: 2d }

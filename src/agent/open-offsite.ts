@@ -3,17 +3,18 @@ import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { Config } from '../config/config-schema.ts';
 import { keepCopyNew, type CopyState } from '../offsite/keep-copy-new.ts';
 import type { OffsiteContext } from '../offsite/offsite-context.ts';
+import { throttleDuringWrites } from '../offsite/throttle-during-writes.ts';
 import { RemoteCalls } from '../remote/remote-calls.ts';
 import type { RemoteSettings, S3Credentials } from '../remote/remote-settings.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
 import { keepPolicyOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
-type Parts = Pick<AgentParts, 'config' | 'catalog' | 'clock' | 'history' | 'operations' | 'log'>;
+type Parts = Pick<AgentParts, 'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'log'>;
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export function openOffsite(
-  { config, catalog, clock, history, operations, log }: Parts,
+  { config, catalog, clock, etcd, history, operations, log }: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Offsite | undefined {
@@ -32,6 +33,9 @@ export function openOffsite(
     identity: { self: agent.name, ...mesh },
     lineage: (manifest) => history.relationOf(manifest),
     recipients: offsite.encryptTo,
+    ...(offsite.throttle
+      ? { openThrottle: (isUrgent) => throttleDuringWrites({ etcd, clock, isUrgent }) }
+      : {}),
     catalog,
     clock,
     threadProgram: remoteProgram,

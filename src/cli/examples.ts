@@ -38,7 +38,10 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['List the snapshots on this host', 'snapshot list'],
     ['List the copies outside of the hosts', 'snapshot list --offsite'],
   ],
-  'snapshot push': [['Store a copy of the latest snapshot outside of the hosts', 'snapshot push']],
+  'snapshot push': [
+    ['Store a copy of the latest snapshot outside of the hosts', 'snapshot push'],
+    ['Do it as fast as possible, even if this delays etcd', 'snapshot push --full-speed'],
+  ],
   'snapshot fetch': [
     ['Fetch the newest copy to an empty host', 'snapshot fetch latest --identity-file backup.key'],
   ],

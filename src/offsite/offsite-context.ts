@@ -5,6 +5,7 @@ import type { MeshIdentity } from '../mesh/agent-signature.ts';
 import type { RemoteCalls } from '../remote/remote-calls.ts';
 import type { Catalog } from '../snapshot/catalog.ts';
 import type { Lineage } from '../snapshot/ranking.ts';
+import type { WriteThrottle } from './throttle-during-writes.ts';
 
 /** What copies outside of the hosts need from the agent. */
 export interface OffsiteContext {
@@ -17,6 +18,8 @@ export interface OffsiteContext {
   readonly threadProgram: ThreadProgram;
   /** See `FileToSeal`. */
   readonly recipients: readonly string[];
+  /** Calls `throttleDuringWrites` for the local member. Without it, uploads run at full speed. */
+  readonly openThrottle?: (isUrgent: () => boolean) => WriteThrottle;
   readonly clock: Clock;
 }
 

@@ -47,7 +47,13 @@ export async function prepareUpload(
   }
   await catalog.requireSpace(manifest.sizeBytes);
   const { id, sizeBytes, sha256 } = manifest;
-  const file = { from: catalog.pathOf(id), content: { sizeBytes, sha256 }, to: path, recipients };
+  const file = {
+    from: catalog.pathOf(id),
+    content: { sizeBytes, sha256 },
+    to: path,
+    recipients,
+    throttle: options.throttle,
+  };
   const sealed = await sealFile(threadProgram, file, threadOptions(options, 'encrypting', sizeBytes));
   const stored = { ...sealed, by: identity.self, at: new Date(clock.now()).toISOString() };
   const signature = await signText(textToSign({ ...manifest, stored }), identity);

@@ -15,8 +15,15 @@ export interface PushedCopy {
   readonly isNew: boolean;
 }
 
+interface PushOptions extends Omit<TransferOptions, 'throttle'> {
+  /** Do not throttle this upload, or those for which it waits. Default: false. */
+  readonly fullSpeed?: boolean | undefined;
+}
+
 /** Two uploads of the same snapshot would write the same file. */
 const uploads = new OneAtATime();
+/** Running and waiting calls with `fullSpeed`. */
+let fullSpeedCalls = 0;
 
 /**
  * Stores a copy of a snapshot outside of the hosts: compressed, encrypted, and signed by this host.
@@ -31,10 +38,18 @@ const uploads = new OneAtATime();
 export async function pushCopy(
   context: OffsiteContext,
   which: string,
-  options: TransferOptions,
+  { fullSpeed = false, ...options }: PushOptions,
 ): Promise<PushedCopy> {
   options.onProgress({ phase: 'waiting for another upload' });
-  return await uploads.run(() => pushNow(context, which, options));
+  if (fullSpeed) fullSpeedCalls += 1;
+  try {
+    return await uploads.run(async () => {
+      await using writes = context.openThrottle?.(() => fullSpeedCalls > 0);
+      return await pushNow(context, which, { ...options, throttle: writes?.throttle });
+    });
+  } finally {
+    if (fullSpeed) fullSpeedCalls -= 1;
+  }
 }
 
 /** Removes what interrupted uploads left on this host, when no other upload runs. */
@@ -60,7 +75,7 @@ async function pushNow(
   if (present !== undefined) return { manifest: present, isNew: false };
   const { path, copy } = await prepareUpload(context, manifest, options);
   const files = {
-    data: { name: dataNameOf(copy), path },
+    data: { name: dataNameOf(copy), path, throttle: options.throttle },
     texts: [{ name: manifestNameOf(copy.id), text: formatCopyManifest(copy) }],
   };
   const [isNew = false] = await store.publishFiles(

@@ -1,4 +1,5 @@
 import type { ThreadOptions } from '../base/threads/run-in-thread.ts';
+import { isThrottled, type Throttle } from '../base/threads/throttle.ts';
 
 export interface TransferProgress {
   readonly phase: string;
@@ -9,11 +10,12 @@ export interface TransferProgress {
 export interface TransferOptions {
   readonly signal: AbortSignal;
   readonly onProgress: (progress: TransferProgress) => void;
+  readonly throttle?: Throttle | undefined;
 }
 
 /** Reports that one phase of a transfer begins, and returns the options for its thread. */
 export function threadOptions(
-  { signal, onProgress }: TransferOptions,
+  { signal, onProgress, throttle }: TransferOptions,
   phase: string,
   totalBytes: number,
 ): ThreadOptions {
@@ -21,7 +23,8 @@ export function threadOptions(
   return {
     signal,
     onBytes: (bytes) => {
-      onProgress({ phase, bytes, totalBytes });
+      const shown = isThrottled(throttle) ? `${phase} (throttled: etcd has writes)` : phase;
+      onProgress({ phase: shown, bytes, totalBytes });
     },
   };
 }

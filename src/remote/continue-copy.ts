@@ -2,6 +2,8 @@ import { constants } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { AgentError } from '../base/agent-error.ts';
 import { atPath } from '../base/file-system-error.ts';
+import { transferSteps } from '../base/threads/throttle.ts';
+import { writeFully } from '../files/write-fully.ts';
 import type { UploadOptions } from './remote-store.ts';
 
 const CHUNK_BYTES = 1 << 20;
@@ -30,7 +32,7 @@ export async function continueCopy(from: string, to: string, options: UploadOpti
       throw new AgentError('COPY_TORN', `${from} shrank during the copy`);
     }
     if (position >= presentBytes || !(await hasBytes(target, found, { position, bytes }))) {
-      await atPath(to, writeAt(target, bytes, position));
+      await atPath(to, writeInSteps(target, { position, bytes }, options));
       unsyncedBytes += bytes.length;
     }
     if (unsyncedBytes >= SYNC_INTERVAL_BYTES) {
@@ -63,10 +65,14 @@ async function readAt(file: FileHandle, buffer: Buffer, position: number): Promi
   return filled;
 }
 
-async function writeAt(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
-  let written = 0;
-  while (written < bytes.length) {
-    const rest = bytes.length - written;
-    written += (await file.write(bytes, written, rest, position + written)).bytesWritten;
+async function writeInSteps(
+  file: FileHandle,
+  { position, bytes }: { readonly position: number; readonly bytes: Buffer },
+  { throttle }: UploadOptions,
+): Promise<void> {
+  let writtenBytes = 0;
+  for await (const step of transferSteps(bytes, throttle)) {
+    await writeFully(file, step, position + writtenBytes);
+    writtenBytes += step.length;
   }
 }

@@ -1,3 +1,4 @@
+import type { Throttle } from '../base/threads/throttle.ts';
 import type { RemoteSettings } from './remote-settings.ts';
 import type { RemoteFile } from './remote-store.ts';
 
@@ -23,7 +24,7 @@ export interface ListedFiles {
 
 export interface FilesToPublish extends StoreJob {
   /** Uploaded first. See `RemoteStore.uploadFile`. */
-  readonly data?: { readonly name: string; readonly path: string };
+  readonly data?: { readonly name: string; readonly path: string; readonly throttle?: Throttle | undefined };
   /** Then stored one after the other. See `RemoteStore.putIfAbsent`. */
   readonly texts: readonly { readonly name: string; readonly text: string }[];
 }

@@ -41,7 +41,10 @@ export const REMOTE_JOBS = {
   },
   'publish-files': async (job: FilesToPublish, onBytes): Promise<boolean[]> => {
     const store = await openStore(job);
-    if (job.data !== undefined) await store.uploadFile(job.data.name, job.data.path, { signal, onBytes });
+    if (job.data !== undefined) {
+      const { name, path, throttle } = job.data;
+      await store.uploadFile(name, path, { signal, onBytes, throttle });
+    }
     const stored: boolean[] = [];
     for (const { name, text } of job.texts) {
       stored.push(await store.putIfAbsent(name, Buffer.from(text), signal));

@@ -1,4 +1,5 @@
 import type { OnBytes } from '../base/hash-file.ts';
+import type { Throttle } from '../base/threads/throttle.ts';
 
 /** A host that uploads a file tries again much earlier. */
 export const UNFINISHED_UPLOAD_MS = 24 * 60 * 60 * 1000;
@@ -89,4 +90,5 @@ export interface UploadOptions {
   readonly signal: AbortSignal;
   /** Called with the number of bytes that the store has, including those of an earlier attempt. */
   readonly onBytes?: OnBytes;
+  readonly throttle?: Throttle | undefined;
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { open, type FileHandle } from 'node:fs/promises';
+import { Readable } from 'node:stream';
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
@@ -11,6 +12,7 @@ import {
   type Part,
 } from '@aws-sdk/client-s3';
 import { AgentError, asAgentError } from '../base/agent-error.ts';
+import { transferSteps, isThrottled, type Throttle } from '../base/threads/throttle.ts';
 import type { UploadOptions } from './remote-store.ts';
 import { contentMd5, type S3Bucket } from './s3-bucket.ts';
 
@@ -20,6 +22,12 @@ export const PART_BYTES = 8 << 20;
 const MAX_PARTS = 10_000;
 const PARTS_AT_ONCE = 2;
 
+/** The parts of a request of the SDK that `sendInSteps` changes. */
+interface HttpRequest {
+  readonly headers: Record<string, string>;
+  readonly body: unknown;
+}
+
 interface Upload {
   readonly bucket: S3Bucket;
   readonly name: string;
@@ -27,6 +35,7 @@ interface Upload {
   readonly file: FileHandle;
   readonly sizeBytes: number;
   readonly partBytes: number;
+  readonly throttle: Throttle | undefined;
   /** See `sendPart`. */
   needsMd5: boolean;
 }
@@ -48,7 +57,16 @@ export async function uploadInParts(
   const uploadId =
     (await findUpload(bucket, name, options.signal)) ?? (await beginUpload(bucket, name, options.signal));
   const partBytes = Math.max(PART_BYTES, Math.ceil(sizeBytes / MAX_PARTS));
-  const upload = { bucket, name, uploadId, file, sizeBytes, partBytes, needsMd5: false };
+  const upload = {
+    bucket,
+    name,
+    uploadId,
+    file,
+    sizeBytes,
+    partBytes,
+    throttle: options.throttle,
+    needsMd5: false,
+  };
   const parts = await sendParts(upload, options);
   await bucket.call(`complete ${name}`, options.signal, (client, call) =>
     client.send(
@@ -182,7 +200,7 @@ async function sendPart(
   part: { readonly number: number; readonly bytes: Buffer },
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { bucket, name, uploadId, needsMd5 } = upload;
+  const { bucket, name, uploadId, needsMd5, throttle } = upload;
   const command = new UploadPartCommand({
     ...bucket.object(name),
     UploadId: uploadId,
@@ -190,6 +208,7 @@ async function sendPart(
     Body: part.bytes,
     ContentMD5: needsMd5 ? contentMd5(part.bytes) : undefined,
   });
+  if (isThrottled(throttle)) await sendInSteps(command, part.bytes, throttle);
   try {
     const action = `send part ${part.number} of ${name}`;
     return (await bucket.call(action, signal, (client, call) => client.send(command, call))).ETag;
@@ -198,4 +217,29 @@ async function sendPart(
     upload.needsMd5 = true;
     return await sendPart(upload, part, signal);
   }
+}
+
+/** Makes the command hash and send its part in steps. The SDK would do each of them at once. */
+async function sendInSteps(command: UploadPartCommand, bytes: Buffer, throttle: Throttle): Promise<void> {
+  const hash = createHash('sha256');
+  for await (const step of transferSteps(bytes, throttle)) hash.update(step);
+  const sha256 = hash.digest('hex');
+  command.middlewareStack.add(
+    (next) => (call) => {
+      (call.request as HttpRequest).headers['x-amz-content-sha256'] = sha256;
+      return next(call);
+    },
+    { step: 'build' },
+  );
+  // The last step, with a new stream for each attempt: the SDK does not repeat a request whose body is a stream.
+  command.middlewareStack.add(
+    (next) => (call) => {
+      const request = {
+        ...(call.request as HttpRequest),
+        body: Readable.from(transferSteps(bytes, throttle)),
+      };
+      return next({ ...call, request });
+    },
+    { step: 'deserialize', priority: 'low' },
+  );
 }

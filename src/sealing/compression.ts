@@ -1,44 +1,73 @@
 import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
+import { Gzip, ZstdCompress } from 'minizlib';
 import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
+import { computeSteps, isThrottled, type Throttle } from '../base/threads/throttle.ts';
 import type { Compression } from '../formats/offsite/copy-manifest.ts';
 
-/** Node has these functions since 22.15. */
+/** Node has zstd since 22.15. */
 interface ZstdFunctions {
-  zstdCompressSync(
-    content: Uint8Array,
-    options: { chunkSize: number; params: Record<number, number>; pledgedSrcSize: number },
-  ): Buffer;
   zstdDecompressSync(frame: Uint8Array, options: { chunkSize: number; maxOutputLength: number }): Buffer;
 }
 
-const { zstdCompressSync, zstdDecompressSync } = zlib as Partial<ZstdFunctions>;
-const { ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants as unknown as Record<string, number>;
+type ZstdConstant = 'ZSTD_c_compressionLevel' | 'ZSTD_c_checksumFlag' | 'ZSTD_e_end';
+
+const { zstdDecompressSync } = zlib as Partial<ZstdFunctions>;
+const constants = zlib.constants as unknown as Record<ZstdConstant, number>;
 
 /** The best compression that this release of Node has. */
-export const COMPRESSION: Compression = zstdCompressSync === undefined ? 'gzip' : 'zstd';
+export const COMPRESSION: Compression = zstdDecompressSync === undefined ? 'gzip' : 'zstd';
 
 /** The most content of a frame. The file is then about 1 % larger than with a single frame. */
 export const FRAME_CONTENT_BYTES = 4 << 20;
 /** Content that cannot be compressed becomes slightly larger. */
 const MAX_FRAME_BYTES = FRAME_CONTENT_BYTES + (64 << 10);
 const OUTPUT_BYTES = 1 << 20;
+const EMPTY = Buffer.alloc(0);
 
 /**
- * Compresses up to `FRAME_CONTENT_BYTES` to a frame of zstd, or a member of gzip. These formats allow
- * several of them in one file.
+ * Compresses content with zstd, in frames of `FRAME_CONTENT_BYTES`, or with gzip.
  *
  * Blocks, so that the work has the low priority of the worker thread. The streams of `node:zlib` use
  * threads with the priority of the agent, and would slow down etcd.
+ *
+ * @param blocks - Of equal size, except for the last one. The size divides `FRAME_CONTENT_BYTES`.
  */
-export function compressFrame(content: Buffer): Buffer {
-  if (zstdCompressSync === undefined) return zlib.gzipSync(content, { level: 1, chunkSize: OUTPUT_BYTES });
-  const params = { [Number(ZSTD_c_compressionLevel)]: 3, [Number(ZSTD_c_checksumFlag)]: 1 };
-  return zstdCompressSync(content, { chunkSize: OUTPUT_BYTES, params, pledgedSrcSize: content.length });
+export function* compressFrames(blocks: Iterable<Buffer>, throttle: Throttle | undefined): Generator<Buffer> {
+  // One stream for all frames: Node frees a closed stream only when the thread no longer blocks.
+  const stream = openStream();
+  let position = 0;
+  for (const block of blocks) {
+    for (const step of computeSteps(block, throttle)) {
+      if (stream instanceof ZstdCompress) flushBeforeStep(stream, position, throttle);
+      stream.write(step);
+      position += step.length;
+      yield stream.read() ?? EMPTY;
+    }
+  }
+  yield stream.end().read() ?? EMPTY;
+}
+
+function openStream(): Gzip | ZstdCompress {
+  const params = { [constants.ZSTD_c_compressionLevel]: 3, [constants.ZSTD_c_checksumFlag]: 1 };
+  // minizlib passes all options to `node:zlib`, but its types have only some of them.
+  const zstd = { level: 3, chunkSize: 128 << 10, params };
+  const stream = COMPRESSION === 'zstd' ? new ZstdCompress(zstd) : new Gzip({ level: 1 });
+  // Called inside of `write`, so that the error is thrown there.
+  return stream.on('error', (error) => {
+    throw error;
+  });
+}
+
+function flushBeforeStep(stream: ZstdCompress, position: number, throttle: Throttle | undefined): void {
+  if (position === 0) return;
+  if (position % FRAME_CONTENT_BYTES === 0) stream.flush(constants.ZSTD_e_end);
+  // Otherwise zstd collects 128 KiB, and compresses them at once.
+  else if (isThrottled(throttle)) stream.flush();
 }
 
 /**
- * Decompresses the frames of `compressFrame`, and passes the content to `write` in order.
+ * Decompresses the frames of `compressFrames`, and passes the content to `write` in order.
  *
  * @param frames - In pieces. Their memory can be reused, because the stream waits for each piece of
  *   more than 16 KiB. Only the last piece can be smaller.

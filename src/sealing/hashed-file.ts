@@ -42,11 +42,18 @@ export class HashedFile implements Disposable {
       for (let written = 0; written < bytes.length;) {
         written += writeSync(this.#descriptor, bytes, written, bytes.length - written);
       }
-      this.#sizeBytes += bytes.length;
-      if (!this.#isSynced || this.#sizeBytes - this.#syncedBytes < SYNC_INTERVAL_BYTES) return;
-      fdatasyncSync(this.#descriptor);
-      this.#syncedBytes = this.#sizeBytes;
     });
+    this.#sizeBytes += bytes.length;
+    if (this.#isSynced) this.syncAfter(SYNC_INTERVAL_BYTES);
+  }
+
+  /** Syncs the file if it has grown by at least this much since the last sync. */
+  syncAfter(intervalBytes: number): void {
+    if (this.#sizeBytes - this.#syncedBytes < intervalBytes) return;
+    this.#atPath(() => {
+      fdatasyncSync(this.#descriptor);
+    });
+    this.#syncedBytes = this.#sizeBytes;
   }
 
   /** Call this once, at the end. */

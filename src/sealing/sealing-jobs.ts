@@ -3,10 +3,11 @@ import { statSync } from 'node:fs';
 import { AgentError, withFileSystemCode } from '../base/agent-error.ts';
 import type { OnBytes } from '../base/hash-file.ts';
 import type { RunJob } from '../base/threads/serve-thread-job.ts';
+import { isThrottled, type Throttle } from '../base/threads/throttle.ts';
 import type { CopyEncoding } from '../formats/offsite/copy-manifest.ts';
 import { makeHeader, type AgeHeader, MAX_HEADER_BYTES, openHeader } from './age-header.ts';
 import { decryptPayload, ENCRYPTED_CHUNK_BYTES, encryptPayload, NONCE_BYTES } from './age-payload.ts';
-import { COMPRESSION, compressFrame, decompressFrames, FRAME_CONTENT_BYTES } from './compression.ts';
+import { COMPRESSION, compressFrames, decompressFrames, FRAME_CONTENT_BYTES } from './compression.ts';
 import { HashedFile, type HashedBytes } from './hashed-file.ts';
 import { readBlocks } from './read-blocks.ts';
 
@@ -17,6 +18,7 @@ export interface FileToSeal {
   readonly to: string;
   /** Checked with `recipientProblem`. Without any, the file is compressed, but not encrypted. */
   readonly recipients: readonly string[];
+  readonly throttle?: Throttle | undefined;
 }
 
 export interface SealedFile extends HashedBytes {
@@ -34,6 +36,11 @@ export interface FileToOpen {
   readonly identities: readonly string[];
 }
 
+/** Read and hashed at once, also while the throttle is on. */
+const SEAL_BLOCK_BYTES = 256 << 10;
+/** Without these syncs, Linux writes the data of half a minute at once, and etcd waits for it. */
+const THROTTLED_SYNC_BYTES = 8 << 20;
+
 /** The jobs that run in worker threads. They block. `to` must not exist, and an incomplete file can remain there. */
 export const SEALING_JOBS = {
   'seal-file': (file: FileToSeal, onBytes) => withCodes(sealFile(file, onBytes)),
@@ -41,26 +48,25 @@ export const SEALING_JOBS = {
 } as const satisfies Record<string, RunJob>;
 
 async function sealFile(
-  { from, content, to, recipients }: FileToSeal,
+  { from, content, to, recipients, throttle }: FileToSeal,
   onBytes: OnBytes,
 ): Promise<SealedFile> {
-  // etcd waits for each sync on the same disk, and the file is removed after the upload.
+  // A file that a power failure damaged is made again.
   using target = new HashedFile(to, { isSynced: false });
   const hash = createHash('sha256');
-  const blocks = readBlocks({ path: from, endByte: content.sizeBytes, blockBytes: FRAME_CONTENT_BYTES });
-  const frames = compressed(hashed(blocks, hash, onBytes));
+  const blocks = readBlocks({ path: from, endByte: content.sizeBytes, blockBytes: SEAL_BLOCK_BYTES });
+  const frames = compressFrames(hashed(blocks, hash, onBytes), throttle);
   const parts = recipients.length === 0 ? frames : encrypt(await makeHeader(recipients), frames);
-  for (const part of parts) target.append(part);
+  for (const part of parts) {
+    target.append(part);
+    if (isThrottled(throttle)) target.syncAfter(THROTTLED_SYNC_BYTES);
+  }
   const sha256 = hash.digest('hex');
   if (sha256 !== content.sha256) {
     const message = `the SHA-256 of ${from} is ${sha256}, expected ${content.sha256}`;
     throw new AgentError('SNAPSHOT_HASH_MISMATCH', message);
   }
   return { ...target.finish(), encoding: recipients.length === 0 ? [COMPRESSION] : [COMPRESSION, 'age'] };
-}
-
-function* compressed(blocks: Iterable<Buffer>): Generator<Buffer> {
-  for (const block of blocks) yield compressFrame(block);
 }
 
 function* encrypt({ bytes, fileKey }: AgeHeader, frames: Iterable<Buffer>): Generator<Buffer> {

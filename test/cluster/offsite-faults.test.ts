@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readdir, rm, watch } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlResult } from '../../src/formats/control.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
@@ -147,6 +148,39 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     await expect.poll(copies, PATIENT).toHaveLength(1);
     await expect.poll(() => readdir(incomingDirectory()), PATIENT).toEqual([]);
     await expect.poll(() => unfinishedUploads(server), PATIENT).toEqual([]);
+  });
+
+  /** Uploads the newest snapshot while a client writes. Returns the phases that the agent reported. */
+  const phasesOfPush = async (fullSpeed: boolean): Promise<string[]> => {
+    await removeCopies();
+    const ended = new AbortController();
+    const writing = (async () => {
+      while (!ended.signal.aborted) await scene.lab.ctl(h1, 'put', 'written', 'during the upload');
+    })();
+    const phases: string[] = [];
+    try {
+      await callAgent({
+        socketPath: h1.socket,
+        method: 'snapshot.push',
+        params: { id: 'latest', fullSpeed },
+        signal: ended.signal,
+        onProgress: ({ phase }) => {
+          phases.push(phase);
+        },
+      });
+    } finally {
+      ended.abort();
+      await writing;
+    }
+    expect(await copies()).toHaveLength(1);
+    return phases;
+  };
+
+  test('an upload is throttled while clients write, unless it must run at full speed', async () => {
+    expect(await phasesOfPush(false)).toContain('uploading (throttled: etcd has writes)');
+    const phases = await phasesOfPush(true);
+    expect(phases).toContain('uploading');
+    expect(phases.join()).not.toContain('throttled');
   });
 
   /** Snapshots succeed during the fault, `status` says why the copy waits, and the copy arrives later. */

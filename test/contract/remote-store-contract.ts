@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { systemClock, type Clock } from '../../src/base/clock.ts';
+import { createThrottle } from '../../src/base/threads/throttle.ts';
 import type { RemoteStore } from '../../src/remote/remote-store.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
@@ -94,6 +95,15 @@ export function describeRemoteStore({ kind, skipped, openFixture }: Kind): void 
       );
     });
 
+    test('a throttled upload stores the same bytes', async () => {
+      await using fixture = await openFixture();
+      await using directory = await temporaryDirectory();
+      const { path, bytes } = await makeFile(directory.path, FILE_BYTES);
+      const store = await fixture.open();
+      await store.uploadFile('data', path, { signal, throttle: createThrottle(true) });
+      expect((await contentOf(store, 'data')).equals(bytes)).toBe(true);
+    });
+
     test('an empty file can be uploaded and read', async () => {
       await using fixture = await openFixture();
       await using directory = await temporaryDirectory();
@@ -177,6 +187,18 @@ export function describeRemoteStore({ kind, skipped, openFixture }: Kind): void 
       await store.remove('a/b/c', signal);
       await store.remove('a/b/c', signal);
       expect((await store.list('', signal)).map(({ name: file }) => file)).toEqual(['a/d']);
+    });
+
+    test('several hosts can remove the same files at the same time', async () => {
+      await using fixture = await openFixture();
+      const store = await fixture.open();
+      const names = Array.from({ length: 40 }, (_, index) => `snapshots/${index >> 1}/file-${index}`);
+      for (const name of names) await store.putIfAbsent(name, Buffer.from(name), signal);
+      const removeAll = async (): Promise<void> => {
+        for (const name of names) await store.remove(name, signal);
+      };
+      await Promise.all(Array.from({ length: 8 }, removeAll));
+      expect(await store.list('', signal)).toEqual([]);
     });
 
     test('a missing file has its own error', async () => {

@@ -28,7 +28,8 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
         damaged: damaged.map(({ id, problem }) => ({ id, message: problem })),
       };
     },
-    'snapshot.push': async ({ id }, options) => await pushCopy(open(), id, options),
+    'snapshot.push': async ({ id, fullSpeed }, options) =>
+      await pushCopy(open(), id, { ...options, fullSpeed }),
     'snapshot.fetch': async ({ id: which, identities }, options) => {
       const fetched = await fetchCopy(open(), { which, identities }, options);
       const { id } = fetched.manifest;

@@ -13,10 +13,11 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .command('push')
     .description('Store an encrypted copy of a snapshot outside of the hosts')
     .argument('[id]', 'snapshot ID, or latest', 'latest')
-    .action((id: string, _options: object, command: Command) =>
+    .option('--full-speed', 'do not slow down while clients write to etcd')
+    .action((id: string, { fullSpeed = false }: { fullSpeed?: boolean }, command: Command) =>
       run(command, async (session) => {
         const whole = await wholeId(session, 'snapshots', id);
-        session.print(await session.call('snapshot.push', { id: whole }), pushText);
+        session.print(await session.call('snapshot.push', { id: whole, fullSpeed }), pushText);
         return 0;
       }),
     );

@@ -90,6 +90,12 @@ export const offsiteSection = z
       .describe(
         'A host uploads its newest verified snapshot when the newest copy of the cluster is older than this many minutes.',
       ),
+    throttle: z
+      .boolean()
+      .default(true)
+      .describe(
+        'Slow down uploads while clients write to etcd, so that their writes are not delayed. An upload then takes about two minutes for each GiB of the snapshot. Hosts with idle cores do not need it.',
+      ),
     keep: keepPolicy
       .describe(
         'The copies to keep, with the rules of `snapshots.keep`. They count for all hosts of the cluster together. Always kept: the newest verified copy, the newest booted one, pinned ones, and the last verified one that each host stored. The agents only mark the others. `lifeboat snapshot prune --offsite` removes them a day later.',

@@ -38,7 +38,7 @@ export const OFFSITE_METHODS = {
     }),
   },
   'snapshot.push': {
-    params: z.strictObject({ id }),
+    params: z.strictObject({ id, fullSpeed: z.boolean().exactOptional() }),
     /** `isNew`: false if the store already had a copy. */
     result: z.object({ manifest: copyManifest, isNew: z.boolean() }),
   },

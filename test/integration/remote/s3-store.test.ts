@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { describe, expect, test } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
+import { createThrottle } from '../../../src/base/threads/throttle.ts';
 import type { S3Settings } from '../../../src/remote/remote-settings.ts';
 import { openS3Client } from '../../../src/remote/s3-client.ts';
 import { S3Store } from '../../../src/remote/s3-store.ts';
@@ -22,7 +23,7 @@ async function listWith(settings: S3Settings) {
 }
 
 /** Uploads a file of four parts through a proxy, and reads it again. */
-async function arrivesIntact(faultOf: (head: string) => Fault): Promise<boolean> {
+async function arrivesIntact(faultOf: (head: string) => Fault, isThrottled: boolean): Promise<boolean> {
   await using server = await startS3Server();
   await using proxy = await new TcpProxy({ targetPort: server.port, faultOf }).listen();
   await using directory = await temporaryDirectory();
@@ -30,41 +31,49 @@ async function arrivesIntact(faultOf: (head: string) => Fault): Promise<boolean>
   const bytes = randomBytes(25 << 20);
   await writeFile(path, bytes);
   const store = await S3Store.open({ ...server.settings, endpoint: proxy.url }, systemClock, 1000);
-  await store.uploadFile('data', path, { signal });
+  await store.uploadFile('data', path, { signal, throttle: createThrottle(isThrottled) });
   const chunks: Uint8Array[] = [];
   for await (const chunk of store.read('data', { startByte: 0 }, signal)) chunks.push(chunk);
   return Buffer.concat(chunks).equals(bytes);
 }
 
+describe.skipIf(skipped !== undefined).each([false, true])(
+  `throttled: %s ${skipped ?? ''}`,
+  (isThrottled) => {
+    test.each<[string, Fault]>([
+      ['a cut connection', { cutAfterBytes: 2_000_000 }],
+      ['a silent connection', { silentAfterBytes: 2_000_000 }],
+      ['a slow connection', { bytesPerSecond: 10_000_000 }],
+      ['the status 500', { status: 500 }],
+      ['the status 503', { status: 503 }],
+    ])('an upload survives %s', async (_name, fault) => {
+      let faults = 0;
+      // The first two parts are sent at the same time.
+      const faultOf = (head: string): Fault =>
+        head.startsWith('PUT ') && faults < 2 ? ((faults += 1), fault) : {};
+      expect(await arrivesIntact(faultOf, isThrottled)).toBe(true);
+      expect(faults).toBe(2);
+    });
+
+    test('the server refuses a part that was changed on its way', async () => {
+      const upload = arrivesIntact(
+        (head) => (head.startsWith('PUT ') ? { damagedAfterBytes: 100_000 } : {}),
+        isThrottled,
+      );
+      await expect(upload).rejects.toThrow('XAmzContentSHA256Mismatch');
+    });
+
+    test('a server that requires an MD5, as with object lock, gets one after its first refusal', async () => {
+      let refusals = 0;
+      const faultOf = (head: string): Fault =>
+        head.startsWith('PUT ') && !/^content-md5:/im.test(head) ? ((refusals += 1), { status: 400 }) : {};
+      expect(await arrivesIntact(faultOf, isThrottled)).toBe(true);
+      expect(refusals).toBeOneOf([1, 2]);
+    });
+  },
+);
+
 describe.skipIf(skipped !== undefined)(`a bucket ${skipped ?? ''}`, () => {
-  test.each<[string, Fault]>([
-    ['a cut connection', { cutAfterBytes: 2_000_000 }],
-    ['a silent connection', { silentAfterBytes: 2_000_000 }],
-    ['a slow connection', { bytesPerSecond: 10_000_000 }],
-    ['the status 500', { status: 500 }],
-    ['the status 503', { status: 503 }],
-  ])('an upload survives %s', async (_name, fault) => {
-    let faults = 0;
-    // The first two parts are sent at the same time.
-    const faultOf = (head: string): Fault =>
-      head.startsWith('PUT ') && faults < 2 ? ((faults += 1), fault) : {};
-    expect(await arrivesIntact(faultOf)).toBe(true);
-    expect(faults).toBe(2);
-  });
-
-  test('the server refuses a part that was changed on its way', async () => {
-    const upload = arrivesIntact((head) => (head.startsWith('PUT ') ? { damagedAfterBytes: 100_000 } : {}));
-    await expect(upload).rejects.toThrow('XAmzContentSHA256Mismatch');
-  });
-
-  test('a server that requires an MD5, as with object lock, gets one after its first refusal', async () => {
-    let refusals = 0;
-    const faultOf = (head: string): Fault =>
-      head.startsWith('PUT ') && !/^content-md5:/im.test(head) ? ((refusals += 1), { status: 400 }) : {};
-    expect(await arrivesIntact(faultOf)).toBe(true);
-    expect(refusals).toBeOneOf([1, 2]);
-  });
-
   test('unfinished uploads are removed after a day even if the server does not say when they began', async () => {
     await using server = await startS3Server();
     const change = (bytes: Buffer): Buffer =>

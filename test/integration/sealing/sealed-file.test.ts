@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { createThrottle, setThrottle } from '../../../src/base/threads/throttle.ts';
 import { readIdentities } from '../../../src/sealing/read-identities.ts';
 import { openSealed, sealFile } from '../../../src/sealing/sealed-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -65,6 +66,25 @@ test('without recipients, only compresses', async () => {
   const { encoding } = await sealFile(remoteThread, { ...file, recipients: [] }, options);
   const { stdout } = await execa(encoding[0], ['-dc'], { inputFile: file.to, encoding: 'buffer' });
   expect([encoding.length, Buffer.compare(stdout, bytes)]).toEqual([1, 0]);
+});
+
+test('a throttle that goes off during the work leaves a file that the agent and the usual tools can read', async () => {
+  const { directory, bytes, ...file } = await prepare(15_000_000);
+  const throttle = createThrottle(true);
+  // Called after 8 MiB, which is in the middle of the work.
+  const onBytes = (): void => {
+    setThrottle(throttle, false);
+  };
+  const sealed = await sealFile(remoteThread, { ...file, recipients: [], throttle }, { ...options, onBytes });
+  const { stdout } = await execa(sealed.encoding[0], ['-dc'], { inputFile: file.to, encoding: 'buffer' });
+  expect(Buffer.compare(stdout, bytes)).toBe(0);
+  const to = join(directory, 'opened');
+  await openSealed(
+    remoteThread,
+    { from: file.to, sealed, to, content: file.content, identities: [] },
+    options,
+  );
+  expect(Buffer.compare(await readFile(to), bytes)).toBe(0);
 });
 
 test('leaves no file of a snapshot that has changed, that is missing, or of a cancelled call', async () => {
