@@ -3,7 +3,6 @@ import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { execa } from 'execa';
 import { fetchNodeRuntime } from '../../packaging/fetch-node-runtime.ts';
 import { RemoteCalls } from '../../src/remote/remote-calls.ts';
 import { MOUNTED } from '../support/directory-store-fixture.ts';
@@ -16,7 +15,7 @@ import { objectValue } from './object-values.ts';
 import { measurePairs, timed, type Pair } from './paired-rounds.ts';
 import { totalMs, withCpuTimes } from './process-cpu.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
-import { slowestPutsDuring } from './put-latency.ts';
+import { slowestPutsInTurns } from './put-latency.ts';
 import { settleDisk } from './save-benchmark.ts';
 import { openTools, whyNoTools, type UploadTools } from './upload-tools.ts';
 
@@ -26,7 +25,8 @@ const PLAIN_LIMITS = { rclone: 0.8, aws: 1 } as const;
 const ENCRYPTED_LIMIT = 1.8;
 /** The slowest puts of other clients, compared with those without an upload. */
 const PUTS_LIMIT = 1.2;
-const BUSY_MS = 8000;
+/** Each of them takes about four minutes. */
+const MAX_PUTS_ROUNDS = 3;
 const RSS_LIMIT_MIB = 280;
 const LARGE_FACTOR = 4;
 const OBJECTS = { smallestBytes: 1024, largestBytes: 16 * 1024, makeValue: objectValue } as const;
@@ -75,7 +75,7 @@ export async function benchmarkUpload(benchmark: BenchmarkRun): Promise<readonly
   const large = await saveSnapshot(bench, sizeMib * LARGE_FACTOR);
   results.push(await compareEncrypted(bench, { name: 'upload-encrypted-large', snapshot: large, rounds: 1 }));
   await makeWay(server.pid);
-  return [...results, await comparePuts(bench, snapshot), await compareBusyCore(bench)];
+  return [...results, await comparePuts(bench, snapshot)];
 }
 
 /** Gives the server the lowest priority. Otherwise etcd would wait for a process that runs on another machine in reality. */
@@ -194,8 +194,8 @@ async function push(
   return { tookMs, peakMib };
 }
 
-async function pushSnapshot(lab: LabCluster, { id }: Snapshot): Promise<void> {
-  const { exitCode, stdout, stderr } = await lab.cli(lab.host(0), 'snapshot', 'push', id);
+async function pushSnapshot(lab: LabCluster, { id }: Snapshot, flags: readonly string[] = []): Promise<void> {
+  const { exitCode, stdout, stderr } = await lab.cli(lab.host(0), 'snapshot', 'push', id, ...flags);
   if (exitCode !== 0 || !stdout.startsWith('stored')) throw new Error(`snapshot push: ${stdout}${stderr}`);
 }
 
@@ -207,43 +207,30 @@ async function removeCopies(store: RemoteCalls): Promise<void> {
   );
 }
 
-/** The 99th percentile of the latency of other clients during an upload, and for the same time without one. */
+/**
+ * The 99th percentile of the latency of other clients during an upload, and while the upload is suspended. An upload at
+ * full speed comes first. It shows that the measurement can find a delay.
+ */
 async function comparePuts({ lab, rounds, say, store }: Bench, snapshot: Snapshot): Promise<BenchmarkResult> {
-  const { clientUrl } = lab.host(0);
-  let uploadMs = 0;
-  const results = await measurePairs(
-    rounds,
-    {
-      ours: async () => {
-        await removeCopies(store);
-        await settleDisk();
-        return await slowestPutsDuring(clientUrl, async () => {
-          uploadMs = await timed(() => pushSnapshot(lab, snapshot));
-        });
-      },
-      theirs: async () => {
-        await settleDisk();
-        return await slowestPutsDuring(clientUrl, () => sleep(uploadMs));
-      },
-    },
-    (round, ours, theirs) => {
-      say(`upload-puts: round ${round}: ${ours.toFixed(1)} ms against ${theirs.toFixed(1)} ms`);
-    },
-  );
-  return { name: 'upload-puts', limit: PUTS_LIMIT, pairs: pairsOf(results) };
-}
-
-/** Shows whether this machine allows the limit at all: a program with the lowest priority only computes. */
-async function compareBusyCore({ lab, rounds }: Bench): Promise<BenchmarkResult> {
-  const during =
-    (...command: string[]) =>
-    () =>
-      slowestPutsDuring(lab.host(0).clientUrl, () =>
-        execa('nice', ['-n', '19', ...command], { timeout: BUSY_MS, reject: false }),
-      );
-  const sides = { ours: during('sha256sum', '/dev/zero'), theirs: during('sleep', 'infinity') };
-  const pairs = pairsOf(await measurePairs(rounds, sides, () => undefined));
-  return { name: 'busy-core-puts', limit: PUTS_LIMIT, pairs };
+  const host = lab.host(0);
+  const measure = async (what: string, ...flags: string[]): Promise<Pair> => {
+    await removeCopies(store);
+    await settleDisk();
+    const { runningMs, suspendedMs, workMs } = await slowestPutsInTurns(
+      host.clientUrl,
+      lab.agentPid(host),
+      () => pushSnapshot(lab, snapshot, flags),
+    );
+    const latencies = `${runningMs.toFixed(1)} ms against ${suspendedMs.toFixed(1)} ms`;
+    say(`upload-puts: ${what}: ${latencies}; the upload took ${Math.round(workMs / 1000)} s`);
+    return { oursMs: runningMs, theirsMs: suspendedMs };
+  };
+  await measure('with --full-speed, not counted', '--full-speed');
+  const pairs: Pair[] = [];
+  for (let round = 1; round <= Math.min(rounds, MAX_PUTS_ROUNDS); round += 1) {
+    pairs.push(await measure(`round ${round}`));
+  }
+  return { name: 'upload-puts', limit: PUTS_LIMIT, pairs };
 }
 
 function pairsOf(results: readonly { readonly ours: number; readonly theirs: number }[]): Pair[] {
