@@ -124,7 +124,8 @@ async function uploadUnlessNew(
   }
   await protectCopies(context, usable, latest, run.signal);
   const nowMs = clock.now();
-  const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, everyMs });
+  const mayThrottle = context.openThrottle !== undefined;
+  const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, everyMs, mayThrottle });
   if (nowMs < dueAtMs) return dueAtMs - nowMs;
   if (newestCopy !== undefined && hasAllDataOf(newestCopy, latest)) {
     state.newestAt = new Date(nowMs).toISOString();

@@ -1,11 +1,12 @@
-import { asAgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import { createThrottle, setThrottle, type Throttle } from '../base/threads/throttle.ts';
 import type { EtcdClient } from '../etcd/client.ts';
 
 const CHECK_INTERVAL_MS = 250;
-/** The throttle stays on for this many checks after the last write: 10 s. */
-const CHECKS_AFTER_WRITE = 40;
+/** Longer, because each failed login costs etcd a comparison of passwords. */
+const RETRY_MS = 5000;
+/** The throttle stays on for this time after the last write. */
+const AFTER_WRITE_MS = 10_000;
 
 interface Checks {
   readonly etcd: Pick<EtcdClient, 'status'>;
@@ -42,19 +43,18 @@ async function checkWrites(
   signal: AbortSignal,
 ): Promise<void> {
   let lastIndex: number | undefined;
-  let checksLeft = 0;
+  let leftMs = 0;
   while (!signal.aborted) {
-    let isBusy: boolean;
-    try {
-      const { raftIndex } = await etcd.status(signal);
-      isBusy = lastIndex !== undefined && raftIndex !== lastIndex;
-      lastIndex = raftIndex;
-    } catch (error) {
-      // An etcd that responds too late can be overloaded.
-      isBusy = asAgentError(error).code === 'ETCD_TIMEOUT';
-    }
-    checksLeft = isBusy ? CHECKS_AFTER_WRITE : checksLeft - 1;
-    setThrottle(throttle, checksLeft > 0 && !isUrgent());
-    await clock.sleep(CHECK_INTERVAL_MS, signal).catch(() => undefined);
+    // One failed check does not end the throttling, because an overloaded etcd can respond too late.
+    const index = await etcd.status(signal).then(
+      ({ raftIndex }) => raftIndex,
+      () => undefined,
+    );
+    if (index !== undefined && lastIndex !== undefined && index !== lastIndex) leftMs = AFTER_WRITE_MS;
+    lastIndex = index ?? lastIndex;
+    setThrottle(throttle, leftMs > 0 && !isUrgent());
+    const pauseMs = index === undefined ? RETRY_MS : CHECK_INTERVAL_MS;
+    await clock.sleep(pauseMs, signal).catch(() => undefined);
+    leftMs -= pauseMs;
   }
 }

@@ -14,7 +14,7 @@ import {
 import { AgentError, asAgentError } from '../base/agent-error.ts';
 import { transferSteps, isThrottled, type Throttle } from '../base/threads/throttle.ts';
 import type { UploadOptions } from './remote-store.ts';
-import { contentMd5, type S3Bucket } from './s3-bucket.ts';
+import type { S3Bucket } from './s3-bucket.ts';
 
 /** Files up to this size are sent in one request. S3 needs at least 5 MiB for each part but the last one. */
 export const PART_BYTES = 8 << 20;
@@ -112,7 +112,8 @@ async function sendParts(upload: Upload, { signal, onBytes }: UploadOptions): Pr
       const number = next++;
       const bytes = await readPart(upload, buffer, number);
       const etag =
-        etagIfEqual(stored.get(number), bytes) ?? (await sendPart(upload, { number, bytes }, either));
+        (await etagIfEqual(upload, stored.get(number), bytes)) ??
+        (await sendPart(upload, { number, bytes }, either));
       done.push({ PartNumber: number, ETag: etag });
       onBytes?.((sentBytes += bytes.length));
     }
@@ -185,9 +186,24 @@ async function readPart(upload: Upload, buffer: Buffer, number: number): Promise
 }
 
 /** Returns the ETag of a stored part if it has these bytes. */
-function etagIfEqual(stored: Part | undefined, bytes: Buffer): string | undefined {
+async function etagIfEqual(
+  { throttle }: Upload,
+  stored: Part | undefined,
+  bytes: Buffer,
+): Promise<string | undefined> {
   if (stored?.Size !== bytes.length) return undefined;
-  return stored.ETag === `"${createHash('md5').update(bytes).digest('hex')}"` ? stored.ETag : undefined;
+  const md5 = await hashInSteps('md5', bytes, throttle);
+  return stored.ETag === `"${md5.toString('hex')}"` ? stored.ETag : undefined;
+}
+
+async function hashInSteps(
+  algorithm: 'md5' | 'sha256',
+  bytes: Buffer,
+  throttle: Throttle | undefined,
+): Promise<Buffer> {
+  const hash = createHash(algorithm);
+  for await (const step of transferSteps(bytes, throttle)) hash.update(step);
+  return hash.digest();
 }
 
 /**
@@ -206,7 +222,7 @@ async function sendPart(
     UploadId: uploadId,
     PartNumber: part.number,
     Body: part.bytes,
-    ContentMD5: needsMd5 ? contentMd5(part.bytes) : undefined,
+    ContentMD5: needsMd5 ? (await hashInSteps('md5', part.bytes, throttle)).toString('base64') : undefined,
   });
   if (isThrottled(throttle)) await sendInSteps(command, part.bytes, throttle);
   try {
@@ -221,9 +237,7 @@ async function sendPart(
 
 /** Makes the command hash and send its part in steps. The SDK would do each of them at once. */
 async function sendInSteps(command: UploadPartCommand, bytes: Buffer, throttle: Throttle): Promise<void> {
-  const hash = createHash('sha256');
-  for await (const step of transferSteps(bytes, throttle)) hash.update(step);
-  const sha256 = hash.digest('hex');
+  const sha256 = (await hashInSteps('sha256', bytes, throttle)).toString('hex');
   command.middlewareStack.add(
     (next) => (call) => {
       (call.request as HttpRequest).headers['x-amz-content-sha256'] = sha256;

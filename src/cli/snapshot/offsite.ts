@@ -14,10 +14,10 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .description('Store an encrypted copy of a snapshot outside of the hosts')
     .argument('[id]', 'snapshot ID, or latest', 'latest')
     .option('--full-speed', 'do not slow down while clients write to etcd')
-    .action((id: string, { fullSpeed = false }: { fullSpeed?: boolean }, command: Command) =>
+    .action((id: string, options: { fullSpeed?: true }, command: Command) =>
       run(command, async (session) => {
         const whole = await wholeId(session, 'snapshots', id);
-        session.print(await session.call('snapshot.push', { id: whole, fullSpeed }), pushText);
+        session.print(await session.call('snapshot.push', { id: whole, ...options }), pushText);
         return 0;
       }),
     );

@@ -44,12 +44,13 @@ test('the throttle is on from a write until ten seconds after it', async () => {
   expect(await isOnAfter(1000)).toBe(false);
 });
 
-test('the throttle is on for an etcd that responds too late, and off for a stopped one', async () => {
+test('an etcd that stops responding keeps the throttle on for ten seconds, but not longer', async () => {
   const { member, isOnAfter } = await openThrottle();
+  await member.ctl('put', 'key', 'value');
+  expect(await isOnAfter(1)).toBe(true);
   process.kill(member.pid, 'SIGSTOP');
   expect(await isOnAfter(1)).toBe(true);
-  await member.stop('SIGKILL');
-  expect(await isOnAfter(11_000)).toBe(false);
+  expect(await isOnAfter(10_000)).toBe(false);
 });
 
 test('the throttle is off while an upload is urgent', async () => {

@@ -6,18 +6,27 @@ const NOON_MS = Date.parse('2026-12-01T12:00:00Z');
 
 function copyFrom(storedAtMs: number, sizeBytes = 0): UploadTurn['newestCopy'] {
   const at = new Date(storedAtMs).toISOString();
-  return { stored: { at, sizeBytes, sha256: 'a'.repeat(64), encoding: ['zstd'], by: 'h1' } };
+  return {
+    sizeBytes: 10 * sizeBytes,
+    stored: { at, sizeBytes, sha256: 'a'.repeat(64), encoding: ['zstd'], by: 'h1' },
+  };
 }
 
 function turn(changes: Partial<UploadTurn>): UploadTurn {
   const defaults = { nowMs: NOON_MS, startedAtMs: NOON_MS, everyMs: 30 * MINUTE_MS, place: 0 };
-  return { ...defaults, newestCopy: undefined, ...changes };
+  return { ...defaults, newestCopy: undefined, mayThrottle: false, ...changes };
 }
 
 test('the first host uploads when the newest copy has the configured age, and the others wait for it', () => {
   const newestCopy = copyFrom(NOON_MS - 10 * MINUTE_MS, 100_000_000);
   const times = [0, 1, 2].map((place) => uploadTimeMs(turn({ newestCopy, place })) - NOON_MS);
   expect(times).toEqual([20 * MINUTE_MS, 20 * MINUTE_MS + 40_000, 20 * MINUTE_MS + 80_000]);
+});
+
+test('the next host waits for a throttled upload of 1 GB, which takes two minutes', () => {
+  const newestCopy = copyFrom(NOON_MS - 30 * MINUTE_MS, 100_000_000);
+  expect(uploadTimeMs(turn({ newestCopy, mayThrottle: true }))).toBe(NOON_MS);
+  expect(uploadTimeMs(turn({ newestCopy, mayThrottle: true, place: 1 }))).toBe(NOON_MS + 140_000);
 });
 
 test('without a copy, the first host uploads immediately', () => {
