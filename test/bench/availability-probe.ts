@@ -1,113 +1,100 @@
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, type ClientHttp2Session } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectEtcd, type EtcdClient } from '../../src/etcd/client.ts';
+import { probeUrls } from '../../src/restore/gate/probe-urls.ts';
 
-const ASK_EACH_MS = 20;
-const PATIENCE_MS = 1000;
+const READ_INTERVAL_MS = 20;
+/** etcd opens its port before it loads its data, so this interval does not delay the first read. */
+const PORT_INTERVAL_MS = 200;
+const REQUEST_TIMEOUT_MS = 1000;
+const TIMEOUT_MS = 10 * 60_000;
 
 /**
- * Looks every 20 ms at every member, on connections of its own: first whether its door is open, and from when one is shut, whether it
- * answers a linearizable read for a new cluster. While the old cluster serves it is not read from: on a small machine that would slow
- * down whoever prepares meanwhile.
+ * Measures the downtime of a cluster during a restore, on its own connections. It sends no requests while the old cluster
+ * serves or while the ports are closed. With a request every 20 ms, it used 7 % of the CPU time of a restore.
  */
-export class AvailabilityProbe implements AsyncDisposable {
-  readonly #urls: readonly string[];
-  readonly #stop = new AbortController();
-  /** The cluster that each member answered for last. */
-  readonly #clusterIds = new Map<string, string>();
-  readonly #firstNewMs = new Map<string, number>();
-  readonly #loops: Promise<void>[];
-  #oldClusterId: string | undefined;
-  #firstRefusedMs: number | undefined;
+export class AvailabilityProbe implements Disposable {
+  readonly #members: readonly { readonly url: string; readonly etcd: EtcdClient }[];
+  readonly #sessions: ClientHttp2Session[] = [];
+  readonly #disposed = new AbortController();
+  readonly #signal = AbortSignal.any([this.#disposed.signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  #downtimeMs: Promise<number> | undefined;
 
   constructor(urls: readonly string[]) {
-    this.#urls = urls;
-    this.#loops = urls.map((url) => this.#askAgain(url));
+    this.#members = urls.map((url) => ({
+      url,
+      etcd: connectEtcd({ endpoint: url, requestTimeoutMs: REQUEST_TIMEOUT_MS }),
+    }));
   }
 
-  /** All members answer for one cluster: from now on another one is the new one. */
+  /** Waits until all members serve. From then on, another cluster ID means the new cluster. */
   async untilServing(): Promise<void> {
-    await this.#until(() => this.#clusterIds.size === this.#urls.length);
-    [this.#oldClusterId] = this.#clusterIds.values();
+    const [old] = await this.#firstReads();
+    this.#sessions.push(...this.#members.map(({ url }) => connect(url).on('error', () => undefined)));
+    await Promise.all(this.#sessions.map((session) => once(session, 'remoteSettings')));
+    this.#downtimeMs = this.#measure(old?.clusterId);
+    // `untilNewClusterServes` throws the error.
+    this.#downtimeMs.catch(() => undefined);
   }
 
-  /** Every member has answered for the new cluster. */
-  async untilNewClusterServes(): Promise<void> {
-    await this.#until(() => this.#firstNewMs.size === this.#urls.length);
+  /**
+   * Waits until every member has answered for the new cluster.
+   *
+   * @returns The time in milliseconds from the stop of the first member to the first answer of the new cluster.
+   */
+  async untilNewClusterServes(): Promise<number> {
+    if (this.#downtimeMs === undefined) throw new Error('call untilServing first');
+    return await this.#downtimeMs;
   }
 
-  /** From the first member that was gone to the first answer of the new cluster. */
-  get downtimeMs(): number {
-    const since = this.#firstRefusedMs;
-    if (since === undefined || this.#firstNewMs.size === 0) throw new Error('no change of cluster was seen');
-    return Math.min(...this.#firstNewMs.values()) - since;
+  [Symbol.dispose](): void {
+    this.#disposed.abort();
+    for (const session of this.#sessions) session.destroy();
+    for (const { etcd } of this.#members) etcd.close();
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#stop.abort();
-    await Promise.all(this.#loops);
+  async #measure(oldClusterId: string | undefined): Promise<number> {
+    // etcd sends GOAWAY when it closes its port.
+    await new Promise((resolve) => {
+      for (const session of this.#sessions) session.once('goaway', resolve).once('close', resolve);
+    });
+    const stoppedMs = performance.now();
+    const reads = await this.#firstReads(oldClusterId);
+    return Math.min(...reads.map(({ atMs }) => atMs)) - stoppedMs;
   }
 
-  async #until(condition: () => boolean): Promise<void> {
-    const deadlineMs = performance.now() + 10 * 60_000;
-    while (!condition()) {
-      if (performance.now() > deadlineMs) throw new Error(`${this.#urls.join(', ')} do not all answer`);
-      await sleep(ASK_EACH_MS);
-    }
-  }
-
-  async #askAgain(endpoint: string): Promise<void> {
-    const etcd = connectEtcd({ endpoint, requestTimeoutMs: PATIENCE_MS });
-    while (!this.#stop.signal.aborted) {
-      const askedMs = performance.now();
-      await this.#ask(endpoint, etcd, askedMs);
-      await sleep(Math.max(0, askedMs + ASK_EACH_MS - performance.now()));
-    }
-    etcd.close();
-  }
-
-  async #ask(endpoint: string, etcd: EtcdClient, askedMs: number): Promise<void> {
-    if (this.#oldClusterId === undefined) {
-      const clusterId = await readLinearizably(etcd, this.#urls.length);
-      if (clusterId !== undefined) this.#clusterIds.set(endpoint, clusterId);
-    } else if (this.#firstRefusedMs === undefined) {
-      if (!(await isOpen(endpoint))) this.#firstRefusedMs ??= askedMs;
-    } else if (!this.#firstNewMs.has(endpoint)) {
-      const clusterId = await readLinearizably(etcd, this.#urls.length);
-      if (clusterId === undefined || clusterId === this.#oldClusterId) return;
-      this.#firstNewMs.set(endpoint, performance.now());
-    }
-  }
-}
-
-async function isOpen(endpoint: string): Promise<boolean> {
-  const { hostname, port } = new URL(endpoint);
-  const socket = connect(Number(port), hostname);
-  try {
-    await once(socket, 'connect');
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
+  /** Returns the first linearizable read from each member in a cluster other than `oldClusterId`. */
+  async #firstReads(oldClusterId?: string): Promise<{ clusterId: string; atMs: number }[]> {
+    const signal = this.#signal;
+    return await Promise.all(
+      this.#members.map(async ({ url, etcd }) => {
+        for (;;) {
+          const isOpen = (await probeUrls([url], signal)).length > 0;
+          const clusterId = isOpen ? await readLinearizably(etcd, this.#members.length) : undefined;
+          if (clusterId !== undefined && clusterId !== oldClusterId)
+            return { clusterId, atMs: performance.now() };
+          await sleep(isOpen ? READ_INTERVAL_MS : PORT_INTERVAL_MS, undefined, { signal });
+        }
+      }),
+    );
   }
 }
 
 /**
- * The ID of the cluster that answered; `undefined` while there is no answer, or no leader that has committed anything. Asked before that,
- * etcd 3.4 drops the read and answers no other for 6 s: the probe would measure what it did itself.
+ * Returns the ID of the cluster that answered. Returns `undefined` without an answer, or until a leader has committed an entry:
+ * etcd 3.4 drops an earlier read, and answers no other one for 6 s.
  */
 async function readLinearizably(etcd: EtcdClient, members: number): Promise<string | undefined> {
   const { signal } = new AbortController();
   try {
     const { clusterId, leaderId, raftIndex } = await etcd.status(signal);
-    // What a restore writes are the members, one entry for each.
+    // A restore writes one entry for each member.
     if (leaderId === undefined || raftIndex <= members) return undefined;
     await etcd.range({ key: 'probe' }, signal);
     return clusterId;
   } catch {
-    // It stops or starts: the next look is in a moment.
+    // etcd is stopping or starting.
     return undefined;
   }
 }

@@ -28,11 +28,15 @@ export class HandCluster implements AsyncDisposable {
     return this.#members.map(({ clientUrl }) => clientUrl);
   }
 
+  /** The snapshot on the first host. */
+  get snapshot(): string {
+    return this.#members[0]?.snapshot ?? '';
+  }
+
   /** The first host holds the snapshot, as the first host of the other side does. */
   async provide(snapshot: string): Promise<void> {
     for (const { directory } of this.#members) await mkdir(directory, { recursive: true });
-    const [first] = this.#members;
-    if (first !== undefined) await copyFile(snapshot, first.snapshot);
+    await copyFile(snapshot, this.snapshot);
   }
 
   start(): void {
@@ -52,8 +56,8 @@ export class HandCluster implements AsyncDisposable {
 
   /** Copies the file from the first host to the others, as `scp` would, and restores on all of them at once. */
   async restore(): Promise<void> {
-    const [first, ...others] = this.#members;
-    await Promise.all(others.map(({ snapshot }) => execa('cp', [first?.snapshot ?? '', snapshot])));
+    const [, ...others] = this.#members;
+    await Promise.all(others.map(({ snapshot }) => execa('cp', [this.snapshot, snapshot])));
     this.#restores += 1;
     await Promise.all(this.#members.map((member) => this.#restoreMember(member)));
   }

@@ -1,5 +1,6 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { fetchNodeRuntime } from '../../packaging/fetch-node-runtime.ts';
 import { findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startEtcd } from '../support/etcd-process.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
@@ -7,6 +8,7 @@ import { AvailabilityProbe } from './availability-probe.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { planHandCluster, type HandCluster } from './hand-cluster.ts';
+import { enterPageCache } from './page-cache.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
 import { settleDisk } from './save-benchmark.ts';
@@ -17,9 +19,16 @@ const WALL_LIMIT = findEtcdBinary('etcdutl') === undefined ? 0.7 : 1;
 /** Ours prepares while the old cluster serves. */
 const DOWNTIME_LIMIT = 0.3;
 
+interface StoredSnapshot {
+  readonly manifest: { readonly id: string };
+  readonly path: string;
+}
+
 interface Restored {
   readonly wallMs: number;
   readonly downtimeMs: number;
+  /** Until the end of the command, which reports the lost writes after the acceptance. */
+  readonly commandMs?: number;
 }
 
 /**
@@ -27,24 +36,21 @@ interface Restored {
  * documentation (stop, copy, restore, start). Both begin with a cluster that serves, because without one there is no
  * first stop from which a downtime could be counted; for ours that takes `--discard-current`, which adds its guards.
  *
- * Each side has a cluster of its own, and only the one that is measured runs.
+ * Each side has a cluster of its own, and only the one that is measured runs. The agents run on the Node of the packages.
  */
 export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonly BenchmarkResult[]> {
   const { rounds, directory, say } = benchmark;
   const snapshot = join(directory, 'filled.db');
   await saveFilled(benchmark, snapshot);
+  const { program } = await fetchNodeRuntime(process.arch === 'arm64' ? 'arm64' : 'x64', directory);
   await using lab = await startLab({
     hosts: HOSTS,
     directory: join(directory, 'lab'),
     etcdFlags: LARGE_DATABASE_FLAGS,
+    node: program,
   });
   await lab.untilHealthy();
-  const { manifest } = await lab.json<{ manifest: { id: string } }>(
-    lab.host(0),
-    'snapshot',
-    'import',
-    snapshot,
-  );
+  const stored = await lab.json<StoredSnapshot>(lab.host(0), 'snapshot', 'import', snapshot);
   await stopAgents(lab);
   await using byHand = await planHandCluster(join(directory, 'by-hand'), HOSTS);
   await byHand.provide(snapshot);
@@ -54,7 +60,7 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
   const results = await measurePairs(
     rounds,
     {
-      ours: () => restoreWithLifeboat(lab, manifest.id, peaks),
+      ours: () => restoreWithLifeboat(lab, stored, peaks),
       theirs: () => restoreByHand(byHand),
     },
     (round, ours, theirs) => {
@@ -63,7 +69,7 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
     },
   );
   const peak = Math.max(...peaks);
-  const pairsOf = (key: keyof Restored) =>
+  const pairsOf = (key: 'wallMs' | 'downtimeMs') =>
     results.map(({ ours, theirs }) => ({ oursMs: ours[key], theirsMs: theirs[key] }));
   return [
     { name: 'restore', limit: WALL_LIMIT, pairs: pairsOf('wallMs'), peakRssMib: peak },
@@ -79,24 +85,39 @@ async function saveFilled({ sizeMib, say }: BenchmarkRun, path: string): Promise
   await etcd.ctl('snapshot', 'save', path);
 }
 
-async function restoreWithLifeboat(lab: LabCluster, snapshotId: string, peaks: number[]): Promise<Restored> {
+async function restoreWithLifeboat(
+  lab: LabCluster,
+  stored: StoredSnapshot,
+  peaks: number[],
+): Promise<Restored> {
+  await enterPageCache(stored.path);
   await Promise.all(lab.hosts.map((host) => lab.startAgent(host)));
   await lab.untilHealthy();
   const host = lab.host(0);
-  const planning = ['restore', 'plan', '--snapshot', snapshotId, '--discard-current'];
+  const planning = ['restore', 'plan', '--snapshot', stored.manifest.id, '--discard-current'];
   const { hash } = await lab.json<{ hash: string }>(host, ...planning);
-  await using probe = new AvailabilityProbe(lab.hosts.map(({ clientUrl }) => clientUrl));
+  using probe = new AvailabilityProbe(lab.hosts.map(({ clientUrl }) => clientUrl));
   await probe.untilServing();
   await settleDisk();
   for (const each of lab.hosts) await resetPeakRss(lab.agentPid(each));
-  const wallMs = await timed(async () => {
+  const startedMs = Date.now();
+  const commandMs = await timed(async () => {
     const { exitCode, stdout, stderr } = await lab.cli(host, 'restore', 'run', '--confirm', hash);
     if (exitCode !== 0) throw new Error(`restore run: ${stdout}${stderr}\n${await lab.agentLog(host)}`);
   });
-  await probe.untilNewClusterServes();
+  const downtimeMs = await probe.untilNewClusterServes();
+  const wallMs = acceptedAtMs(await lab.agentLog(host), startedMs) - startedMs;
   for (const each of lab.hosts) peaks.push(await peakRssMib(lab.agentPid(each)));
   await tidyLab(lab);
-  return { wallMs, downtimeMs: probe.downtimeMs };
+  return { wallMs, downtimeMs, commandMs };
+}
+
+/** Returns when the coordinator accepted the restore that began at `startedMs`, in milliseconds since the epoch. */
+function acceptedAtMs(log: string, startedMs: number): number {
+  const line = log.split('\n').findLast((entry) => entry.includes('"phase":"accepted"'));
+  const atMs = Date.parse((JSON.parse(line ?? '{}') as { time?: string }).time ?? '');
+  if (atMs > startedMs) return atMs;
+  throw new Error(`the log does not show that the restore was accepted:\n${log}`);
 }
 
 /** As it was before: no data set aside, nothing running. The other hosts do not store the snapshot. */
@@ -114,8 +135,9 @@ async function stopAgents(lab: LabCluster): Promise<void> {
 }
 
 async function restoreByHand(cluster: HandCluster): Promise<Restored> {
+  await enterPageCache(cluster.snapshot);
   cluster.start();
-  await using probe = new AvailabilityProbe(cluster.clientUrls);
+  using probe = new AvailabilityProbe(cluster.clientUrls);
   await probe.untilServing();
   await settleDisk();
   const wallMs = await timed(async () => {
@@ -124,11 +146,13 @@ async function restoreByHand(cluster: HandCluster): Promise<Restored> {
     cluster.start();
     await probe.untilNewClusterServes();
   });
+  const downtimeMs = await probe.untilNewClusterServes();
   await cluster.stop();
   await cluster.tidy();
-  return { wallMs, downtimeMs: probe.downtimeMs };
+  return { wallMs, downtimeMs };
 }
 
-function describe({ wallMs, downtimeMs }: Restored): string {
-  return `${Math.round(wallMs)} ms (down ${Math.round(downtimeMs)} ms)`;
+function describe({ wallMs, downtimeMs, commandMs }: Restored): string {
+  const command = commandMs === undefined ? '' : `, whole command ${Math.round(commandMs)} ms`;
+  return `${Math.round(wallMs)} ms (down ${Math.round(downtimeMs)} ms${command})`;
 }

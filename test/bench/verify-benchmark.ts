@@ -3,6 +3,7 @@ import { etcdBinary, findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS, type ValueSizes } from './fill-database.ts';
+import { enterPageCache, leavePageCache } from './page-cache.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { peakRssMib, peakRssOfRun, resetPeakRss } from './process-memory.ts';
 
@@ -52,7 +53,7 @@ export async function benchmarkVerify(benchmark: VerifyBenchmark): Promise<Bench
   };
   return [
     await measure(name, () => leavePageCache(stored.path)),
-    await measure(`${name}-cached`, () => Promise.resolve()),
+    await measure(`${name}-cached`, () => enterPageCache(stored.path)),
   ];
 }
 
@@ -64,11 +65,6 @@ function resultOf(name: string, results: readonly { ours: Side; theirs: Side }[]
     peakRssMib: Math.max(...results.map(({ ours }) => ours.peakMib)),
     theirPeakRssMib: Math.max(...results.map(({ theirs }) => theirs.peakMib)),
   };
-}
-
-/** coreutils asks the kernel to forget the pages of this one file: no other program is slowed. */
-async function leavePageCache(path: string): Promise<void> {
-  await execa('dd', [`if=${path}`, 'iflag=nocache', 'count=0', 'status=none']);
 }
 
 async function storeSnapshot(lab: LabCluster): Promise<{ id: string; path: string }> {
