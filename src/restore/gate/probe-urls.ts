@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { connect } from 'node:net';
 import { AgentError } from '../../base/agent-error.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
@@ -31,7 +32,11 @@ async function accepts(url: string, signal: AbortSignal): Promise<boolean> {
   const { hostname, port, protocol } = new URL(url);
   if (protocol !== 'http:' && protocol !== 'https:') return false;
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
-  const socket = connect({ host, port: Number(port || (protocol === 'https:' ? 443 : 80)), signal });
+  const socket = connect({ host, port: Number(port || (protocol === 'https:' ? 443 : 80)) });
+  // With the option `signal`, Node 20 never removes its listener.
+  using _abort = addAbortListener(signal, () => {
+    socket.destroy(new Error('aborted'));
+  });
   socket.setTimeout(PROBE_TIMEOUT_MS);
   return await new Promise((resolve) => {
     const end = (answered: boolean) => (): void => {
