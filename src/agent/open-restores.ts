@@ -7,7 +7,6 @@ import { askForOutcomes } from '../restore/ask-for-outcome.ts';
 import type { OperationsOptions } from '../restore/operations-options.ts';
 import { Operations } from '../restore/operations.ts';
 import { restoreMethods } from '../restore/serve-peers.ts';
-import { memberBuilder } from '../restored-member/member-builder.ts';
 import { sweepStaging } from '../restore/set-aside.ts';
 import type { Catalog } from '../snapshot/catalog.ts';
 import type { AgentOptions } from './agent-options.ts';
@@ -44,7 +43,7 @@ export async function openRestores(
     etcd,
     catalog,
     verifier: verifications.urgent,
-    buildMember: memberBuilder(threadProgram),
+    threadProgram,
     ...{ history, audit },
     settings: restoreSettings(config, supervisor),
     testRestoreOf: testRestoreFactory(base.testRestores, base),

@@ -63,7 +63,12 @@ export async function atPath<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (error instanceof Error && 'syscall' in error && !('path' in error)) Object.assign(error, { path });
-    throw error;
+    throw withPath(error, path);
   }
+}
+
+/** Adds the path to an error of a system call that has none. Returns the error. */
+export function withPath(error: unknown, path: string): unknown {
+  const lacksPath = error instanceof Error && 'syscall' in error && !('path' in error);
+  return lacksPath ? Object.assign(error, { path }) : error;
 }

@@ -5,6 +5,8 @@ import { AgentError, messageOf, systemCodeOf, withFileSystemCode } from '../base
 import { makePrivate } from './durable-file.ts';
 import { atPath } from '../base/file-system-error.ts';
 import { hashFile, type OnBytes } from '../base/hash-file.ts';
+import { runInThread, type ThreadProgram } from '../base/threads/run-in-thread.ts';
+import { shrunkSource, type ThreadCopy } from './copy-in-thread.ts';
 import { OverlappedWriter } from './overlapped-writer.ts';
 
 export interface CopyOptions {
@@ -14,8 +16,8 @@ export interface CopyOptions {
   readonly reflink?: boolean;
   /** Compute the SHA-256. After a reflink, the new file is read once for it. Default: false. */
   readonly hash?: boolean;
-  /** Default: `SYNC_STEP_BYTES`. */
-  readonly syncStepBytes?: number;
+  /** Copies in a thread of this program, as fast as the disk allows. That delays the writes of an etcd on the same disk. */
+  readonly fullSpeedIn?: ThreadProgram;
 }
 
 export interface FileCopy {
@@ -40,8 +42,8 @@ export async function copyFileDurably(from: string, to: string, options: CopyOpt
     if (options.reflink !== false && (await tryReflink(from, to))) {
       return await removeOnFailure(to, () => atPath(to, finishReflink(to, options)));
     }
-    const target = await open(to, 'wx', 0o600);
-    return await removeOnFailure(to, () => atPath(to, copyAndSync({ from, source, target }, options)));
+    const job = { from, to, source, target: await open(to, 'wx', 0o600) };
+    return await removeOnFailure(to, () => atPath(to, copyAndClose(job, options)));
   } catch (error) {
     throw explain(error, to);
   } finally {
@@ -94,29 +96,50 @@ async function finishReflink(to: string, options: CopyOptions): Promise<FileCopy
 }
 
 interface CopyJob {
-  /** The path of the source. */
   readonly from: string;
+  readonly to: string;
   readonly source: FileHandle;
   readonly target: FileHandle;
 }
 
-async function copyAndSync(job: CopyJob, options: CopyOptions): Promise<FileCopy> {
-  const { source, target } = job;
-  const hash = options.hash === true ? createHash('sha256') : undefined;
-  const { syncStepBytes } = options;
-  const writer = new OverlappedWriter(target, (block) => hash?.update(block), { syncStepBytes });
+async function copyAndClose(job: CopyJob, options: CopyOptions): Promise<FileCopy> {
   try {
-    const { size: sizeBytes } = await source.stat();
+    const { size: sizeBytes } = await job.source.stat();
+    const sha256 = await (options.fullSpeedIn === undefined
+      ? copyHere(job, sizeBytes, options)
+      : copyInThread(options.fullSpeedIn, job, sizeBytes, options));
+    return { method: 'copy', sizeBytes, ...(sha256 === undefined ? {} : { sha256 }) };
+  } finally {
+    await job.target.close();
+  }
+}
+
+async function copyInThread(
+  program: ThreadProgram,
+  { from, to, target }: CopyJob,
+  sizeBytes: number,
+  options: CopyOptions,
+): Promise<string | undefined> {
+  const params: ThreadCopy = { from, to, sizeBytes, hash: options.hash === true };
+  const sha256 = await runInThread(program, { job: 'copy-file', params, isUrgent: true }, options);
+  await target.sync();
+  options.onBytes?.(sizeBytes);
+  return sha256 as string | undefined;
+}
+
+async function copyHere(job: CopyJob, sizeBytes: number, options: CopyOptions): Promise<string | undefined> {
+  const hash = options.hash === true ? createHash('sha256') : undefined;
+  const writer = new OverlappedWriter(job.target, (block) => hash?.update(block));
+  try {
     while (writer.sizeBytes < sizeBytes) {
       options.signal.throwIfAborted();
       await writer.append(await readChunk(job, writer.space, { position: writer.sizeBytes, sizeBytes }));
       options.onBytes?.(writer.sizeBytes);
     }
     await writer.end();
-    return { method: 'copy', sizeBytes, ...(hash === undefined ? {} : { sha256: hash.digest('hex') }) };
+    return hash?.digest('hex');
   } finally {
     await writer.settle();
-    await target.close();
   }
 }
 
@@ -128,11 +151,7 @@ async function readChunk(
   const wanted = Math.min(buffer.length, sizeBytes - position);
   const { bytesRead } = await atPath(from, source.read(buffer, 0, wanted, position));
   if (bytesRead > 0) return buffer.subarray(0, bytesRead);
-  throw new AgentError(
-    'COPY_TORN',
-    `the source shrank during the copy: it ends at byte ${position}, and had ${sizeBytes} bytes at the start`,
-    { details: { sizeBytes, position } },
-  );
+  throw shrunkSource(position, sizeBytes);
 }
 
 async function removeOnFailure<T>(path: string, work: () => Promise<T>): Promise<T> {

@@ -2,6 +2,7 @@ import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { EtcdClient } from '../etcd/client.ts';
 import { isUndo, type OperationPlan, type PlanHost } from '../formats/restore-plan.ts';
+import { memberBuilder } from '../restored-member/member-builder.ts';
 import { generationOf } from './gate/expected-identity.ts';
 import type { CoordinatorOptions } from './coordinator-runner.ts';
 import type { HostIdentity } from './inspect-host.ts';
@@ -87,10 +88,10 @@ function contextFor(options: OperationsOptions, plan: OperationPlan, planned: Pl
     plan,
     host: hostIn(plan, planned),
     snapshot: planSnapshotSource({
-      ...{ plan, self: host.agent, catalog, call, download },
+      ...{ plan, self: host.agent, catalog, call, download, threadProgram: options.threadProgram },
       stagingPath: common.layout.stagedSnapshot,
     }),
-    buildMember: options.buildMember,
+    buildMember: memberBuilder(options.threadProgram),
     ...(options.testRestoreOf === undefined ? {} : { testRestore: options.testRestoreOf(plan.decided) }),
     recordGeneration: () => history.add(generationOf(plan, new Date(clock.now()).toISOString())),
   };

@@ -1,12 +1,12 @@
 import type { AuditLog } from '../audit/audit-log.ts';
 import type { Clock } from '../base/clock.ts';
 import type { PassPoint } from '../base/crash-point.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { EtcdClient } from '../etcd/client.ts';
 import type { PlanDecision } from '../formats/restore-plan.ts';
 import type { HistoryStore } from '../history/history-store.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 import type { Log } from '../observe/log.ts';
-import type { BuildMember } from '../restored-member/member-builder.ts';
 import type { Catalog } from '../snapshot/catalog.ts';
 import type { Verifier } from '../snapshot/verifier.ts';
 import type { Supervisor } from '../supervisor/supervisor.ts';
@@ -23,7 +23,7 @@ export interface OperationsOptions {
   readonly etcd: EtcdClient;
   readonly catalog: Catalog;
   readonly verifier: Verifier;
-  readonly buildMember: BuildMember;
+  readonly threadProgram: ThreadProgram;
   readonly history: HistoryStore;
   readonly audit: AuditLog;
   readonly settings: HostSettings & {

@@ -9,6 +9,7 @@ import type { ErrorCode } from '../base/error-codes.ts';
 import { fileFingerprint } from '../files/file-fingerprint.ts';
 import { requireFreeSpace } from '../base/free-space.ts';
 import { hashFile, type OnBytes } from '../base/hash-file.ts';
+import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { RestorePlan } from '../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
@@ -27,6 +28,7 @@ interface SourceOptions {
   readonly catalog: Catalog;
   readonly call: CallAgent;
   readonly download: DownloadFile;
+  readonly threadProgram: ThreadProgram;
   /** Where a received file stays if this host does not store the snapshot. */
   readonly stagingPath: string;
 }
@@ -49,7 +51,8 @@ const MAYBE_DAMAGED_AT_HOLDER = new Set<ErrorCode>([...DAMAGED_FILE, 'STORAGE_CO
  * from a host that has it.
  *
  * Each host compares the SHA-256 of the whole file once: a receiver during the download, and a host that keeps the
- * snapshot during the copy. The structure was verified when the snapshot was stored, and is the same for the same bytes.
+ * snapshot during the copy, unless it has just verified the file. The structure was verified when the snapshot was stored,
+ * and is the same for the same bytes.
  */
 export function planSnapshotSource(options: SourceOptions): SnapshotSource {
   const { plan, catalog } = options;
@@ -95,22 +98,36 @@ export function planSnapshotSource(options: SourceOptions): SnapshotSource {
         await renameDurably(found.path, path);
         return;
       }
-      const progress: OnBytes = (bytes) => {
+      await copyFromCatalog(options, path, signal, (bytes) => {
         onBytes(bytes, snapshot.sizeBytes);
-      };
-      const { sha256 } = await copyFileDurably(found.path, path, {
-        signal,
-        hash: true,
-        onBytes: progress,
-        syncStepBytes: LARGE_SYNC_STEP_BYTES,
       });
-      if (sha256 === snapshot.sha256) return;
-      await rm(path);
-      // Finds the damage, and gives the snapshot the grade `failed`.
-      await verifyInCatalog(options, signal, progress);
-      throw changedFile(snapshot);
     },
   };
+}
+
+async function copyFromCatalog(
+  options: SourceOptions,
+  path: string,
+  signal: AbortSignal,
+  onBytes: OnBytes,
+): Promise<void> {
+  const { plan, catalog, threadProgram: fullSpeedIn } = options;
+  const { snapshot } = plan.decided;
+  const verification = await catalog.verifiedFiles.findRecent(snapshot);
+  const hash = verification === undefined;
+  const copy = await copyFileDurably(catalog.pathOf(snapshot.id), path, {
+    signal,
+    hash,
+    onBytes,
+    fullSpeedIn,
+  });
+  // Checks again, because the file can change during the copy.
+  if (!hash && verification === (await catalog.verifiedFiles.findRecent(snapshot))) return;
+  if ((copy.sha256 ?? (await hashFile(path, signal, onBytes)).sha256) === snapshot.sha256) return;
+  await rm(path);
+  // Finds the damage, and gives the snapshot the grade `failed`.
+  await verifyInCatalog(options, signal, onBytes);
+  throw changedFile(snapshot);
 }
 
 function changedFile({ id }: { readonly id: string }): AgentError {

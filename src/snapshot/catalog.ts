@@ -25,6 +25,7 @@ import {
 } from './retention.ts';
 import type { SnapshotDirectory } from './snapshot-directory.ts';
 import type { KeptDraft, SnapshotDraft } from './storage/snapshot-draft.ts';
+import { VerifiedFiles } from './storage/verified-files.ts';
 import { UsableDates } from './usable-dates.ts';
 import type { Verifier } from './verifier.ts';
 import { verifyDownload } from './verify-download.ts';
@@ -49,6 +50,7 @@ export interface CatalogSettings {
 
 /** All snapshots of this host. Only the catalog changes stored snapshots and their manifests. */
 export class Catalog {
+  readonly verifiedFiles: VerifiedFiles;
   readonly #snapshots: SnapshotDirectory;
   readonly #settings: CatalogSettings;
   readonly #readLocks = new ReadLocks();
@@ -63,6 +65,7 @@ export class Catalog {
     this.#snapshots = snapshots;
     this.#settings = settings;
     this.#dates = new UsableDates(settings.clock);
+    this.verifiedFiles = new VerifiedFiles(snapshots, settings.clock);
   }
 
   /** Path of the snapshot directory. */
@@ -176,10 +179,11 @@ export class Catalog {
     const manifest = await this.get(id);
     const path = this.pathOf(manifest.id);
     const options = { signal, ...(onBytes === undefined ? {} : { onBytes }) };
-    const verdict = await this.#whileReading(manifest.id, () =>
-      verifyStoredFile(this.#settings.verifier, path, manifest, options),
-    );
+    using _lock = this.use(manifest.id);
+    const recordFile = await this.verifiedFiles.begin(manifest);
+    const verdict = await verifyStoredFile(this.#settings.verifier, path, manifest, options);
     if ('refusal' in verdict) throw await this.markFailed(manifest.id, verdict.refusal);
+    recordFile();
     return await this.recordVerification(
       manifest.id,
       manifest.hasTrailer
@@ -417,6 +421,7 @@ export class Catalog {
   ): Promise<AgentError> {
     const { code, message, details } = refusal;
     this.#failedVerifications += 1;
+    this.verifiedFiles.forget(id);
     this.#settings.onFailedVerification?.(id, message);
     const unrecorded = await this.#recordFailure(id, {
       grade: 'failed',
@@ -436,10 +441,5 @@ export class Catalog {
       this.#unrecordedFailures.set(id, { ...failed, at: new Date(this.#settings.clock.now()).toISOString() });
       return [`This result could not be stored: ${asAgentError(error).message}`];
     }
-  }
-
-  async #whileReading<T>(id: string, read: () => Promise<T>): Promise<T> {
-    using _lock = this.use(id);
-    return await read();
   }
 }

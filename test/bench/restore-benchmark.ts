@@ -19,11 +19,6 @@ const WALL_LIMIT = findEtcdBinary('etcdutl') === undefined ? 0.7 : 1;
 /** Ours prepares while the old cluster serves. */
 const DOWNTIME_LIMIT = 0.3;
 
-interface StoredSnapshot {
-  readonly manifest: { readonly id: string };
-  readonly path: string;
-}
-
 interface Restored {
   readonly wallMs: number;
   readonly downtimeMs: number;
@@ -50,7 +45,12 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
     node: program,
   });
   await lab.untilHealthy();
-  const stored = await lab.json<StoredSnapshot>(lab.host(0), 'snapshot', 'import', snapshot);
+  const { manifest } = await lab.json<{ manifest: { id: string } }>(
+    lab.host(0),
+    'snapshot',
+    'import',
+    snapshot,
+  );
   await stopAgents(lab);
   await using byHand = await planHandCluster(join(directory, 'by-hand'), HOSTS);
   await byHand.provide(snapshot);
@@ -60,7 +60,7 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
   const results = await measurePairs(
     rounds,
     {
-      ours: () => restoreWithLifeboat(lab, stored, peaks),
+      ours: () => restoreWithLifeboat(lab, manifest.id, peaks),
       theirs: () => restoreByHand(byHand),
     },
     (round, ours, theirs) => {
@@ -85,16 +85,13 @@ async function saveFilled({ sizeMib, say }: BenchmarkRun, path: string): Promise
   await etcd.ctl('snapshot', 'save', path);
 }
 
-async function restoreWithLifeboat(
-  lab: LabCluster,
-  stored: StoredSnapshot,
-  peaks: number[],
-): Promise<Restored> {
-  await enterPageCache(stored.path);
+async function restoreWithLifeboat(lab: LabCluster, snapshotId: string, peaks: number[]): Promise<Restored> {
   await Promise.all(lab.hosts.map((host) => lab.startAgent(host)));
   await lab.untilHealthy();
   const host = lab.host(0);
-  const planning = ['restore', 'plan', '--snapshot', stored.manifest.id, '--discard-current'];
+  // As the test restore of the first round did. The agent has restarted since then, and has forgotten it.
+  await lab.json(host, 'snapshot', 'verify', snapshotId);
+  const planning = ['restore', 'plan', '--snapshot', snapshotId, '--discard-current'];
   const { hash } = await lab.json<{ hash: string }>(host, ...planning);
   using probe = new AvailabilityProbe(lab.hosts.map(({ clientUrl }) => clientUrl));
   await probe.untilServing();

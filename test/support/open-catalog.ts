@@ -6,14 +6,14 @@ import { testVerifier } from './thread-programs.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 /** Opens an empty catalog for `host-a`, and a scratch directory. Disposing removes both. */
-export async function openTestCatalog({ keep = 24 } = {}): Promise<
+export async function openTestCatalog({ keep = 24, clock = systemClock } = {}): Promise<
   { catalog: Catalog; scratch: string } & AsyncDisposable
 > {
   const directory = await temporaryDirectory();
-  const snapshots = await SnapshotDirectory.open(join(directory.path, 'snapshots'), { clock: systemClock });
+  const snapshots = await SnapshotDirectory.open(join(directory.path, 'snapshots'), { clock });
   const settings = {
     agent: 'host-a',
-    clock: systemClock,
+    clock,
     verifier: testVerifier,
     retention: { keep: { last: keep }, keepReceived: keep },
   };

@@ -18,6 +18,8 @@ export interface ThreadJob {
   readonly job: string;
   /** Plain values. */
   readonly params: unknown;
+  /** Keeps the priority of the process. Default: a lower priority, so that etcd does not wait for the job. */
+  readonly isUrgent?: boolean;
 }
 
 export type ThreadMessage =
@@ -46,19 +48,19 @@ const END_TIMEOUT_MS = 5000;
  */
 export async function runInThread(
   { code, execArgv }: ThreadProgram,
-  { job, params }: ThreadJob,
+  threadJob: ThreadJob,
   options: ThreadOptions,
 ): Promise<unknown> {
   options.signal.throwIfAborted();
   const worker = new Worker(code, {
-    name: job,
+    name: threadJob.job,
     eval: typeof code === 'string',
-    workerData: { job, params },
+    workerData: threadJob,
     resourceLimits: HEAP_LIMITS,
     ...(execArgv === undefined ? {} : { execArgv: [...execArgv] }),
   });
   try {
-    return await resultOf(worker, job, options);
+    return await resultOf(worker, threadJob.job, options);
   } finally {
     await terminate(worker);
   }

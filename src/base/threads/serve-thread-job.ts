@@ -14,8 +14,9 @@ const REPORT_INTERVAL_BYTES = 8 << 20;
 
 /** Runs the job of a thread that `runInThread` started, and sends the result. */
 export function serveThreadJob(jobs: Readonly<Record<string, RunJob>>): void {
-  lowerPriority();
-  doJob(jobs, workerData as ThreadJob).then(
+  const job = workerData as ThreadJob;
+  if (job.isUrgent !== true) lowerPriority();
+  doJob(jobs, job).then(
     (result) => {
       send({ type: 'result', result });
     },

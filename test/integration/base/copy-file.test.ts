@@ -6,8 +6,15 @@ import { parseCommandString, execa } from 'execa';
 import { describe, expect, test } from 'vitest';
 import { copyFileDurably } from '../../../src/files/copy-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { bundledThread } from '../../support/thread-programs.ts';
 
 const NEVER = new AbortController().signal;
+/** The copy is still running when the test reacts to its first progress. */
+const LARGE_BYTES = 1 << 30;
+const WAYS = [
+  { name: 'in small steps', options: { reflink: false } },
+  { name: 'at full speed', options: { reflink: false, fullSpeedIn: bundledThread } },
+];
 const reflinks = await fileSystemReflinks();
 const isRoot = process.getuid?.() === 0;
 
@@ -33,7 +40,7 @@ async function fileSystemReflinks(): Promise<boolean> {
   );
 }
 
-describe('a plain copy', () => {
+describe.each(WAYS)('a plain copy $name', ({ options }) => {
   test.each([0, 1, (1 << 20) - 1, 1 << 20, (1 << 20) + 1, (33 << 20) + 7])(
     'of %i bytes is the source, readable by its owner alone, and its hash is that of the bytes',
     async (sizeBytes) => {
@@ -45,7 +52,7 @@ describe('a plain copy', () => {
 
       const copy = await copyFileDurably(from, to, {
         signal: NEVER,
-        reflink: false,
+        ...options,
         hash: true,
         onBytes: (count) => {
           seen.push(count);
@@ -63,33 +70,33 @@ describe('a plain copy', () => {
   test('ends at the size that the source had when it began', async () => {
     await using directory = await temporaryDirectory();
     const [from, to] = [join(directory.path, 'from'), join(directory.path, 'to')];
-    await writeFile(from, randomBytes(3 << 20));
+    await writeFile(from, randomBytes(24 << 20));
     const growing: Promise<void>[] = [];
 
     const copy = await copyFileDurably(from, to, {
       signal: NEVER,
-      reflink: false,
+      ...options,
       onBytes: () => {
         growing.push(appendFile(from, randomBytes(1 << 20)));
       },
     });
     await Promise.all(growing);
 
-    expect(copy.sizeBytes).toBe(3 << 20);
-    expect((await stat(to)).size).toBe(3 << 20);
-    expect((await stat(from)).size).toBeGreaterThan(3 << 20);
+    expect(copy.sizeBytes).toBe(24 << 20);
+    expect((await stat(to)).size).toBe(24 << 20);
+    expect((await stat(from)).size).toBeGreaterThan(24 << 20);
   });
 
   test('of a source that shrinks meanwhile is refused and leaves nothing', async () => {
     await using directory = await temporaryDirectory();
     const from = join(directory.path, 'from');
     await writeFile(from, '');
-    await truncate(from, 64 << 20);
+    await truncate(from, LARGE_BYTES);
     const shrinking: Promise<void>[] = [];
 
     const copying = copyFileDurably(from, join(directory.path, 'to'), {
       signal: NEVER,
-      reflink: false,
+      ...options,
       onBytes: () => {
         shrinking.push(truncate(from, 0));
       },
@@ -103,13 +110,14 @@ describe('a plain copy', () => {
   test('that is aborted in the middle rejects with the reason and leaves nothing', async () => {
     await using directory = await temporaryDirectory();
     const from = join(directory.path, 'from');
-    await writeFile(from, randomBytes(4 << 20));
+    await writeFile(from, '');
+    await truncate(from, LARGE_BYTES);
     const abort = new AbortController();
     const reason = new Error('the operator said stop');
 
     const copying = copyFileDurably(from, join(directory.path, 'to'), {
       signal: abort.signal,
-      reflink: false,
+      ...options,
       onBytes: () => {
         abort.abort(reason);
       },
@@ -118,6 +126,29 @@ describe('a plain copy', () => {
     await expect(copying).rejects.toBe(reason);
     expect(await readdir(directory.path)).toEqual(['from']);
   });
+
+  test.skipIf(!isRoot)(
+    'a full disk is said to be full, and nothing is left (needs root to mount one)',
+    async () => {
+      await using directory = await temporaryDirectory();
+      const from = join(directory.path, 'from');
+      const disk = join(directory.path, 'disk');
+      await writeFile(from, randomBytes(4 << 20));
+      await mkdir(disk);
+      await run(`mount -t tmpfs -o size=2m tmpfs ${disk}`);
+      try {
+        await expect(
+          copyFileDurably(from, join(disk, 'to'), { signal: NEVER, ...options }),
+        ).rejects.toMatchObject({
+          code: 'NO_SPACE',
+          message: expect.stringContaining(join(disk, 'to')) as string,
+        });
+        expect(await readdir(disk)).toEqual([]);
+      } finally {
+        await run(`umount ${disk}`);
+      }
+    },
+  );
 });
 
 test('what the file system offers by default gives the same bytes and mode', async () => {
@@ -163,23 +194,3 @@ test('a source that is absent, a directory or a FIFO is refused, and nothing is 
   }
   expect((await readdir(directory.path)).sort()).toEqual(['directory', 'fifo']);
 });
-
-test.skipIf(!isRoot)(
-  'a full disk is said to be full, and nothing is left (needs root to mount one)',
-  async () => {
-    await using directory = await temporaryDirectory();
-    const from = join(directory.path, 'from');
-    const disk = join(directory.path, 'disk');
-    await writeFile(from, randomBytes(4 << 20));
-    await mkdir(disk);
-    await run(`mount -t tmpfs -o size=2m tmpfs ${disk}`);
-    try {
-      await expect(copyFileDurably(from, join(disk, 'to'), { signal: NEVER })).rejects.toMatchObject({
-        code: 'NO_SPACE',
-      });
-      expect(await readdir(disk)).toEqual([]);
-    } finally {
-      await run(`umount ${disk}`);
-    }
-  },
-);

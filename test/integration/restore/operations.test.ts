@@ -14,7 +14,7 @@ import { Operations } from '../../../src/restore/operations.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';
 import { silentLog } from '../../support/silent-log.ts';
-import { testVerifier } from '../../support/thread-programs.ts';
+import { bundledThread, testVerifier } from '../../support/thread-programs.ts';
 import { IdleSupervisor } from './step-host.ts';
 
 const AT = '2026-11-23T15:00:00.000Z';
@@ -72,7 +72,7 @@ async function stateOfHost() {
         etcd,
         catalog: catalog.catalog,
         verifier: testVerifier,
-        buildMember: () => Promise.reject(new Error('nothing is restored here')),
+        threadProgram: bundledThread,
         history: await HistoryStore.open(stateDir),
         audit: await AuditLog.open({ stateDir, clock: systemClock, log: silentLog }),
         settings: { login: {}, gateTimeoutMs: 1000, peerGraceMs: 1000 },

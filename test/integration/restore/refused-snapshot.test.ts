@@ -1,3 +1,4 @@
+import { existsSync, writeFileSync } from 'node:fs';
 import { copyFile, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -11,7 +12,12 @@ import { damageBranch, sha256Of, unpackFixture } from '../../support/damage.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { bundledThread } from '../../support/thread-programs.ts';
 import { runPhases, stepHost } from './step-host.ts';
+
+function sourceOf(options: Omit<Parameters<typeof planSnapshotSource>[0], 'threadProgram'>) {
+  return planSnapshotSource({ ...options, threadProgram: bundledThread });
+}
 
 /** A catalog that holds the snapshot of a plan, as h1 sees it. */
 async function placeWithSnapshot() {
@@ -23,7 +29,7 @@ async function placeWithSnapshot() {
   const plan = planOf({ id, sha256, sizeBytes }, ['h1']);
   const stagingPath = join(place.scratch, 'received.db');
   const peers = { call: noPeers, download: noPeers };
-  const source = planSnapshotSource({ plan, self: 'h1', catalog, ...peers, stagingPath });
+  const source = sourceOf({ plan, self: 'h1', catalog, ...peers, stagingPath });
   return { ...place, original, id, source };
 }
 
@@ -66,7 +72,7 @@ test('a damaged snapshot that a peer sends as it announced it is not taken, and 
     sizeBytes,
   });
   const asked: string[] = [];
-  const source = planSnapshotSource({
+  const source = sourceOf({
     plan: planOf(manifest, ['h2', 'h3'], { action: 'run', agent: 'h1' }),
     self: 'h1',
     catalog,
@@ -108,6 +114,38 @@ test('only the bytes of the plan become the new database', async () => {
   await expect(copyTo('again')).rejects.toMatchObject({ code: 'SNAPSHOT_HASH_MISMATCH' });
 });
 
+test('a snapshot that changes after its verification is refused, even with its old mtime', async () => {
+  await using place = await placeWithSnapshot();
+  const { catalog, id, source, scratch } = place;
+  const { signal } = new AbortController();
+  const path = catalog.pathOf(id);
+  await utimes(path, 1000, 1000);
+  await catalog.verify(id, signal);
+  await source.place(join(scratch, 'intact'), signal, () => undefined);
+  expect(await sha256Of(join(scratch, 'intact'))).toBe(await sha256Of(path));
+
+  await damageBranch(path);
+  await utimes(path, 1000, 1000);
+  await expect(source.place(join(scratch, 'damaged'), signal, () => undefined)).rejects.toMatchObject({
+    code: 'SNAPSHOT_HASH_MISMATCH',
+  });
+  await expect(stat(join(scratch, 'damaged'))).rejects.toMatchObject({ code: 'ENOENT' });
+});
+
+test('a verified snapshot that changes during its copy is refused', async () => {
+  await using place = await placeWithSnapshot();
+  const { catalog, id, source, scratch } = place;
+  const { signal } = new AbortController();
+  await catalog.verify(id, signal);
+  const [path, copy] = [catalog.pathOf(id), join(scratch, 'copy')];
+  // The file is small, so the only progress comes after the last byte. Both get the damage, as in an earlier write.
+  const damage = (): void => {
+    for (const file of [path, copy].filter(existsSync)) writeFileSync(file, 'damage', { flag: 'r+' });
+  };
+  await expect(source.place(copy, signal, damage)).rejects.toMatchObject({ code: 'SNAPSHOT_HASH_MISMATCH' });
+  await expect(stat(copy)).rejects.toMatchObject({ code: 'ENOENT' });
+});
+
 test('a snapshot in which a step finds damage is verified, and no plan chooses it again', async () => {
   await using place = await placeWithSnapshot();
   const { catalog, id, source } = place;
@@ -131,7 +169,7 @@ test('a host that receives the snapshot for its new database keeps no other copy
   const sha256 = await sha256Of(sent);
   const manifest = sampleManifest({ sha256, sizeBytes: (await stat(sent)).size });
   const open = () =>
-    planSnapshotSource({
+    sourceOf({
       ...{ plan: planOf(manifest, ['h2']), self: 'h1', catalog, stagingPath },
       call: (() => Promise.resolve(manifest)) as CallAgent,
       download: ({ toPath }) => copyFile(sent, toPath),
@@ -176,7 +214,7 @@ test('receivers begin with different holders, and continue with the next one aft
   const hosts = ['h1', 'h2', 'h3', 'h4'].map((agent) => ({ ...model, agent })) as typeof plan.decided.hosts;
   const askedBy = async (self: string, failures: number): Promise<string[]> => {
     const asked: string[] = [];
-    const source = planSnapshotSource({
+    const source = sourceOf({
       ...{ plan: { ...plan, decided: { ...plan.decided, hosts } }, self, catalog: place.catalog },
       stagingPath: join(place.scratch, self),
       call: (() => Promise.resolve(manifest)) as CallAgent,
