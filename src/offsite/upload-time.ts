@@ -6,7 +6,7 @@ const FIRST_STEP_MS = 20_000;
 /** A slow connection. Faster hosts only wait longer than necessary. */
 const BYTES_PER_MS = 5000;
 /** Of the snapshot, while it is compressed with the throttle on (docs/benchmarks.md). */
-const THROTTLED_BYTES_PER_MS = 10_000;
+const THROTTLED_BYTES_PER_MS = 2500;
 
 export interface UploadTurn {
   readonly nowMs: number;

@@ -25,8 +25,6 @@ const PLAIN_LIMITS = { rclone: 0.8, aws: 1 } as const;
 const ENCRYPTED_LIMIT = 1.8;
 /** The slowest puts of other clients, compared with those without an upload. */
 const PUTS_LIMIT = 1.2;
-/** Each of them takes about four minutes. */
-const MAX_PUTS_ROUNDS = 3;
 const RSS_LIMIT_MIB = 280;
 const LARGE_FACTOR = 4;
 const OBJECTS = { smallestBytes: 1024, largestBytes: 16 * 1024, makeValue: objectValue } as const;
@@ -211,7 +209,7 @@ async function removeCopies(store: RemoteCalls): Promise<void> {
  * The 99th percentile of the latency of other clients during an upload, and while the upload is suspended. An upload at
  * full speed comes first. It shows that the measurement can find a delay.
  */
-async function comparePuts({ lab, rounds, say, store }: Bench, snapshot: Snapshot): Promise<BenchmarkResult> {
+async function comparePuts({ lab, say, store }: Bench, snapshot: Snapshot): Promise<BenchmarkResult> {
   const host = lab.host(0);
   const measure = async (what: string, ...flags: string[]): Promise<Pair> => {
     await removeCopies(store);
@@ -226,11 +224,8 @@ async function comparePuts({ lab, rounds, say, store }: Bench, snapshot: Snapsho
     return { oursMs: runningMs, theirsMs: suspendedMs };
   };
   await measure('with --full-speed, not counted', '--full-speed');
-  const pairs: Pair[] = [];
-  for (let round = 1; round <= Math.min(rounds, MAX_PUTS_ROUNDS); round += 1) {
-    pairs.push(await measure(`round ${round}`));
-  }
-  return { name: 'upload-puts', limit: PUTS_LIMIT, pairs };
+  // One upload has hundreds of turns, and takes twelve minutes with them.
+  return { name: 'upload-puts', limit: PUTS_LIMIT, pairs: [await measure('throttled')] };
 }
 
 function pairsOf(results: readonly { readonly ours: number; readonly theirs: number }[]): Pair[] {

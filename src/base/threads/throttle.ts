@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
@@ -12,9 +13,14 @@ export interface Throttle {
 }
 
 const PAUSE_MS = 2;
-const COMPUTE_STEP_BYTES = 32 << 10;
+/** So that the job also ends on a busy host, where each step waits for the processor. */
+const MAX_PAUSE_MS = 20;
+/** Of all cores together. At 15 % of two cores, the latency of etcd's slowest writes was up to 1.5 times as high. */
+const MAX_CPU_SHARE = 1 / 16;
+const COMPUTE_STEP_BYTES = 16 << 10;
 const TRANSFER_STEP_BYTES = 64 << 10;
 const [OFF, ON] = [0, 1];
+const CORES = availableParallelism();
 
 export function createThrottle(isOn: boolean): Throttle {
   const throttle = { state: new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)) };
@@ -37,10 +43,16 @@ export function isThrottled(throttle: Throttle | undefined): throttle is Throttl
 export function* computeSteps(bytes: Buffer, throttle: Throttle | undefined): Generator<Buffer> {
   let position = 0;
   for (; position < bytes.length && isThrottled(throttle); position += COMPUTE_STEP_BYTES) {
+    const startedMs = performance.now();
     yield bytes.subarray(position, position + COMPUTE_STEP_BYTES);
-    Atomics.wait(throttle.state, 0, ON, PAUSE_MS);
+    Atomics.wait(throttle.state, 0, ON, pauseAfterStepMs(performance.now() - startedMs, CORES));
   }
   if (position < bytes.length) yield bytes.subarray(position);
+}
+
+/** Returns the pause that limits a job with such steps to its share of the CPU time. */
+export function pauseAfterStepMs(stepMs: number, cores: number): number {
+  return Math.min(Math.max(stepMs / (MAX_CPU_SHARE * cores) - stepMs, PAUSE_MS), MAX_PAUSE_MS);
 }
 
 /** Like `computeSteps`, for less work: to hash, write or send the bytes. Does not block. */

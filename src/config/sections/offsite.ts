@@ -94,7 +94,7 @@ export const offsiteSection = z
       .boolean()
       .default(true)
       .describe(
-        'Slow down uploads while clients write to etcd, so that their writes are not delayed. An upload then takes about two minutes for each GiB of the snapshot. Hosts with idle cores do not need it.',
+        'Slow down uploads while clients write to etcd, so that their writes are not delayed. An upload then takes about six minutes for each GiB of the snapshot on a host with two cores. Hosts with idle cores do not need it.',
       ),
     keep: keepPolicy
       .describe(

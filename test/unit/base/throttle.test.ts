@@ -3,11 +3,25 @@ import { describe, expect, test } from 'vitest';
 import {
   computeSteps,
   createThrottle,
+  pauseAfterStepMs,
   setThrottle,
   transferSteps,
 } from '../../../src/base/threads/throttle.ts';
 
 const bytes = randomBytes(300_001);
+
+test.each([
+  { stepMs: 1, cores: 2, pauseMs: 7 },
+  { stepMs: 1, cores: 4, pauseMs: 3 },
+  { stepMs: 1, cores: 64, pauseMs: 2 },
+  { stepMs: 0.1, cores: 2, pauseMs: 2 },
+  { stepMs: 1000, cores: 2, pauseMs: 20 },
+])(
+  'a step of $stepMs ms on $cores cores is followed by a pause of $pauseMs ms',
+  ({ stepMs, cores, pauseMs }) => {
+    expect(pauseAfterStepMs(stepMs, cores)).toBe(pauseMs);
+  },
+);
 
 describe.each([
   ['computeSteps', computeSteps],

@@ -23,10 +23,10 @@ test('the first host uploads when the newest copy has the configured age, and th
   expect(times).toEqual([20 * MINUTE_MS, 20 * MINUTE_MS + 40_000, 20 * MINUTE_MS + 80_000]);
 });
 
-test('the next host waits for a throttled upload of 1 GB, which takes two minutes', () => {
+test('the next host waits for a throttled upload of 1 GB, which takes up to seven minutes', () => {
   const newestCopy = copyFrom(NOON_MS - 30 * MINUTE_MS, 100_000_000);
   expect(uploadTimeMs(turn({ newestCopy, mayThrottle: true }))).toBe(NOON_MS);
-  expect(uploadTimeMs(turn({ newestCopy, mayThrottle: true, place: 1 }))).toBe(NOON_MS + 140_000);
+  expect(uploadTimeMs(turn({ newestCopy, mayThrottle: true, place: 1 }))).toBe(NOON_MS + 440_000);
 });
 
 test('without a copy, the first host uploads immediately', () => {
