@@ -37,6 +37,8 @@ interface RunnerOptions {
 
 /** Interval between attempts to write the journal. */
 const RETRY_MS = 500;
+/** Each report of a byte count is a request between the agents, and competes with the transfer for CPU time. */
+const PROGRESS_INTERVAL_MS = 1000;
 
 interface Work {
   readonly controller: AbortController;
@@ -306,7 +308,7 @@ export class ParticipantRunner {
     return (bytes, totalBytes) => {
       const now = this.context.clock.now();
       if (now < nextReportMs) return;
-      nextReportMs = now + 250;
+      nextReportMs = now + PROGRESS_INTERVAL_MS;
       this.#progress({ step, bytes, totalBytes });
     };
   }
