@@ -121,7 +121,7 @@ async function copyInThread(
   options: CopyOptions,
 ): Promise<string | undefined> {
   const params: ThreadCopy = { from, to, sizeBytes, hash: options.hash === true };
-  const sha256 = await runInThread(program, { job: 'copy-file', params, isUrgent: true }, options);
+  const sha256 = await runInThread(program, { job: 'copy-file', params, keepsPriority: true }, options);
   await target.sync();
   options.onBytes?.(sizeBytes);
   return sha256 as string | undefined;

@@ -19,7 +19,7 @@ export interface ThreadJob {
   /** Plain values. */
   readonly params: unknown;
   /** Keeps the priority of the process. Default: a lower priority, so that etcd does not wait for the job. */
-  readonly isUrgent?: boolean;
+  readonly keepsPriority?: boolean;
 }
 
 export type ThreadMessage =

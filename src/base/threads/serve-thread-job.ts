@@ -7,16 +7,22 @@ import type { ThreadJob, ThreadMessage } from './run-in-thread.ts';
 /** Runs a job with the parameters from `runInThread`. Can block, because the thread has only this job. */
 export type RunJob = (params: never, onBytes: OnBytes) => unknown;
 
+type Jobs = Readonly<Record<string, RunJob>>;
+
 /** About a tenth of the default CPU weight, so that a verification does not slow down etcd. */
 const NICENESS = 10;
 /** Interval between progress messages. */
 const REPORT_INTERVAL_BYTES = 8 << 20;
 
-/** Runs the job of a thread that `runInThread` started, and sends the result. */
-export function serveThreadJob(jobs: Readonly<Record<string, RunJob>>): void {
+/**
+ * Runs the job of a thread that `runInThread` started, and sends the result.
+ *
+ * @param loadOthers - Loads the jobs that need packages. The jobs in `jobs` start sooner without them.
+ */
+export function serveThreadJob(jobs: Jobs, loadOthers?: () => Promise<Jobs>): void {
   const job = workerData as ThreadJob;
-  if (job.isUrgent !== true) lowerPriority();
-  doJob(jobs, job).then(
+  if (job.keepsPriority !== true) lowerPriority();
+  doJob(job, jobs, loadOthers).then(
     (result) => {
       send({ type: 'result', result });
     },
@@ -26,8 +32,12 @@ export function serveThreadJob(jobs: Readonly<Record<string, RunJob>>): void {
   );
 }
 
-async function doJob(jobs: Readonly<Record<string, RunJob>>, { job, params }: ThreadJob): Promise<unknown> {
-  const run = jobs[job];
+async function doJob(
+  { job, params }: ThreadJob,
+  jobs: Jobs,
+  loadOthers?: () => Promise<Jobs>,
+): Promise<unknown> {
+  const run = jobs[job] ?? (await loadOthers?.())?.[job];
   if (run === undefined) throw new Error(`unknown job ${job}`);
   return await run(params as never, reporter());
 }
