@@ -2,7 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { constants, fsyncSync, readSync, writeSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { AgentError, withFileSystemCode } from '../base/agent-error.ts';
-import { atPath } from '../base/file-system-error.ts';
+import { atPath, atPathSync } from '../base/file-system-error.ts';
 import type { OnBytes } from '../base/hash-file.ts';
 import type { RunJob } from '../base/threads/serve-thread-job.ts';
 import type { KeptState } from '../bbolt/page-file.ts';
@@ -162,12 +162,7 @@ function* blocksOf({ path, file, until }: FileStart): Generator<{ bytes: Buffer;
   const memory = allocateAligned(BLOCK_BYTES);
   for (let position = 0; position < until;) {
     const wantedBytes = Math.min(memory.length, until - position);
-    let bytesRead: number;
-    try {
-      bytesRead = readSync(file.fd, memory, 0, wantedBytes, position);
-    } catch (error) {
-      throw Object.assign(error as Error, { path });
-    }
+    const bytesRead = atPathSync(path, () => readSync(file.fd, memory, 0, wantedBytes, position));
     if (bytesRead === 0) throw torn(path, { expectedBytes: until, foundBytes: position });
     position += bytesRead;
     yield { bytes: memory.subarray(0, bytesRead), end: position };

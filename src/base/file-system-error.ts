@@ -67,8 +67,17 @@ export async function atPath<T>(path: string, work: Promise<T>): Promise<T> {
   }
 }
 
+/** `atPath` for blocking calls. */
+export function atPathSync<T>(path: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw withPath(error, path);
+  }
+}
+
 /** Adds the path to an error of a system call that has none. Returns the error. */
-export function withPath(error: unknown, path: string): unknown {
+function withPath(error: unknown, path: string): unknown {
   const lacksPath = error instanceof Error && 'syscall' in error && !('path' in error);
   return lacksPath ? Object.assign(error, { path }) : error;
 }

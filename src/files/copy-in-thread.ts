@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, constants, fdatasync, openSync, readSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { AgentError } from '../base/agent-error.ts';
-import { atPath, withPath } from '../base/file-system-error.ts';
+import { atPath, atPathSync } from '../base/file-system-error.ts';
 import type { OnBytes } from '../base/hash-file.ts';
 import type { RunJob } from '../base/threads/serve-thread-job.ts';
 import { LARGE_SYNC_STEP_BYTES } from './write-fully.ts';
@@ -43,10 +43,10 @@ async function copyInPieces(copy: ThreadCopy, onBytes: OnBytes): Promise<string 
   for (let position = 0; position < sizeBytes;) {
     for (const end = Math.min(position + LARGE_SYNC_STEP_BYTES, sizeBytes); position < end;) {
       const wanted = Math.min(PIECE_BYTES, end - position);
-      const count = onFile(source, (fd) => readSync(fd, buffer, 0, wanted, position));
+      const count = atPathSync(source.path, () => readSync(source.fd, buffer, 0, wanted, position));
       if (count === 0) throw shrunkSource(position, sizeBytes);
       // After a short write, the next piece begins with the rest.
-      const written = onFile(target, (fd) => writeSync(fd, buffer, 0, count, position));
+      const written = atPathSync(target.path, () => writeSync(target.fd, buffer, 0, count, position));
       hash?.update(buffer.subarray(0, written));
       position += written;
       onBytes(position);
@@ -69,14 +69,6 @@ function openFile(path: string, flags: number): OpenFile {
       closeSync(fd);
     },
   };
-}
-
-function onFile(file: OpenFile, call: (fd: number) => number): number {
-  try {
-    return call(file.fd);
-  } catch (error) {
-    throw withPath(error, file.path);
-  }
 }
 
 /** The error for a source that ends at `position`, before the size that it had at the start of the copy. */

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fdatasyncSync, fsyncSync, openSync, writeSync } from 'node:fs';
+import { atPathSync } from '../base/file-system-error.ts';
 
 /** One sync of gigabytes at the end would block etcd on the same disk. */
 const SYNC_INTERVAL_BYTES = 32 << 20;
@@ -38,7 +39,7 @@ export class HashedFile implements Disposable {
 
   append(bytes: Uint8Array): void {
     this.#hash.update(bytes);
-    this.#atPath(() => {
+    atPathSync(this.#path, () => {
       for (let written = 0; written < bytes.length;) {
         written += writeSync(this.#descriptor, bytes, written, bytes.length - written);
       }
@@ -50,7 +51,7 @@ export class HashedFile implements Disposable {
   /** Syncs the file if it has grown by at least this much since the last sync. */
   syncAfter(intervalBytes: number): void {
     if (this.#sizeBytes - this.#syncedBytes < intervalBytes) return;
-    this.#atPath(() => {
+    atPathSync(this.#path, () => {
       fdatasyncSync(this.#descriptor);
     });
     this.#syncedBytes = this.#sizeBytes;
@@ -58,7 +59,7 @@ export class HashedFile implements Disposable {
 
   /** Call this once, at the end. */
   finish(): HashedBytes {
-    this.#atPath(() => {
+    atPathSync(this.#path, () => {
       if (this.#isSynced) fsyncSync(this.#descriptor);
     });
     return { sizeBytes: this.#sizeBytes, sha256: this.#hash.digest('hex') };
@@ -66,14 +67,5 @@ export class HashedFile implements Disposable {
 
   [Symbol.dispose](): void {
     closeSync(this.#descriptor);
-  }
-
-  /** Node does not know the path of an open file. */
-  #atPath(work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      throw Object.assign(error as Error, { path: this.#path });
-    }
   }
 }

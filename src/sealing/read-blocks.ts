@@ -1,5 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { AgentError } from '../base/agent-error.ts';
+import { atPathSync } from '../base/file-system-error.ts';
 
 export interface BytesToRead {
   readonly path: string;
@@ -22,7 +23,9 @@ export function* readBlocks({ path, startByte = 0, endByte, blockBytes }: BytesT
     for (let position = startByte; position < endByte;) {
       const block = memory.subarray(0, endByte - position);
       for (let filledBytes = 0; filledBytes < block.length;) {
-        const bytesRead = readSync(descriptor, block, filledBytes, block.length - filledBytes, position);
+        const bytesRead = atPathSync(path, () =>
+          readSync(descriptor, block, filledBytes, block.length - filledBytes, position),
+        );
         if (bytesRead === 0) {
           throw new AgentError('FILE_UNREADABLE', `${path} has ${position} bytes, expected ${endByte}`);
         }
@@ -31,9 +34,6 @@ export function* readBlocks({ path, startByte = 0, endByte, blockBytes }: BytesT
       }
       yield block;
     }
-  } catch (error) {
-    // Node does not know the path of an open file.
-    throw error instanceof AgentError ? error : Object.assign(error as Error, { path });
   } finally {
     closeSync(descriptor);
   }
