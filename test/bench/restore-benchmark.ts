@@ -1,6 +1,5 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fetchNodeRuntime } from '../../packaging/fetch-node-runtime.ts';
 import { findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startEtcd } from '../support/etcd-process.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
@@ -9,6 +8,7 @@ import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { planHandCluster, type HandCluster } from './hand-cluster.ts';
 import { enterPageCache } from './page-cache.ts';
+import { packagedNode } from './packaged-node.ts';
 import { measurePairs, timed } from './paired-rounds.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
 import { settleDisk } from './save-benchmark.ts';
@@ -37,12 +37,11 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
   const { rounds, directory, say } = benchmark;
   const snapshot = join(directory, 'filled.db');
   await saveFilled(benchmark, snapshot);
-  const { program } = await fetchNodeRuntime(process.arch === 'arm64' ? 'arm64' : 'x64', directory);
   await using lab = await startLab({
     hosts: HOSTS,
     directory: join(directory, 'lab'),
     etcdFlags: LARGE_DATABASE_FLAGS,
-    node: program,
+    node: await packagedNode(directory),
   });
   await lab.untilHealthy();
   const { manifest } = await lab.json<{ manifest: { id: string } }>(

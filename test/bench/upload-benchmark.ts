@@ -3,7 +3,6 @@ import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { fetchNodeRuntime } from '../../packaging/fetch-node-runtime.ts';
 import { RemoteCalls } from '../../src/remote/remote-calls.ts';
 import { MOUNTED } from '../support/directory-store-fixture.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
@@ -12,6 +11,7 @@ import { bundleRemoteThread } from '../support/thread-programs.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { objectValue } from './object-values.ts';
+import { packagedNode } from './packaged-node.ts';
 import { measurePairs, timed, type Pair } from './paired-rounds.ts';
 import { totalMs, withCpuTimes } from './process-cpu.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
@@ -86,13 +86,12 @@ async function startUploadingLab(
   { settings }: S3Server,
   recipient: string,
 ): Promise<LabCluster> {
-  const { program } = await fetchNodeRuntime(process.arch === 'arm64' ? 'arm64' : 'x64', directory);
   const offsite = { s3: settings, encryptTo: [recipient], everyMinutes: 10_080 };
   const lab = await startLab({
     hosts: 1,
     directory: join(directory, 'lab'),
     etcdFlags: LARGE_DATABASE_FLAGS,
-    node: program,
+    node: await packagedNode(directory),
     overrides: () => ({ snapshots: { copies: 0, offsite } }),
   });
   await lab.untilHealthy();
