@@ -12,11 +12,17 @@ export function randomFrom(seed: number): Random {
   };
 }
 
+const ALARM = { alarm: 'NOSPACE', memberID: '7' };
+/** Random names and revisions repeat. */
+const EXPECTED_ERROR = /name already exists|revision has been compacted/;
+
 /** Changes an etcd at random: keys, leases, compactions, users, roles and alarms. */
 export async function writeAtRandom(endpoint: string, random: Random): Promise<void> {
   const call = async (path: string, body: object): Promise<Record<string, string>> => {
     const response = await fetch(`${endpoint}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
-    return (await response.json()) as Record<string, string>;
+    const result = (await response.json()) as Record<string, string>;
+    if (response.ok || EXPECTED_ERROR.test(result['message'] ?? '')) return result;
+    throw new Error(`${path}: ${JSON.stringify(result)}`);
   };
   const key = (): string => base64(`key/${random(200)}`);
   const put = (): object => {
@@ -24,7 +30,7 @@ export async function writeAtRandom(endpoint: string, random: Random): Promise<v
     return { key: key(), value: base64(String.fromCharCode(97 + random(26)).repeat(valueBytes)) };
   };
   // An alarm refuses the puts that follow.
-  await call('maintenance/alarm', { action: 'DEACTIVATE', alarm: 'NOSPACE' });
+  await call('maintenance/alarm', { action: 'DEACTIVATE', ...ALARM });
   let revision = 0;
   for (let writes = random(60); writes > 0; writes -= 1) {
     switch (random(12)) {
@@ -56,8 +62,7 @@ export async function writeAtRandom(endpoint: string, random: Random): Promise<v
       }
     }
   }
-  if (random(4) === 0)
-    await call('maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE', memberID: '7' });
+  if (random(4) === 0) await call('maintenance/alarm', { action: 'ACTIVATE', ...ALARM });
 }
 
 function base64(text: string): string {
