@@ -5,6 +5,7 @@ import { startMembers, type EtcdMember, type EtcdMembers } from '../../support/e
 import { isBuilt, pinnedReleases, programsOf } from '../../support/etcd-releases.ts';
 import { systemEtcd } from '../../matrix/provide-etcd.ts';
 import { restoreAll } from './restore-all.ts';
+import { wholeMember } from './whole-member.ts';
 
 const TIMEOUT_MS = 240_000;
 const PATIENT = { timeout: 60_000, interval: 200 };
@@ -42,6 +43,8 @@ test.skipIf(!releases.every(isBuilt) || !(await systemEtcd()).version.startsWith
       await etcdctl(first.endpoint, ['snapshot', 'save', snapshotPath]);
       await cluster.kill();
       await restoreAll(cluster, { snapshotPath, token });
+      // etcd 3.5.26 and later remove dead members at their start, and would hide them.
+      expect(Object.keys((await wholeMember(first.dataDir)).buckets['members'] ?? {})).toHaveLength(3);
       await startAll(cluster);
     }
     for (const release of releases) {
