@@ -139,8 +139,11 @@ interface StoppingMember {
   readonly clock: Clock;
 }
 
-/** A member that does not report its leader within this time stops at once. */
-const STATUS_TIMEOUT_MS = 500;
+/**
+ * A member that does not report its leader within this time stops at once. A busy leader must not miss it, and a busy
+ * follower must stop before the leader's `MAX_WAIT_MS` ends.
+ */
+const STATUS_TIMEOUT_MS = 2000;
 /** Shorter than the leadership transfer that the wait avoids. */
 const MAX_WAIT_MS = 3000;
 const PROBE_INTERVAL_MS = 50;

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
 import { connectEtcd } from '../../../src/etcd/client.ts';
@@ -66,6 +67,23 @@ test('the leader stops after the time limit if its peers keep running', async ()
   };
   await waitForPeersToStop({ etcd: client, otherPeerUrls: [other.peerUrl], clock }, signal);
   expect(other.seen.connections).toBeGreaterThan(0);
+  client.close();
+});
+
+test('a leader that responds late also waits', async () => {
+  await using etcd = await startEtcd();
+  await using other = await otherMember();
+  const client = connectEtcd({ endpoint: etcd.endpoint, requestTimeoutMs: 3000 });
+  process.kill(etcd.pid, 'SIGSTOP');
+  const waiting = waitForPeersToStop(
+    { etcd: client, otherPeerUrls: [other.peerUrl], clock: systemClock },
+    signal,
+  );
+  await sleep(600);
+  process.kill(etcd.pid, 'SIGCONT');
+  await expect.poll(() => other.seen.connections).toBeGreaterThan(0);
+  await once(other.server.close(), 'close');
+  await waiting;
   client.close();
 });
 
