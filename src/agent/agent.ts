@@ -130,11 +130,6 @@ async function open(
   const monitoring = await openMonitoring(parts, verifyStateWritable);
   opened.onClose('monitoring', () => monitoring.close());
   await notifyReady(options, verifyStateWritable, opened);
-  if (config.restore.tool !== undefined)
-    log.warn(
-      { configFile: options.configFile },
-      'restore.tool is ignored: restores need no tool. Remove this key',
-    );
   log.info({ release: base.release, configFile: options.configFile }, 'agent is ready');
   return { parts, control };
 }

@@ -119,8 +119,6 @@ test('an agent that runs what `config init` made of an etcd serves the same clus
   config['agent'] = { ...config['agent'], stateDir: join(directory.path, 'state'), controlSocket: socket };
   config['mesh'] = { ...config['mesh'], listen: `127.0.0.1:${mesh}` };
   config['monitoring'] = { listen: `127.0.0.1:${monitoring}` };
-  // Only older releases used this key.
-  config['restore'] = { tool: '/usr/bin/etcdctl' };
   await writeFile(configFile, stringify(config), { mode: 0o600 });
 
   const host: LabHost = {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { absolutePath, command, seconds } from './fields.ts';
+import { command, seconds } from './fields.ts';
 
 const HOOK_ENVIRONMENT =
   'Its environment contains LIFEBOAT_OPERATION, _PHASE, _OUTCOME, _FAILURE_CODE, _FAILURE_MESSAGE and more (see docs/operations.md).';
@@ -32,11 +32,6 @@ const onFailure = hook({
 
 export const restoreSection = z
   .strictObject({
-    tool: absolutePath()
-      .exactOptional()
-      .describe(
-        "Deprecated and ignored, because the agent restores snapshots without etcd's tools. Remove this key.",
-      ),
     prepareStallSeconds: seconds()
       .default(120)
       .describe('The test restore before a restore fails if it makes no progress for this many seconds.'),
