@@ -20,15 +20,16 @@ const FORMATS = ['test/integration/restored-member', 'test/integration/member-da
 
 /** They take minutes. `npm run test:matrix` and `npm run test:hosts` run them. */
 const LONG_CLUSTER_TESTS = `
-  clock cluster-status copies dead-members hooks login mixed-cluster never-down offline-lineage
-  offsite-faults rejoin release revision-bump rival-clusters shapes small-disk takeover
-  test-restores undo wiped-hosts wrong-settings
+  clock cluster-status copies dead-members hanging-snapshots hooks login mixed-cluster monitoring
+  mounts never-down offline-lineage offsite-faults peer-copies rejoin release reload revision-bump
+  rival-clusters shapes small-disk takeover test-restores undo wiped-hosts wrong-settings
 `;
 const LONG_TESTS = [
   ...LONG_CLUSTER_TESTS.trim()
     .split(/\s+/)
     .map((name) => `cluster/${name}`),
   'hosts/first-backup',
+  'hosts/init',
   'hosts/unit-rights',
   'hosts/wrong-unit',
   'integration/offsite/prune-copies',
@@ -92,6 +93,7 @@ async function runSuites(version: string): Promise<Row[]> {
   return [
     await runRow(version, SUITES.join(', '), everything),
     await onBuilt(NEWEST_IN_USE, 'scenes', meetingEtcd('scenes')),
+    await onBuilt(NEWEST_IN_USE, 'file formats', { args: ['run', ...FORMATS, ...projects(['integration'])] }),
   ];
 }
 
@@ -104,8 +106,6 @@ async function runBesideSuites(version: string): Promise<Row[]> {
   ];
   const restores = { args: ['run', ...RESTORES], isBesideAnother };
   for (const minor of OTHERS) rows.push(await onBuilt(minor, 'restore', restores));
-  const formats = { args: ['run', ...FORMATS, ...projects(['integration'])], isBesideAnother };
-  rows.push(await onBuilt(NEWEST_IN_USE, 'file formats', formats));
   return rows;
 }
 
