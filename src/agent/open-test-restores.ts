@@ -50,19 +50,25 @@ export function testRestoreFactory(
   testRestores: TestRestores,
   { catalog }: Pick<LocalParts, 'catalog'>,
 ): NonNullable<OperationsOptions['testRestoreOf']> {
-  return ({ snapshot, allowNewerSnapshot }) => ({
-    isDone: async () => (await catalog.get(snapshot.id)).grade === 'booted',
-    run: async (signal, onBytes) => {
-      const request = {
-        id: snapshot.id,
-        isVerified: true,
-        allowNewerSnapshot: allowNewerSnapshot === true,
-      };
-      await testRestores.runForRestore(request, signal, ({ bytes, totalBytes }) => {
-        if (bytes !== undefined && totalBytes !== undefined) onBytes(bytes, totalBytes);
-      });
-    },
-  });
+  return ({ snapshot, allowNewerSnapshot, allowUntestedEtcd = false }) => {
+    let hasPassed = false;
+    return {
+      // The grade does not show which etcd release started from the snapshot.
+      isDone: async () =>
+        allowUntestedEtcd ? hasPassed : (await catalog.get(snapshot.id)).grade === 'booted',
+      run: async (signal, onBytes) => {
+        const request = {
+          id: snapshot.id,
+          isVerified: true,
+          allowNewerSnapshot: allowNewerSnapshot === true,
+        };
+        await testRestores.runForRestore(request, signal, ({ bytes, totalBytes }) => {
+          if (bytes !== undefined && totalBytes !== undefined) onBytes(bytes, totalBytes);
+        });
+        hasPassed = true;
+      },
+    };
+  };
 }
 
 async function versionOf(etcd: Pick<EtcdClient, 'status'>, signal: AbortSignal): Promise<string | undefined> {

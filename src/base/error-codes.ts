@@ -588,7 +588,7 @@ export const ERROR_CODES = {
   GUARD_UNTESTED_ETCD: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Install a newer release of etcd-lifeboat. If there is none, check that this etcd starts from the snapshot: `lifeboat snapshot test-restore`. Then use `--allow-untested-etcd`.',
+    hint: 'Install a newer release of etcd-lifeboat. If there is none, use `--allow-untested-etcd`. A test restore then shows whether this etcd starts from the snapshot, before any member is stopped.',
   },
   GUARD_LAYOUT: {
     retryable: false,

@@ -10,9 +10,10 @@ export interface Release {
  */
 const NEWEST_TESTED = { major: 3, minor: 7 } as const;
 
-/** Reports whether a release is newer than the tested ones. */
-export function isUntested(release: Release): boolean {
-  return isAtLeast(release, NEWEST_TESTED.major, NEWEST_TESTED.minor + 1);
+/** Reports whether a version, such as `3.8.0`, is known to be newer than the tested releases. */
+export function isUntested(version = ''): boolean {
+  const release = parseRelease(version);
+  return release !== undefined && isAtLeast(release, NEWEST_TESTED.major, NEWEST_TESTED.minor + 1);
 }
 
 /** Finds the version in a text such as `etcdutl version: 3.6.14`. */

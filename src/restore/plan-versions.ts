@@ -76,16 +76,40 @@ export function refuseUntestedEtcd(
   { allowUntestedEtcd = false }: Pick<PlanInput, 'allowUntestedEtcd'>,
   facts: readonly HostVersions[],
 ): void {
-  const untested = facts.filter(({ etcdVersion = '' }) => {
-    const release = parseRelease(etcdVersion);
-    return release !== undefined && isUntested(release);
-  });
+  const untested = facts.filter(runsUntestedEtcd);
   if (allowUntestedEtcd || untested.length === 0) return;
   const hosts = untested.map(({ agent, etcdVersion }) => `${agent} (etcd ${etcdVersion ?? ''})`).join(', ');
   throw new AgentError(
     'GUARD_UNTESTED_ETCD',
     `these hosts will run an etcd that is newer than the releases tested with this agent: ${hosts}`,
     { details: { hosts: untested.map(({ agent }) => agent) } },
+  );
+}
+
+/** Whether the next start on this host runs an etcd that is newer than the tested releases. */
+export function runsUntestedEtcd({ etcdVersion }: Pick<HostFacts, 'etcdVersion'>): boolean {
+  return isUntested(etcdVersion);
+}
+
+/**
+ * Refuses if a host will run another minor release of etcd than the plan has checked, for example after a package upgrade.
+ *
+ * @throws {AgentError} `GUARD_CHANGED`
+ */
+export function requireSameRelease(
+  planned: Pick<HostFacts, 'agent' | 'etcdVersion'>,
+  now: Pick<HostFacts, 'etcdVersion'>,
+): void {
+  if (now.etcdVersion === undefined) return;
+  // The plan has warned that an unknown version may not fit the snapshot.
+  const isAccepted =
+    planned.etcdVersion === undefined
+      ? !runsUntestedEtcd(now)
+      : minorOf(planned.etcdVersion) === minorOf(now.etcdVersion);
+  if (isAccepted) return;
+  throw new AgentError(
+    'GUARD_CHANGED',
+    `${planned.agent} will run etcd ${now.etcdVersion}, but the plan was made for ${planned.etcdVersion ?? 'an unknown version'}`,
   );
 }
 

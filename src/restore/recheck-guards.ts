@@ -8,6 +8,7 @@ import type { OperationPlan, UndoDecision } from '../formats/restore-plan.ts';
 import { successorOf, type Successor } from '../history/successors.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 import { collectFacts, requireDeadHosts } from './plan-operation.ts';
+import { requireSameRelease } from './plan-versions.ts';
 import { assessSeen } from './plan/plan-restore.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import type { GuardStage } from './protocol/coordinator-state.ts';
@@ -60,6 +61,7 @@ function requireSameHosts(plan: OperationPlan, facts: readonly HostFacts[]): voi
         `${host.agent}: the data or WAL directory was reconfigured after the plan was made`,
       );
     }
+    requireSameRelease(host, now);
     const problem = now.problems[0];
     if (problem !== undefined) throw new AgentError('GUARD_CHANGED', `${host.agent}: ${problem.message}`);
   }

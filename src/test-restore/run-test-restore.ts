@@ -1,4 +1,5 @@
-import type { AgentError } from '../base/agent-error.ts';
+import { AgentError } from '../base/agent-error.ts';
+import { isUntested } from '../discovery/etcd-release.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import { WAL_BYTES } from '../wal/segments.ts';
 import { findLoginProblem } from '../snapshot/find-login-problem.ts';
@@ -133,6 +134,15 @@ async function bootAndCompare(
     const refusal = compareServed(expected, outcome.served);
     if (refusal === undefined) return outcome;
     outcome = { refusal };
+  }
+  const { version } = boot.programs.etcd;
+  if (isUntested(version)) {
+    const cause = outcome.refusal;
+    throw new AgentError(
+      'TEST_RESTORE_UNAVAILABLE',
+      `etcd ${version} is newer than the releases tested with this agent, and may need another data format. A restore with it would fail in the same way: ${cause.message}`,
+      { cause },
+    );
   }
   throw await context.catalog.markFailed(id, outcome.refusal, { ofContent: true });
 }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { chmod, readdir, writeFile } from 'node:fs/promises';
+import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { TestRestoreResult } from '../../src/formats/snapshot-results.ts';
@@ -118,4 +118,51 @@ test('what an agent that was killed in a test restore left behind is ended and r
   expect(await testRestoresOf(host)).toEqual([]);
   expect(await readdir(join(host.directory, 'state', 'snapshots'))).not.toContain('temporary-etcd');
   expect(await scene.lab.etcdPid(host)).toBe(pid);
+});
+
+test('an untested etcd is refused before the stop, and with permission it runs a test restore first', async () => {
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    configure: (config, { directory }) => ({
+      ...config,
+      etcd: { ...config['etcd'], binary: join(directory, 'installed') },
+    }),
+  });
+  const host = scene.lab.host(0);
+  const [program, started] = [join(host.directory, 'installed'), join(host.directory, 'started')];
+  const install = (...lines: string[]) =>
+    writeFile(program, ['#!/bin/sh', ...lines, `exec ${etcdBinary('etcd')} "$@"\n`].join('\n'), {
+      mode: 0o755,
+    });
+  await install();
+  await putKeys(host, 10);
+  const { id } = await save(scene, host);
+  await scene.lab.json(host, 'snapshot', 'test-restore', id);
+  const stored = join(host.directory, 'state', 'snapshots', id, 'snapshot.db');
+  const [bytes, pids] = [await readFile(stored), await etcdPids(scene)];
+  const beforeUpgrade = await plan(scene, host, '--discard-current');
+
+  const upgraded = '[ "$1" = --version ] && exec echo "etcd Version: 3.99.0"';
+  // This etcd starts only on an empty data directory.
+  await install(upgraded, 'for flag; do [ -e "${flag#--data-dir=}/member" ] && exit 1; done');
+  const { view } = await run(scene, host, beforeUpgrade);
+  expect(view).toMatchObject({ phase: 'aborted', failure: { code: 'GUARD_CHANGED' } });
+  expect(await etcdPids(scene)).toEqual(pids);
+  expect(await refused(scene, host, 'restore', 'plan', '--discard-current')).toMatchObject({
+    code: 'GUARD_UNTESTED_ETCD',
+  });
+
+  const flags = ['--discard-current', '--allow-untested-etcd'];
+  const { view: unable } = await run(scene, host, await plan(scene, host, ...flags));
+  expect(unable).toMatchObject({ phase: 'aborted', failure: { code: 'TEST_RESTORE_UNAVAILABLE' } });
+  expect(unable.failure?.message).toContain('may need another data format');
+  expect(await etcdPids(scene)).toEqual(pids);
+
+  await install(upgraded, `touch ${started}`);
+  const allowed = await plan(scene, host, ...flags);
+  expect(allowed.decided.snapshot.grade).toBe('booted');
+  expect(existsSync(started)).toBe(false);
+  expect((await run(scene, host, allowed)).view.phase).toBe('finished');
+  expect(existsSync(started)).toBe(true);
+  expect((await readFile(stored)).equals(bytes)).toBe(true);
 });

@@ -1,4 +1,4 @@
-import { isUntested, parseRelease } from '../../discovery/etcd-release.ts';
+import { isUntested } from '../../discovery/etcd-release.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
 /** Checks that the installed etcd program has the same version as the running etcd, and that its release is tested. */
@@ -28,8 +28,7 @@ export function checkBinary(
       'Restart etcd to finish its upgrade, or correct `etcd.binary`.',
     );
   }
-  const release = parseRelease(program.version);
-  if (release !== undefined && isUntested(release)) {
+  if (isUntested(program.version)) {
     return warn(
       id,
       `etcd ${program.version} is newer than the releases tested with this agent`,

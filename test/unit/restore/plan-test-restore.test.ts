@@ -4,7 +4,7 @@ import { decideTestRestore, testRestoreWarnings } from '../../../src/restore/pla
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const GIB = 2 ** 30;
-type Seen = Pick<HostFacts, 'agent' | 'etcdPath' | 'found' | 'snapshotFreeBytes'>;
+type Seen = Pick<HostFacts, 'agent' | 'etcdPath' | 'etcdVersion' | 'found' | 'snapshotFreeBytes'>;
 
 function host(agent: string, changes: Partial<Seen> = {}): Seen {
   return { agent, etcdPath: '/usr/bin/etcd', found: 'running', snapshotFreeBytes: 10 * GIB, ...changes };
@@ -52,4 +52,15 @@ test('the test restore is skipped after an earlier one or on request, and only t
   ]);
   const warned = testRestoreWarnings({ testRestore: { action: 'run', agent: 'h1' } }, hosts, chosen(['h1']));
   expect(warned).toEqual([]);
+});
+
+test('an untested etcd runs the test restore itself, even if the snapshot has passed one', () => {
+  const booted = { manifest: sampleManifest({ grade: 'booted', sizeBytes: GIB }), holders: ['h1'] };
+  const [tested, untested] = [host('h1', { etcdVersion: '3.6.1' }), host('h2', { etcdVersion: '3.8.0' })];
+  expect(decideTestRestore({}, [tested, untested], booted)).toEqual({ action: 'run', agent: 'h2' });
+  const hosts = [tested, { ...untested, snapshotFreeBytes: 0 }];
+  const testRestore = decideTestRestore({}, hosts, booted);
+  expect(testRestoreWarnings({ testRestore }, hosts, booted)).toEqual([
+    expect.stringMatching(/^No host can run a test restore: h2 needs [^;]*$/),
+  ]);
 });

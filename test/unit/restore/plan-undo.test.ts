@@ -262,6 +262,29 @@ describe('before anything is stopped', () => {
     });
   });
 
+  const running = (version: string | undefined): HostFacts[] =>
+    three.map(({ etcdVersion: _, ...host }) =>
+      version === undefined ? host : { ...host, etcdVersion: version },
+    );
+
+  test.each([
+    ['3.5.1', '3.5.2'],
+    ['3.5.1', undefined],
+    [undefined, '3.6.0'],
+  ])('a plan for etcd %s continues with etcd %s', async (planned, now) => {
+    await expect(recheck(running(now), undo(running(planned), all))).resolves.toBeUndefined();
+  });
+
+  test.each([
+    ['3.5.1', '3.6.0'],
+    ['3.5.1', '3.4.23'],
+    [undefined, '3.8.0'],
+  ])('a plan for etcd %s is refused with etcd %s', async (planned, now) => {
+    await expect(recheck(running(now), undo(running(planned), all))).rejects.toThrow(
+      `h1 will run etcd ${now}, but the plan was made for`,
+    );
+  });
+
   test('nor where a host that would keep its data has other data by now', async () => {
     const missed = hostFacts(3, { clusterId: OLD, memberId: memberOf(3, 'a').id });
     const plan = undo([hostFacts(1), hostFacts(2), missed], [aside(1), aside(2), gone(3)]);
