@@ -20,9 +20,10 @@ const FORMATS = ['test/integration/restored-member', 'test/integration/member-da
 
 /** They take minutes. `npm run test:matrix` and `npm run test:hosts` run them. */
 const LONG_CLUSTER_TESTS = `
-  clock cluster-status copies dead-members hanging-snapshots hooks login mixed-cluster monitoring
-  mounts never-down offline-lineage offsite-faults peer-copies rejoin release reload revision-bump
-  rival-clusters shapes small-disk takeover test-restores undo wiped-hosts wrong-settings
+  agent clock cluster-status copies dead-members doctor hanging-snapshots hooks joining login
+  mixed-cluster monitoring mounts never-down offline-lineage offsite-faults peer-copies proposals
+  rejoin release reload revision-bump rival-clusters shapes small-disk takeover test-restores undo
+  web-page wiped-hosts wrong-settings
 `;
 const LONG_TESTS = [
   ...LONG_CLUSTER_TESTS.trim()
@@ -30,10 +31,17 @@ const LONG_TESTS = [
     .map((name) => `cluster/${name}`),
   'hosts/first-backup',
   'hosts/init',
+  'hosts/unit-hold',
   'hosts/unit-rights',
   'hosts/wrong-unit',
+  'integration/backup/hanging-share',
+  'integration/mvcc/mutations',
+  'integration/offsite/copies',
+  'integration/offsite/keep-copy-new',
   'integration/offsite/prune-copies',
   'integration/offsite/prune-killed',
+  'integration/restore/undo-steps',
+  'integration/sealing/sealed-file',
 ].flatMap((name) => ['--exclude', `test/${name}.test.ts`]);
 
 const started = performance.now();
