@@ -140,8 +140,8 @@ interface StoppingMember {
 }
 
 /**
- * A member that does not report its leader within this time stops at once. A busy leader must not miss it, and a busy
- * follower must stop before the leader's `MAX_WAIT_MS` ends.
+ * A member that does not report its leader within this time stops at once. The time is long enough for a busy leader.
+ * It is shorter than `MAX_WAIT_MS`, so that a busy follower stops before the leader.
  */
 const STATUS_TIMEOUT_MS = 2000;
 /** Shorter than the leadership transfer that the wait avoids. */

@@ -92,7 +92,7 @@ export function runsUntestedEtcd({ etcdVersion }: Pick<HostFacts, 'etcdVersion'>
 }
 
 /**
- * Refuses if a host will run another minor release of etcd than the plan has checked, for example after a package upgrade.
+ * Refuses if the minor release of etcd on a host has changed since the plan, for example after a package upgrade.
  *
  * @throws {AgentError} `GUARD_CHANGED`
  */
@@ -101,7 +101,7 @@ export function requireSameRelease(
   now: Pick<HostFacts, 'etcdVersion'>,
 ): void {
   if (now.etcdVersion === undefined) return;
-  // The plan has warned that an unknown version may not fit the snapshot.
+  // If the plan did not know the version, the operator has confirmed a warning about that.
   const isAccepted =
     planned.etcdVersion === undefined
       ? !runsUntestedEtcd(now)

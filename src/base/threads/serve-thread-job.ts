@@ -17,7 +17,7 @@ const REPORT_INTERVAL_BYTES = 8 << 20;
 /**
  * Runs the job of a thread that `runInThread` started, and sends the result.
  *
- * @param loadOthers - Loads the jobs that need packages. The jobs in `jobs` start sooner without them.
+ * @param loadOthers - Loads more jobs. Called only if the job is not in `jobs`, because their packages load slowly.
  */
 export function serveThreadJob(jobs: Jobs, loadOthers?: () => Promise<Jobs>): void {
   const job = workerData as ThreadJob;
