@@ -1,52 +1,58 @@
-// The layers of src/. A folder may import from lower layers, never from its own layer or above.
-export const FLOORS = [
-  ['base'],
-  ['files'],
-  ['identity'],
-  ['formats', 'config', 'observe', 'procfs', 'wal'],
-  ['audit', 'etcd', 'bbolt', 'mesh', 'supervisor', 'schedule', 'remote', 'sealing'],
-  ['mvcc', 'discovery', 'invitation'],
-  ['snapshot', 'restored-member'],
-  ['history', 'member-data', 'temporary-etcd', 'offsite'],
-  ['assessment'],
-  ['backup', 'restore', 'restore-keys', 'membership'],
-  ['test-restore', 'doctor', 'install', 'release'],
-  ['http', 'page'],
-  ['agent'],
-  ['cli'],
-];
+// The layers of src/, lowest first. A folder imports only itself and earlier folders. In a folder with
+// parts, a part imports only itself and parts in earlier groups.
+export const LAYERS = {
+  base: [],
+  formats: [],
+  etcd: [['generated', 'bbolt', 'wal'], ['client', 'mvcc'], ['data-directory']],
+  host: [
+    ['procfs', 'identity', 'audit'],
+    ['config', 'supervisor'],
+    ['discovery'],
+    ['temporary-etcd', 'install'],
+  ],
+  mesh: [],
+  backup: [
+    ['schedule', 'stores', 'sealing', 'catalog'],
+    ['take', 'peers', 'offsite'],
+  ],
+  health: [['history', 'member-data'], ['assessment'], ['survey', 'doctor']],
+  recovery: [['restore', 'keys', 'start-guard', 'fence'], ['rejoin', 'test-restore'], ['release']],
+  agent: [],
+  cli: [],
+};
 
-const floorRules = FLOORS.flatMap((rooms, floor) =>
-  rooms.map((room) => {
-    const below = FLOORS.slice(0, floor).flat();
-    return {
-      name: `floor-${room}`,
-      comment: `${room}/ may import only itself and: ${below.join(', ') || 'nothing'}. Name a port and let agent/ hand it in.`,
-      severity: 'error',
-      from: { path: `^src/${room}/` },
-      to: { path: '^src/', pathNot: `^src/(${[room, ...below].join('|')})/` },
-    };
-  }),
-);
+const only = (folder, inside, allowed) => ({
+  name: `layer-${folder}`,
+  comment: `${folder}/ may import only: ${allowed.join(', ')}.`,
+  severity: 'error',
+  from: { path: `^src/${folder}/` },
+  to: { path: `^src/${inside}`, pathNot: `^src/${inside}(${allowed.join('|')})/` },
+});
+const layerRules = Object.entries(LAYERS).flatMap(([folder, groups], layer) => [
+  only(folder, '', Object.keys(LAYERS).slice(0, layer + 1)),
+  ...groups.flatMap((parts, group) =>
+    parts.map((part) => only(`${folder}/${part}`, `${folder}/`, [part, ...groups.slice(0, group).flat()])),
+  ),
+]);
 
-// One room (or file) speaks to each outside thing; everyone else asks that room.
+// Each package that speaks to the outside is imported in one place only.
 const owns = (name, packages, path) => ({
   name,
-  comment: `${packages} is used in ${path} and nowhere else. Ask that room.`,
+  comment: `${packages} is used in ${path} and nowhere else. Call the code there.`,
   severity: 'error',
   from: { path: '^src/', pathNot: path },
   to: { path: `(^|/)node_modules/(${packages})/|^(node:)?(${packages})$` },
 });
 
-// What decides: whole folders where there are some, else files. One on each line, so that two changes do not meet.
+// The files that decide, by part. A decision has no effects.
 const PURE = {
-  assessment: ['[a-z-]+'],
-  'member-data': ['last-members'],
-  snapshot: ['dates', 'keep-rules', 'ranking', 'retention'],
-  wal: ['encode-[a-z-]+', 'new-log', 'raft-snapshot', 'request-for-new-cluster', 'write-kind'],
-  bbolt: ['encode-page'],
-  history: ['ancestry', 'history-status', 'merge-generations', 'raised-revisions', 'successors'],
-  restore: [
+  'health/assessment': ['[a-z-]+'],
+  'health/member-data': ['last-members'],
+  'backup/catalog': ['dates', 'keep-rules', 'ranking', 'retention'],
+  'etcd/wal': ['encode-[a-z-]+', 'new-log', 'raft-snapshot', 'request-for-new-cluster', 'write-kind'],
+  'etcd/bbolt': ['encode-page'],
+  'health/history': ['ancestry', 'history-status', 'merge-generations', 'raised-revisions', 'successors'],
+  'recovery/restore': [
     'epochs',
     'decide-clean',
     'expected-cluster',
@@ -63,55 +69,64 @@ const PURE = {
     'protocol/[a-z-]+',
     'report/(next-commands|operation-audit)',
   ],
-  audit: ['audit-tally'],
-  offsite: ['choose-copy', 'copy-names', 'upload-time'],
-  membership: ['assess-etcd', 'decide-join', 'remaining-quorum'],
-  release: ['decide-release'],
-  'restore-keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],
-  discovery: ['command-for', 'compare-settings', 'etcd-release', 'etcd-settings', 'launch', 'unit-launch'],
-  'temporary-etcd': ['activity', 'etcd-flags'],
-  'test-restore': ['compare-served'],
-  supervisor: ['error-lines'],
-  doctor: ['checks/[a-z]+'],
+  'host/audit': ['audit-tally'],
+  'backup/offsite': ['choose-copy', 'copy-names', 'upload-time'],
+  'recovery/rejoin': ['assess-etcd', 'decide-join', 'remaining-quorum'],
+  'recovery/release': ['decide-release'],
+  'recovery/keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],
+  'host/discovery': [
+    'command-for',
+    'compare-settings',
+    'etcd-release',
+    'etcd-settings',
+    'launch',
+    'unit-launch',
+  ],
+  'host/temporary-etcd': ['activity', 'etcd-flags'],
+  'recovery/test-restore': ['compare-served'],
+  'host/supervisor': ['error-lines'],
+  'health/doctor': ['checks/[a-z]+'],
 };
 const pureFiles = Object.entries(PURE)
-  .map(([room, files]) => `${room}/(${files.join('|')})`)
+  .map(([part, files]) => `${part}/(${files.join('|')})`)
   .join('|');
 
 export default {
   forbidden: [
-    ...floorRules,
-    owns('etcd-speaks-grpc', '@grpc/[^/]+|@bufbuild/[^/]+', '^src/etcd/'),
+    ...layerRules,
+    owns('etcd-speaks-grpc', '@grpc/[^/]+|@bufbuild/[^/]+', '^src/etcd/(client|generated)/'),
     owns('mesh-speaks-websocket', 'ws', '^src/mesh/'),
     owns('processes-start-in-base', 'execa|child_process', '^src/base/'),
-    owns('remote-speaks-s3', '@aws-sdk/[^/]+|@smithy/[^/]+', '^src/remote/'),
-    owns('one-door-to-cron', 'node-cron', '^src/schedule/'),
-    owns('one-door-to-hash-wasm', 'hash-wasm', '^src/base/(bcrypt|crc32c)[.]ts$'),
-    owns('compression-in-sealing', 'minizlib', '^src/sealing/'),
-    owns('age-in-sealing', 'age-encryption', '^src/sealing/'),
+    owns('stores-speak-s3', '@aws-sdk/[^/]+|@smithy/[^/]+', '^src/backup/stores/'),
+    owns('cron-in-schedule', 'node-cron', '^src/backup/schedule/'),
+    owns('hash-wasm-in-base', 'hash-wasm', '^src/base/(bcrypt|crc32c)[.]ts$'),
+    owns('compression-in-sealing', 'minizlib', '^src/backup/sealing/'),
+    owns('age-in-sealing', 'age-encryption', '^src/backup/sealing/'),
     owns(
       'certificates-in-identity',
       '@peculiar/[^/]+|reflect-metadata',
-      '^src/identity/make-certificate[.]ts$',
+      '^src/host/identity/make-certificate[.]ts$',
     ),
-    owns('one-logger', 'pino', '^src/observe/'),
-    owns('one-metrics-library', 'prom-client', '^src/observe/'),
-    owns('schemas-in-two-rooms', 'zod', '^src/(formats|config)/'),
-    owns('yaml-is-configuration', 'yaml', '^src/config/'),
+    owns('one-logger', 'pino', '^src/base/log/'),
+    owns('one-metrics-library', 'prom-client', '^src/agent/monitoring/metrics[.]ts$'),
+    owns('schemas-in-formats-and-config', 'zod', '^src/(formats|host/config)/'),
+    owns('yaml-is-configuration', 'yaml', '^src/host/config/'),
     owns('cli-owns-commander', 'commander|@clack/prompts', '^src/cli/'),
     {
       name: 'settings-are-handed-in',
-      comment: 'Rooms take the settings they are given; only agent/ and cli/ run the loader.',
+      comment: 'Pass settings as parameters. Only agent/ and cli/ load the configuration.',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/(config|agent|cli)/|^src/main[.]ts$' },
-      to: { path: '^src/config/', dependencyTypesNot: ['type-only'] },
+      from: { path: '^src/', pathNot: '^src/(host/config|agent|cli)/|^src/main[.]ts$' },
+      to: { path: '^src/host/config/', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'assessment-decides-loss',
       comment: 'Only assessment/ computes what a restore loses. Call lossOf() there.',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/assessment/' },
-      to: { path: '^src/history/raised-revisions[.]ts$|^src/assessment/(assess-loss|newest-data)[.]ts$' },
+      from: { path: '^src/', pathNot: '^src/health/assessment/' },
+      to: {
+        path: '^src/health/history/raised-revisions[.]ts$|^src/health/assessment/(assess-loss|newest-data)[.]ts$',
+      },
     },
     {
       name: 'assessment-decides-quorum',
@@ -120,29 +135,29 @@ export default {
       from: {
         path: '^src/',
         pathNot:
-          '^src/(restore/inspect-host|membership/(serve-members|running-quorum)|agent/status|doctor/collect-etcd-facts|doctor/checks/member)[.]ts$',
+          '^src/(recovery/(restore/inspect-host|rejoin/serve-members|fence/running-quorum)|agent/status|health/doctor/(collect-etcd-facts|checks/member))[.]ts$',
       },
-      to: { path: '^src/etcd/read-quorum[.]ts$' },
+      to: { path: '^src/etcd/client/read-quorum[.]ts$' },
     },
     {
       name: 'only-its-thread-loads-the-aws-sdk',
       comment: 'The SDK would slow down the start of every command. Use RemoteCalls.',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/remote/|^src/remote-thread[.]ts$' },
-      to: { path: '^src/remote/(open-remote-store|remote-jobs|s3-[a-z]+)[.]ts$' },
+      from: { path: '^src/', pathNot: '^src/backup/stores/|^src/remote-thread[.]ts$' },
+      to: { path: '^src/backup/stores/(remote-jobs|s3-[a-z]+)[.]ts$' },
     },
     {
       name: 'http-sees-a-view',
-      comment: 'The web faces know a view that is handed in, not the rooms behind it.',
+      comment: 'The HTTP servers get their data as a parameter. They import no feature.',
       severity: 'error',
-      from: { path: '^src/http/' },
-      to: { path: '^src/', pathNot: '^src/(http|base|formats|observe)/' },
+      from: { path: '^src/agent/http/' },
+      to: { path: '^src/', pathNot: '^src/(agent/http|base|formats)/' },
     },
     {
       name: 'page-runs-in-browsers',
       comment: 'Browsers have no Node.js modules, and the page has no packages: it must stay small.',
       severity: 'error',
-      from: { path: '^src/page/' },
+      from: { path: '^src/agent/page/' },
       to: { dependencyTypes: ['core', 'npm'] },
     },
     {
@@ -155,12 +170,35 @@ export default {
       to: { dependencyTypes: ['core'], pathNot: '^(node:)?path(/posix)?$' },
     },
     {
-      name: 'inner-rooms-are-private',
-      comment:
-        'A subfolder (etcd/generated/) is private, except in base/ and formats/, which all layers share.',
+      name: 'subfolders-of-a-part-are-private',
+      comment: 'A subfolder of a part, such as recovery/restore/plan/, is private to that part.',
       severity: 'error',
-      from: { path: '^src/([^/]+)/' },
-      to: { path: '^src/[^/]+/[^/]+/', pathNot: '^src/($1|base|formats)/' },
+      from: { path: '^src/([^/]+/[^/]+)' },
+      to: {
+        path: '^src/(etcd|host|backup|health|recovery)/[^/]+/[^/]+/',
+        pathNot: '^src/($1|etcd/generated)/',
+      },
+    },
+    {
+      name: 'generated-code-is-for-the-client',
+      comment: 'Use etcd/client/.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/etcd/(client|generated)/' },
+      to: { path: '^src/etcd/generated/' },
+    },
+    {
+      name: 'mesh-internals-are-private',
+      comment: 'Links and file transfers are private to mesh/. Use Mesh.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/mesh/' },
+      to: { path: '^src/mesh/(link|files)/' },
+    },
+    {
+      name: 'page-imports-no-agent',
+      comment: 'The page runs in browsers.',
+      severity: 'error',
+      from: { path: '^src/agent/page/' },
+      to: { path: '^src/agent/', pathNot: '^src/agent/page/' },
     },
     {
       name: 'no-barrels',
@@ -199,10 +237,10 @@ export default {
     },
     {
       name: 'src-knows-no-test',
-      comment: 'The product does not import its tests.',
+      comment: 'The product does not import its tests or tools.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^test/' },
+      to: { path: '^(test|tools)/' },
     },
   ],
   options: {

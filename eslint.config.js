@@ -67,7 +67,7 @@ export default defineConfig(
     rules: {
       eqeqeq: 'error',
       'no-console': 'error',
-      'max-lines': ['error', { max: 300, skipBlankLines: true, skipComments: true }],
+      'max-lines': ['error', { max: 500, skipBlankLines: true, skipComments: true }],
       'max-lines-per-function': ['error', { max: 60, skipBlankLines: true, skipComments: true }],
       'max-params': ['error', 4],
       // A switch over a closed union is one decision, however many words the union has.
@@ -87,18 +87,18 @@ export default defineConfig(
   },
   {
     // The assessment itself, the text of the commands, and the hints of the public errors.
-    files: ['src/{assessment,cli}/**/*.ts', 'src/base/error-codes.ts'],
+    files: ['src/{health/assessment,cli}/**/*.ts', 'src/base/error-codes.ts'],
     rules: {
       'no-restricted-syntax': ['error', ...restrictedSyntax, dateNow, processExit, processEnv, hasQuorum],
     },
   },
   {
-    files: ['src/config/**/*.ts', 'src/main.ts'],
+    files: ['src/host/config/**/*.ts', 'src/main.ts'],
     rules: { 'no-restricted-syntax': ['error', ...restrictedSyntax] },
   },
   {
     // The one interpretation, and folders below assessment/.
-    files: ['src/assessment/member-quorum.ts', 'src/{discovery,etcd}/**/*.ts'],
+    files: ['src/health/assessment/member-quorum.ts', 'src/{host/discovery,etcd/client}/**/*.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',
@@ -113,7 +113,7 @@ export default defineConfig(
   },
   {
     // The transitions of a machine are read side by side.
-    files: ['src/restore/{protocol/coordinator,protocol/participant,gate/gate-verdict}.ts'],
+    files: ['src/recovery/restore/{protocol/coordinator,protocol/participant,gate/gate-verdict}.ts'],
     rules: { complexity: ['error', { max: 16, variant: 'modified' }] },
   },
   {

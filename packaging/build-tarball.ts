@@ -1,6 +1,6 @@
-import { execa } from 'execa';
 import { basename, join } from 'node:path';
-import { relativeWrapperText } from '../src/install/wrapper-text.ts';
+import { execa } from 'execa';
+import { relativeWrapperText } from '../src/host/install/install-layout.ts';
 import type { BuildFacts } from './build-deb.ts';
 import type { Processor } from './node-runtime-pins.ts';
 import { copyEntry, textEntry, writeEntries, type PackageEntry } from './package-entry.ts';

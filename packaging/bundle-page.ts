@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 
-const DIRECTORY = 'src/page';
+const DIRECTORY = 'src/agent/page';
 
 /** Two years old, and the oldest releases that still get security updates. */
 const BROWSERS = ['chrome120', 'firefox115', 'safari16'];
@@ -13,7 +13,7 @@ interface PageBundle {
   readonly sources: readonly string[];
 }
 
-/** Bundles the web page of src/page/. Fails if its code needs a module of Node.js. */
+/** Bundles the web page of src/agent/page/. Fails if its code needs a module of Node.js. */
 export async function bundlePage(root: string): Promise<PageBundle> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { wrapperText } from '../src/install/wrapper-text.ts';
+import { wrapperText } from '../src/host/install/install-layout.ts';
 import { DEBIAN_ARCHITECTURE, type Processor } from './node-runtime-pins.ts';
 import { compress, copyEntry, textEntry, type PackageEntry } from './package-entry.ts';
 import {

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import { addSnapshot } from '../assessment/timeline.ts';
 import { messageOf } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
+import { readTextIfPresent, renameDurably, writeTextDurably } from '../base/files/durable-file.ts';
+import type { Log } from '../base/log/log.ts';
 import { OneAtATime } from '../base/one-at-a-time.ts';
-import { readTextIfPresent, renameDurably, writeTextDurably } from '../files/durable-file.ts';
 import { activityRecord, type ActivityPeriod } from '../formats/timeline.ts';
-import type { Log } from '../observe/log.ts';
+import { addSnapshot } from '../health/assessment/timeline.ts';
 
 interface ActivityLogOptions {
   readonly stateDir: string;

@@ -1,41 +1,39 @@
 import { mkdir } from 'node:fs/promises';
 import { AgentError, systemCodeOf } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
-import { requireDirectorySync } from '../files/durable-file.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
-import { ShutdownStack } from './shutdown-stack.ts';
-import { openControlServer, type ControlServer } from '../http/control-server.ts';
-import { createNotifier } from '../observe/notify.ts';
+import { requireDirectorySync } from '../base/files/durable-file.ts';
 import { ActivityLog } from './activity-log.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
-import { BackgroundSaves } from './control/background-saves.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
+import { BackgroundSaves } from './control/background-saves.ts';
 import { statusHandlers, summaryMethods } from './control/cluster-handlers.ts';
 import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
-import { inviteHandler } from './control/invite-handler.ts';
-import { testRestoreHandlers } from './control/test-restore-handlers.ts';
-import { offsiteHandlers } from './control/offsite-handlers.ts';
 import { idHandlers } from './control/id-handlers.ts';
+import { inviteHandler } from './control/invite-handler.ts';
 import { memberHandlers } from './control/member-handlers.ts';
+import { offsiteHandlers } from './control/offsite-handlers.ts';
 import { openPlanStore } from './control/plan-store.ts';
-import { retentionHandlers } from './control/retention-handlers.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
-import { snapshotHandlers } from './control/snapshot-handlers.ts';
+import { retentionHandlers } from './control/retention-handlers.ts';
+import { testRestoreHandlers, snapshotHandlers } from './control/snapshot-handlers.ts';
+import { openControlServer, type ControlServer } from './http/control-server.ts';
 import { openMonitor } from './monitoring/monitor.ts';
 import { listenerState, openMonitoring } from './monitoring/open-monitoring.ts';
 import { openStateProbe } from './monitoring/state-probe.ts';
-import { openAgentList } from './peers/known-agents.ts';
+import { createNotifier } from './notify.ts';
+import { openAgentList } from './open-agent-list.ts';
 import { openCopies } from './open-copies.ts';
-import { openTestRestores } from './open-test-restores.ts';
 import { openLocalParts, type LocalParts } from './open-local-parts.ts';
 import { openMembership } from './open-membership.ts';
-import { openRestores } from './open-restores.ts';
-import { scheduleTestRestores, stopForRestores } from './scheduled-test-restores.ts';
 import { openOffsite } from './open-offsite.ts';
-import { runningWork } from './reload/running-work.ts';
+import { openRestores } from './open-restores.ts';
+import { openTestRestores } from './open-test-restores.ts';
+import { watchCluster } from './record-members.ts';
 import { scheduleSnapshots } from './scheduled-snapshots.ts';
-import { watchCluster } from './watch-cluster.ts';
+import { scheduleTestRestores, stopForRestores } from './scheduled-test-restores.ts';
+import { ShutdownStack } from './shutdown-stack.ts';
 
 /** Time limit for closing each part. The sum must stay below `TimeoutStopSec` of the unit. */
 const CLOSE_GRACE_MS = 20_000;
@@ -204,4 +202,21 @@ async function notifyReady(
     await notifier.close();
   });
   await notifier.ready();
+}
+
+type Parts = Pick<AgentParts, 'operations' | 'joins' | 'backup' | 'testRestores' | 'offsite'>;
+
+/** Names the work that a reload would interrupt. Returns `undefined` if there is none. */
+function runningWork(
+  { operations, joins, backup, testRestores, offsite }: Parts,
+  control: Pick<ControlServer, 'runningMethods'>,
+): string | undefined {
+  if (operations.active !== undefined) return `restore ${operations.active.id}`;
+  if (joins.isRunning) return 'a rejoin';
+  if (backup.isRunning) return 'a snapshot';
+  if (testRestores.isRunning) return 'a test restore';
+  if (offsite?.state.running !== undefined) return 'a copy outside of the hosts';
+  // Who follows an operation that has stopped can wait for ever.
+  const method = control.runningMethods.find((name) => name !== 'restore.watch');
+  return method === undefined ? undefined : `the request ${method}`;
 }

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { quorumOfMember } from '../assessment/member-quorum.ts';
+import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { HostFingerprint, HostSummary } from '../formats/cluster-status.ts';
 import type { AgentStatus } from '../formats/control.ts';
-import type { CopyState } from '../offsite/keep-copy-new.ts';
+import { quorumOfMember } from '../health/assessment/member-quorum.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { agentStatus } from './status.ts';
 

@@ -1,11 +1,11 @@
 import { basename } from 'node:path';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
-import type { Config } from '../config/config-schema.ts';
-import { parseEtcdConfigFile } from '../config/etcd-config-file.ts';
-import { findEtcd } from '../discovery/find-etcd.ts';
-import { passesArguments } from '../discovery/passes-arguments.ts';
-import type { JoinEtcdOptions } from '../membership/join-etcd.ts';
+import type { Config } from '../host/config/config-schema.ts';
+import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
+import { findEtcd } from '../host/discovery/find-etcd.ts';
+import { passesArguments } from '../host/discovery/passes-arguments.ts';
+import type { JoinEtcdOptions } from '../recovery/rejoin/join-etcd.ts';
 import { launchOfCommand } from './launch-of-command.ts';
 
 /**

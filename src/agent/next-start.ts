@@ -1,8 +1,8 @@
-import type { Config } from '../config/config-schema.ts';
-import { parseEtcdConfigFile } from '../config/etcd-config-file.ts';
-import type { NextStart } from '../discovery/check-next-start.ts';
-import { settingsOf } from '../discovery/etcd-settings.ts';
-import { nextEtcdOfUnit } from '../discovery/find-etcd.ts';
+import type { Config } from '../host/config/config-schema.ts';
+import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
+import type { NextStart } from '../host/discovery/check-next-start.ts';
+import { settingsOf } from '../host/discovery/etcd-settings.ts';
+import { nextEtcdOfUnit } from '../host/discovery/find-etcd.ts';
 import { launchOfCommand } from './launch-of-command.ts';
 
 /**

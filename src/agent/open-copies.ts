@@ -1,5 +1,5 @@
+import { keepFetchingCopies, newestSnapshots, type CopyOptions } from '../backup/peers/fetch-copies.ts';
 import { AgentError } from '../base/agent-error.ts';
-import { keepFetchingCopies, newestSnapshots, type CopyOptions } from '../backup/fetch-copies.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';

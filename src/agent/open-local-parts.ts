@@ -1,27 +1,30 @@
-import { AuditLog } from '../audit/audit-log.ts';
-import { createBackup, type Backup, type BackupOptions } from '../backup/take-snapshot.ts';
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { Catalog } from '../backup/catalog/catalog.ts';
+import { etcdReserveBytes, type EtcdOnDisk } from '../backup/catalog/etcd-reserve.ts';
+import { SnapshotDirectory } from '../backup/catalog/snapshot-directory.ts';
+import { VerificationQueue } from '../backup/catalog/verification-queue.ts';
+import { openVerifier } from '../backup/catalog/verifier.ts';
+import { createBackup, type Backup, type BackupOptions } from '../backup/take/take-snapshot.ts';
+import { AgentError } from '../base/agent-error.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
+import { readTextIfPresent, writeTextDurably } from '../base/files/durable-file.ts';
+import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
-import type { Ending, ShutdownStack } from './shutdown-stack.ts';
-import type { Config } from '../config/config-schema.ts';
-import { connectEtcd, type EtcdClient } from '../etcd/client.ts';
-import { HistoryStore } from '../history/history-store.ts';
-import { stopLeftoverEtcd } from '../membership/join-etcd.ts';
-import { JoinStore } from '../membership/join-store.ts';
-import type { Log } from '../observe/log.ts';
-import { processesUsing } from '../procfs/open-files.ts';
-import { memberBuilder, membershipKeeper } from '../restored-member/member-builder.ts';
-import { Catalog } from '../snapshot/catalog.ts';
-import { etcdReserveBytes, type EtcdOnDisk } from '../snapshot/etcd-reserve.ts';
-import { SnapshotDirectory } from '../snapshot/snapshot-directory.ts';
-import { VerificationQueue } from '../snapshot/verification-queue.ts';
-import { openVerifier } from '../snapshot/verifier.ts';
-import { logApplier } from '../temporary-etcd/apply-log.ts';
-import { openSupervisor } from '../supervisor/open-supervisor.ts';
-import { readJournalId } from './agent-identity.ts';
+import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
+import { memberBuilder, membershipKeeper } from '../etcd/data-directory/member-builder.ts';
+import { HistoryStore } from '../health/history/history-store.ts';
+import { AuditLog } from '../host/audit/audit-log.ts';
+import type { Config } from '../host/config/config-schema.ts';
+import { processesUsing } from '../host/procfs/open-files.ts';
+import { openSupervisor } from '../host/supervisor/open-supervisor.ts';
+import { logApplier } from '../host/temporary-etcd/apply-log.ts';
+import { stopLeftoverEtcd } from '../recovery/rejoin/join-etcd.ts';
+import { JoinStore } from '../recovery/rejoin/join-store.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { openStartGuard } from './open-start-guard.ts';
 import { etcdLaunch, etcdOptions, hookCommand, retentionSettings, supervisorOptions } from './settings.ts';
+import type { Ending, ShutdownStack } from './shutdown-stack.ts';
 
 const QUOTA_TIMEOUT_MS = 3000;
 
@@ -162,4 +165,25 @@ function etcdOnDisk({ etcd: { dataDir, walDir } }: Config, etcd: Pick<EtcdClient
 
 function directoriesOf({ etcd: { dataDir, walDir } }: Config): string[] {
   return walDir === undefined ? [dataDir] : [dataDir, walDir];
+}
+
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+
+/**
+ * Returns the id of this state directory. Creates the id at the first start. A reimaged host gets a new id, so peers do
+ * not mistake its empty journal for the journal of the old host.
+ *
+ * @throws {AgentError} `STATE_DAMAGED` if the file contains no valid id.
+ */
+async function readJournalId(stateDir: string): Promise<string> {
+  const path = join(stateDir, 'journal-id');
+  const text = await readTextIfPresent(path);
+  if (text === undefined) {
+    const newId = randomUUID();
+    await writeTextDurably(path, `${newId}\n`);
+    return newId;
+  }
+  const id = text.trim();
+  if (UUID.test(id)) return id;
+  throw new AgentError('STATE_DAMAGED', `${path} does not contain a valid id`);
 }

@@ -1,42 +1,42 @@
 import { join } from 'node:path';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
-import type { ShutdownStack } from './shutdown-stack.ts';
-import { commandsFor } from '../doctor/find-stop-cause.ts';
-import type { EtcdMember } from '../etcd/cluster.ts';
-import type { KnownMember } from '../formats/generation.ts';
-import type { MemberFacts } from '../formats/membership.ts';
-import type { PeerHandlers } from '../formats/peer-methods.ts';
-import { HistoryExchange } from '../history/exchange.ts';
-import { historyStatus } from '../history/history-status.ts';
-import { readMemberData } from '../member-data/read-member-data.ts';
-import { FenceController } from '../membership/fence-controller.ts';
-import { JoinRunner } from '../membership/join-runner.ts';
+import type { Log } from '../base/log/log.ts';
+import type { EtcdMember } from '../etcd/client/cluster.ts';
 import {
   directoriesOf,
   hasEtcdData,
   localIdentity,
   walDirOf,
   type DataDirectories,
-} from '../membership/local-identity.ts';
-import { observeEtcd } from '../membership/observe-etcd.ts';
-import { answerKnownMember } from '../membership/known-member.ts';
-import { planJoin } from '../membership/plan-join.ts';
-import { quorumOfRunningEtcd } from '../membership/running-quorum.ts';
-import { factsOfMember, memberMethods } from '../membership/serve-members.ts';
-import { settleStart } from '../membership/settle-start.ts';
-import { markChanged } from '../membership/start-guard.ts';
+} from '../etcd/data-directory/local-identity.ts';
+import type { KnownMember } from '../formats/generation.ts';
+import type { MemberFacts } from '../formats/membership.ts';
+import type { PeerHandlers } from '../formats/peer-methods.ts';
+import { commandsFor } from '../health/doctor/find-stop-cause.ts';
+import { HistoryExchange } from '../health/history/exchange.ts';
+import { historyStatus } from '../health/history/history-status.ts';
+import { readMemberData } from '../health/member-data/read-member-data.ts';
 import type { Mesh } from '../mesh/mesh.ts';
-import type { Log } from '../observe/log.ts';
-import type { Operations } from '../restore/operations.ts';
+import { FenceController } from '../recovery/fence/fence-controller.ts';
+import { quorumOfRunningEtcd } from '../recovery/fence/running-quorum.ts';
+import { JoinRunner } from '../recovery/rejoin/join-runner.ts';
+import { observeEtcd } from '../recovery/rejoin/observe-etcd.ts';
+import { planJoin } from '../recovery/rejoin/plan-join.ts';
+import { factsOfMember, memberMethods } from '../recovery/rejoin/serve-members.ts';
+import type { Operations } from '../recovery/restore/operations.ts';
+import { answerKnownMember } from '../recovery/start-guard/known-member.ts';
+import { settleStart } from '../recovery/start-guard/settle-start.ts';
+import { markChanged } from '../recovery/start-guard/start-guard.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { joinEtcdOptions } from './join-etcd-options.ts';
+import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
-import { openAgentExchange } from './peers/known-agents.ts';
 import { unitUsesConfiguredData } from './open-start-guard.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import { requireConfiguredEtcd } from './require-configured-etcd.ts';
+import type { ShutdownStack } from './shutdown-stack.ts';
 
 const CHECK_INTERVAL_MS = 15_000;
 /** Used while etcd waits for answers from other agents. */

@@ -1,11 +1,11 @@
+import { keepCopyNew, type CopyState } from '../backup/offsite/keep-copy-new.ts';
+import type { OffsiteContext } from '../backup/offsite/offsite-context.ts';
+import { throttleDuringWrites } from '../backup/offsite/throttle-during-writes.ts';
+import { RemoteCalls } from '../backup/stores/remote-calls.ts';
+import type { RemoteSettings, S3Credentials } from '../backup/stores/remote-settings.ts';
 import { AgentError } from '../base/agent-error.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
-import type { Config } from '../config/config-schema.ts';
-import { keepCopyNew, type CopyState } from '../offsite/keep-copy-new.ts';
-import type { OffsiteContext } from '../offsite/offsite-context.ts';
-import { throttleDuringWrites } from '../offsite/throttle-during-writes.ts';
-import { RemoteCalls } from '../remote/remote-calls.ts';
-import type { RemoteSettings, S3Credentials } from '../remote/remote-settings.ts';
+import type { Config } from '../host/config/config-schema.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
 import { keepPolicyOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';

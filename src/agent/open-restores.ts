@@ -1,21 +1,21 @@
+import type { Catalog } from '../backup/catalog/catalog.ts';
 import { crashPoints } from '../base/crash-point.ts';
-import type { ShutdownStack } from './shutdown-stack.ts';
-import { findDifferences } from '../discovery/find-differences.ts';
+import { findDifferences } from '../host/discovery/find-differences.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
-import { askForOutcomes } from '../restore/ask-for-outcome.ts';
-import type { OperationsOptions } from '../restore/operations-options.ts';
-import { Operations } from '../restore/operations.ts';
-import { restoreMethods } from '../restore/serve-peers.ts';
-import { sweepStaging } from '../restore/set-aside.ts';
-import type { Catalog } from '../snapshot/catalog.ts';
+import { askForOutcomes } from '../recovery/restore/ask-for-outcome.ts';
+import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
+import { Operations } from '../recovery/restore/operations.ts';
+import { restoreMethods } from '../recovery/restore/serve-peers.ts';
+import { sweepStaging } from '../recovery/restore/set-aside.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
-import { testRestoreFactory } from './open-test-restores.ts';
 import type { LocalParts } from './open-local-parts.ts';
+import { testRestoreFactory } from './open-test-restores.ts';
 import { PeerCallAudit } from './peer-call-audit.ts';
 import { PeerMethods } from './peer-methods.ts';
 import { hostIdentity, meshOptions, restoreSettings, settingsCheck } from './settings.ts';
+import type { ShutdownStack } from './shutdown-stack.ts';
 
 interface Restores {
   readonly operations: Operations;

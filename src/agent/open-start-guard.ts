@@ -1,16 +1,16 @@
 import { dirname, join } from 'node:path';
+import type { Catalog } from '../backup/catalog/catalog.ts';
 import { messageOf } from '../base/agent-error.ts';
-import { pathExists } from '../files/directories.ts';
-import type { Config } from '../config/config-schema.ts';
-import { findEtcd } from '../discovery/find-etcd.ts';
+import { pathExists } from '../base/files/directories.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
-import type { HistoryStore } from '../history/history-store.ts';
-import { EmptyStartGuard } from '../membership/empty-start-guard.ts';
-import { isChanged, reasonNotToStart } from '../membership/start-guard.ts';
-import { StartMarks } from '../membership/start-marks.ts';
-import { realPathOf } from '../procfs/files-below.ts';
-import type { Catalog } from '../snapshot/catalog.ts';
-import type { Supervisor } from '../supervisor/supervisor.ts';
+import type { HistoryStore } from '../health/history/history-store.ts';
+import type { Config } from '../host/config/config-schema.ts';
+import { findEtcd } from '../host/discovery/find-etcd.ts';
+import { realPathOf } from '../host/procfs/files-below.ts';
+import type { Supervisor } from '../host/supervisor/supervisor.ts';
+import { EmptyStartGuard } from '../recovery/start-guard/empty-start-guard.ts';
+import { isChanged, reasonNotToStart } from '../recovery/start-guard/start-guard.ts';
+import { StartMarks } from '../recovery/start-guard/start-marks.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { settingsCheck } from './settings.ts';
 

@@ -1,11 +1,11 @@
-import type { ShutdownStack } from './shutdown-stack.ts';
-import { TestRestores } from '../test-restore/test-restores.ts';
-import type { EtcdClient } from '../etcd/client.ts';
-import { memberBuilder } from '../restored-member/member-builder.ts';
-import type { OperationsOptions } from '../restore/operations-options.ts';
+import type { EtcdClient } from '../etcd/client/client.ts';
+import { memberBuilder } from '../etcd/data-directory/member-builder.ts';
+import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
+import { TestRestores } from '../recovery/test-restore/test-restores.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { hostIdentity, loginSettings } from './settings.ts';
+import type { ShutdownStack } from './shutdown-stack.ts';
 
 /** Time limit for reading the version of the running member. */
 const VERSION_TIMEOUT_MS = 5000;

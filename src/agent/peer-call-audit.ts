@@ -1,6 +1,6 @@
-import type { AuditLog } from '../audit/audit-log.ts';
 import type { Clock } from '../base/clock.ts';
 import type { PeerMethod } from '../formats/peer-methods.ts';
+import type { AuditLog } from '../host/audit/audit-log.ts';
 
 /**
  * The calls that read data or change something. The calls of a restore are not here: the events of the operation record

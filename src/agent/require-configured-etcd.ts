@@ -1,8 +1,8 @@
 import { AgentError } from '../base/agent-error.ts';
-import type { Config } from '../config/config-schema.ts';
-import { findDifferences } from '../discovery/find-differences.ts';
-import { localIdentity } from '../membership/local-identity.ts';
-import { factsOfMember } from '../membership/serve-members.ts';
+import { localIdentity } from '../etcd/data-directory/local-identity.ts';
+import type { Config } from '../host/config/config-schema.ts';
+import { findDifferences } from '../host/discovery/find-differences.ts';
+import { factsOfMember } from '../recovery/rejoin/serve-members.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { settingsCheck } from './settings.ts';
 

@@ -1,14 +1,13 @@
 import { systemClock } from '../base/clock.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
-import { takeEnvironment } from '../config/environment.ts';
+import { sleepUnlessAborted } from '../base/time-limit.ts';
+import { takeEnvironment } from '../host/config/environment.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { startAgent, type Agent } from './agent.ts';
-import { sleepUnlessAborted } from '../mesh/time-limit.ts';
 import { keepYoungGenerationSmall, disableIncrementalMarking } from './garbage-collection.ts';
 import { ConfigInForce } from './reload/config-in-force.ts';
-import { ReloadRequests } from './reload/reload-requests.ts';
 
-export interface RunAgentOptions {
+interface RunAgentOptions {
   readonly configFile: string;
   readonly threadProgram: ThreadProgram;
   /** See `RemoteCalls`. */
@@ -92,5 +91,41 @@ async function startAgain(
     if (surroundings.signal.aborted) throw error;
     old.log.error({ err: error }, 'the agent cannot start with the new configuration; the old settings stay');
     return { agent: await start(surroundings, old, true), settings: old };
+  }
+}
+
+/** Requests to apply a changed configuration. Requests that arrive before `next` count as one. */
+class ReloadRequests {
+  readonly #signal: AbortSignal;
+  #isWaiting = false;
+  #wake = (): void => undefined;
+
+  /** @param signal - Aborted when the agent must stop. */
+  constructor(signal: AbortSignal) {
+    this.#signal = signal;
+    signal.addEventListener('abort', () => {
+      this.#wake();
+    });
+  }
+
+  /** Whether a request waits, or the agent must stop. */
+  get isInterrupted(): boolean {
+    return this.#isWaiting || this.#signal.aborted;
+  }
+
+  readonly add = (): void => {
+    this.#isWaiting = true;
+    this.#wake();
+  };
+
+  /** Waits for a request. Returns false if the agent must stop. */
+  async next(): Promise<boolean> {
+    if (!this.isInterrupted) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+    this.#isWaiting = false;
+    return !this.#signal.aborted;
   }
 }

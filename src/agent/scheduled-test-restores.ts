@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { startSchedule, type Schedule } from '../schedule/start-schedule.ts';
+import { startSchedule, type Schedule } from '../backup/schedule/start-schedule.ts';
 import type { AgentParts } from './agent-parts.ts';
 
 type Parts = Pick<AgentParts, 'config' | 'catalog' | 'testRestores' | 'operations' | 'clock' | 'log'>;

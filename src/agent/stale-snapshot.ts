@@ -1,5 +1,5 @@
-import type { Config } from '../config/config-schema.ts';
-import type { Schedule } from '../schedule/start-schedule.ts';
+import type { Schedule } from '../backup/schedule/start-schedule.ts';
+import type { Config } from '../host/config/config-schema.ts';
 
 /** The maximum age of the newest verified snapshot, in seconds. `undefined` if no snapshots are expected. */
 export function staleAfterSeconds(

@@ -1,13 +1,13 @@
-import { fenceStatusOf } from '../assessment/describe-fence.ts';
+import type { Catalog } from '../backup/catalog/catalog.ts';
+import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import { asAgentError, messageOf } from '../base/agent-error.ts';
 import { freeSpaceBytes } from '../base/free-space.ts';
-import { stopCauseText } from '../doctor/find-stop-cause.ts';
-import { readQuorum } from '../etcd/read-quorum.ts';
-import { readSnapshotAhead } from '../doctor/read-snapshot-ahead.ts';
+import { readQuorum } from '../etcd/client/read-quorum.ts';
 import type { AgentStatus } from '../formats/control.ts';
-import type { Schedule } from '../schedule/start-schedule.ts';
-import type { Catalog } from '../snapshot/catalog.ts';
-import type { EtcdState } from '../supervisor/supervisor.ts';
+import { fenceStatusOf } from '../health/assessment/describe-fence.ts';
+import { stopCauseText } from '../health/doctor/find-stop-cause.ts';
+import { readSnapshotAhead } from '../health/doctor/read-snapshot-ahead.ts';
+import type { EtcdState } from '../host/supervisor/supervisor.ts';
 import type { AgentParts } from './agent-parts.ts';
 
 /** Collects the output of `lifeboat status`. A part that cannot be read is reported as a problem. */

@@ -1,6 +1,8 @@
 import * as z from 'zod';
-import { MAX_LIST_CHARS } from '../identity/known-agents.ts';
 import { agentName, isoTime, sha256Hex } from './identifiers.ts';
+
+/** For 32 agents with 8 certificates each. */
+export const MAX_LIST_CHARS = 256 * 1024;
 
 /** The body of `POST /v1/join`. The certificate of the new host is that of its TLS connection. */
 export const newHostRequest = z.strictObject({

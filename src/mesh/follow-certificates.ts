@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.ts';
-import type { Log } from '../observe/log.ts';
+import type { Log } from '../base/log/log.ts';
+import { sleepUnlessAborted } from '../base/time-limit.ts';
 import type { MeshTls } from './mesh-options.ts';
-import { sleepUnlessAborted } from './time-limit.ts';
 import { readTlsMaterial, sameMaterial, type TlsMaterial } from './tls-material.ts';
 
 interface FollowOptions {

@@ -1,6 +1,6 @@
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
-import type { Log } from '../observe/log.ts';
+import type { Log } from '../base/log/log.ts';
 import type { Link } from './link/link.ts';
 
 /** The state of the connection to one peer. */

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log/log.ts';
 import type { NewHostRequest } from '../formats/new-host.ts';
-import type { Log } from '../observe/log.ts';
 
 export interface MeshPeer {
   /** The agent name of the peer. With TLS, a DNS name in its certificate. */

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { PeerCertificate } from 'node:tls';
-import { fingerprintOf } from '../identity/known-agents.ts';
+import { fingerprintOf } from '../host/identity/known-agents.ts';
 import type { MeshPeer } from './mesh-options.ts';
 
 /**

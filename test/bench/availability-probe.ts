@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, type ClientHttp2Session } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connectEtcd, type EtcdClient } from '../../src/etcd/client.ts';
-import { probeUrls } from '../../src/restore/gate/probe-urls.ts';
+import { connectEtcd, type EtcdClient } from '../../src/etcd/client/client.ts';
+import { probeUrls } from '../../src/recovery/restore/gate/probe-urls.ts';
 
 const READ_INTERVAL_MS = 20;
 /** etcd opens its port before it loads its data, so this interval does not delay the first read. */

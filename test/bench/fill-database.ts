@@ -1,6 +1,6 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { connectEtcd } from '../../src/etcd/client.ts';
+import { connectEtcd } from '../../src/etcd/client/client.ts';
 
 const WRITERS = 64;
 /** Of one transaction: etcd takes at most 128 operations and 1.5 MiB. */

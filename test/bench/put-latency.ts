@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connectEtcd } from '../../src/etcd/client.ts';
+import { connectEtcd } from '../../src/etcd/client/client.ts';
 
 const PUT_EACH_MS = 5;
 const VALUE = 'x'.repeat(256);

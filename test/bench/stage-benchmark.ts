@@ -1,7 +1,7 @@
 import { copyFile, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { memberBuilder } from '../../src/restored-member/member-builder.ts';
+import { memberBuilder } from '../../src/etcd/data-directory/member-builder.ts';
 import { etcdBinary, findEtcdBinary } from '../support/etcd-binaries.ts';
 import { startEtcd } from '../support/etcd-process.ts';
 import { bundledThread } from '../support/thread-programs.ts';

@@ -3,7 +3,7 @@ import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { RemoteCalls } from '../../src/remote/remote-calls.ts';
+import { RemoteCalls } from '../../src/backup/stores/remote-calls.ts';
 import { MOUNTED } from '../support/directory-store-fixture.ts';
 import { startLab, type LabCluster } from '../support/lab-cluster.ts';
 import { startS3Server, whyNoS3Server, type S3Server } from '../support/s3-server.ts';

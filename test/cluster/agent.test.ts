@@ -1,8 +1,8 @@
-import { execa } from 'execa';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { connectEtcd, type EtcdClient } from '../../src/etcd/client.ts';
+import { connectEtcd, type EtcdClient } from '../../src/etcd/client/client.ts';
 import { fillEtcd } from '../support/fill-etcd.ts';
 import { LIFEBOAT, type LabHost } from '../support/lab-cluster.ts';
 import { openHealthyScene, PATIENT, putKeys, save, type Scene } from './restore-scene.ts';

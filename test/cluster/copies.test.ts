@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../src/base/agent-error.ts';
-import { openPageFile } from '../../src/bbolt/page-file.ts';
+import { openPageFile } from '../../src/etcd/bbolt/page-file.ts';
+import { readKeyspaceFacts } from '../../src/etcd/mvcc/keyspace-facts.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
-import { readKeyspaceFacts } from '../../src/mvcc/keyspace-facts.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { restoreSnapshot, startRestored } from '../support/restore-snapshot.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';

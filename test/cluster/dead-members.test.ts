@@ -1,8 +1,8 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { readWal } from '../../src/etcd/wal/read-wal.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { readWal } from '../../src/wal/read-wal.ts';
 import { etcdctl } from '../support/etcd-process.ts';
 import { replayWholeLog } from '../support/replay-whole-log.ts';
 import { writeUntilKilled } from '../support/write-load.ts';

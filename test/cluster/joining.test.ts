@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { doctorReport } from '../../src/formats/doctor-report.ts';
-import { createIdentity } from '../../src/identity/create-identity.ts';
-import { joinCluster } from '../../src/invitation/join-cluster.ts';
+import { createIdentity } from '../../src/host/identity/create-identity.ts';
+import { joinCluster } from '../../src/mesh/invitation/join-cluster.ts';
 import { freePorts } from '../support/free-port.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { openHealthyScene, PATIENT, plan, run, save, threeOf, type Scene } from './restore-scene.ts';

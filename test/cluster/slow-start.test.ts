@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { workOf } from '../../src/procfs/process-work.ts';
+import { workOf } from '../../src/host/procfs/process-work.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
 import { etcdThatMayFail, flags } from './obstacles.ts';
 import {

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { connectEtcd } from '../../src/etcd/client.ts';
+import { connectEtcd } from '../../src/etcd/client/client.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
 import type { LabOptions } from '../support/lab-cluster.ts';
 import { putInTransactions } from '../support/put-many.ts';

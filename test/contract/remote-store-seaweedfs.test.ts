@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll } from 'vitest';
+import { S3Store } from '../../src/backup/stores/s3-store.ts';
 import { systemClock } from '../../src/base/clock.ts';
-import { S3Store } from '../../src/remote/s3-store.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
 import { startSeaweedfs, whyNoSeaweedfs } from '../support/seaweedfs.ts';
 import { describeRemoteStore } from './remote-store-contract.ts';

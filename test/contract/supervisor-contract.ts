@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
-import { processesUsing } from '../../src/procfs/open-files.ts';
-import type { Supervisor } from '../../src/supervisor/supervisor.ts';
+import { processesUsing } from '../../src/host/procfs/open-files.ts';
+import type { Supervisor } from '../../src/host/supervisor/supervisor.ts';
 import {
   etcdCommand,
   NEVER,

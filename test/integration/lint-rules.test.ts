@@ -22,9 +22,9 @@ test('only the assessment recommends commands that change members or data, and i
     `export const next = (id: string): string => \`lifeboat restore undo \${id}\`;`,
   ];
   for (const text of recommendations) {
-    expect(await forbiddenIn(text, 'src/doctor/checks/data.ts')).toHaveLength(1);
-    expect(await forbiddenIn(text, 'src/assessment/commands.ts')).toEqual([]);
+    expect(await forbiddenIn(text, 'src/health/doctor/checks/data.ts')).toHaveLength(1);
+    expect(await forbiddenIn(text, 'src/health/assessment/commands.ts')).toEqual([]);
   }
-  expect(await forbiddenIn(QUORUM, 'src/doctor/checks/data.ts')).toHaveLength(1);
-  expect(await forbiddenIn(QUORUM, 'src/assessment/member-quorum.ts')).toEqual([]);
+  expect(await forbiddenIn(QUORUM, 'src/health/doctor/checks/data.ts')).toHaveLength(1);
+  expect(await forbiddenIn(QUORUM, 'src/health/assessment/member-quorum.ts')).toEqual([]);
 });

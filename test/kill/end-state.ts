@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { auditPath } from '../../src/audit/audit-files.ts';
-import { readLine } from '../../src/audit/audit-line.ts';
 import { auditEvent } from '../../src/formats/audit-record.ts';
+import { auditPath } from '../../src/host/audit/audit-files.ts';
+import { readLine } from '../../src/host/audit/audit-line.ts';
 import { flags } from '../cluster/obstacles.ts';
 import { processesNaming, type LabHost } from '../support/lab-cluster.ts';
+import { until } from '../support/until.ts';
 import { contentsAt, putOne } from './cluster-keys.ts';
 import type { LaneScene, SceneKind } from './kill-lane.ts';
-import { until } from '../support/until.ts';
 
 /** Data from before the restore that must still exist afterwards. */
 export interface Before {

@@ -1,6 +1,6 @@
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { isClosed, isEnded, isEnding } from '../../src/restore/phases.ts';
-import { nextCommands } from '../../src/restore/report/next-commands.ts';
+import { isClosed, isEnded, isEnding } from '../../src/recovery/restore/phases.ts';
+import { nextCommands } from '../../src/recovery/restore/report/next-commands.ts';
 import { Breach } from './accidents.ts';
 import { request, resume, rollBack, takeOver } from './operator-acts.ts';
 import { breachAtEnd } from './restore-invariants.ts';

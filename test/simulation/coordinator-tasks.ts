@@ -1,11 +1,14 @@
 import { majorityOf } from '../../src/base/majority.ts';
 import type { GateFacts } from '../../src/formats/restore-messages.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { compareEpochs } from '../../src/restore/epochs.ts';
-import { expectedRevision } from '../../src/restore/expected-cluster.ts';
-import { expectedIdentity, type ExpectedIdentity } from '../../src/restore/gate/expected-identity.ts';
-import { evaluateWrites, evaluateGate } from '../../src/restore/gate/gate-verdict.ts';
-import { servedHosts } from '../../src/restore/protocol/coordinator-state.ts';
+import { compareEpochs } from '../../src/recovery/restore/epochs.ts';
+import { expectedRevision } from '../../src/recovery/restore/expected-cluster.ts';
+import {
+  expectedIdentity,
+  type ExpectedIdentity,
+} from '../../src/recovery/restore/gate/expected-identity.ts';
+import { evaluateWrites, evaluateGate } from '../../src/recovery/restore/gate/gate-verdict.ts';
+import { servedHosts } from '../../src/recovery/restore/protocol/coordinator-state.ts';
 import { GATE_TIMEOUT_MS, type RestoreWorld } from './restore-world.ts';
 import type { SimulatedCoordinator } from './simulated-coordinator.ts';
 import type { SimulatedHost } from './simulated-host.ts';

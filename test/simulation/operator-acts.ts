@@ -1,6 +1,6 @@
 import type { TakeoverOrder } from '../../src/formats/restore-journal.ts';
 import type { OperatorRequest } from '../../src/formats/restore-messages.ts';
-import { isEnded } from '../../src/restore/phases.ts';
+import { isEnded } from '../../src/recovery/restore/phases.ts';
 import { CallFailed } from './accidents.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import type { RestoreWorld } from './restore-world.ts';

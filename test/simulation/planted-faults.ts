@@ -1,8 +1,11 @@
 import type { ParticipantReport } from '../../src/formats/restore-messages.ts';
-import { chooseSnapshot, type Candidate } from '../../src/restore/plan/choose-snapshot.ts';
-import type { CoordinatorEvent, CoordinatorState } from '../../src/restore/protocol/coordinator-state.ts';
-import { transitionCoordinator } from '../../src/restore/protocol/coordinator.ts';
-import { transitionParticipant } from '../../src/restore/protocol/participant.ts';
+import { chooseSnapshot, type Candidate } from '../../src/recovery/restore/plan/choose-snapshot.ts';
+import type {
+  CoordinatorEvent,
+  CoordinatorState,
+} from '../../src/recovery/restore/protocol/coordinator-state.ts';
+import { transitionCoordinator } from '../../src/recovery/restore/protocol/coordinator.ts';
+import { transitionParticipant } from '../../src/recovery/restore/protocol/participant.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import { REAL_RULES, type Rules } from './rules.ts';
 

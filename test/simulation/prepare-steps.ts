@@ -1,5 +1,5 @@
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { isPlannedFile } from '../../src/restore/plan/choose-snapshot.ts';
+import { isPlannedFile } from '../../src/recovery/restore/plan/choose-snapshot.ts';
 import { CallFailed } from './accidents.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
 import { stepOn, type Signal, type SimulatedStep, type StepContext } from './simulated-step.ts';

@@ -1,6 +1,6 @@
 import { majorityOf } from '../../src/base/majority.ts';
 import type { BallotDecision, BallotSlot, ParticipantPhase } from '../../src/formats/restore-journal.ts';
-import { isClosed } from '../../src/restore/phases.ts';
+import { isClosed } from '../../src/recovery/restore/phases.ts';
 import type { RestoreWorld } from './restore-world.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import type { SimulatedMachine } from './simulated-machine.ts';

@@ -1,7 +1,7 @@
 import type { OperationPhase } from '../../src/formats/restore-journal.ts';
 import type { FoundState, RestorePlan } from '../../src/formats/restore-plan.ts';
-import { compareEpochs } from '../../src/restore/epochs.ts';
-import type { CoordinatorState } from '../../src/restore/protocol/coordinator-state.ts';
+import { compareEpochs } from '../../src/recovery/restore/epochs.ts';
+import type { CoordinatorState } from '../../src/recovery/restore/protocol/coordinator-state.ts';
 import { Breach, CallFailed } from './accidents.ts';
 import { runTask } from './coordinator-tasks.ts';
 import type { FaultKind } from './fault-kinds.ts';

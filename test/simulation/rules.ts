@@ -1,6 +1,6 @@
-import { chooseSnapshot } from '../../src/restore/plan/choose-snapshot.ts';
-import { transitionCoordinator } from '../../src/restore/protocol/coordinator.ts';
-import { transitionParticipant } from '../../src/restore/protocol/participant.ts';
+import { chooseSnapshot } from '../../src/recovery/restore/plan/choose-snapshot.ts';
+import { transitionCoordinator } from '../../src/recovery/restore/protocol/coordinator.ts';
+import { transitionParticipant } from '../../src/recovery/restore/protocol/participant.ts';
 
 /**
  * The code under test: the state machines, and the guarantees of their runners. A planted fault

@@ -1,19 +1,19 @@
 import type { Epoch, JournalEntry, TakeoverOrder } from '../../src/formats/restore-journal.ts';
 import type { KnownOutcome, OperatorRequest, ParticipantReport } from '../../src/formats/restore-messages.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { compareEpochs } from '../../src/restore/epochs.ts';
-import { participantEntries } from '../../src/restore/journal/journal-entries.ts';
-import { foldJournal } from '../../src/restore/journal/replay-journal.ts';
-import { isClosed } from '../../src/restore/phases.ts';
+import { compareEpochs } from '../../src/recovery/restore/epochs.ts';
+import { participantEntries } from '../../src/recovery/restore/journal/journal-entries.ts';
+import { foldJournal } from '../../src/recovery/restore/journal/replay-journal.ts';
+import { isClosed } from '../../src/recovery/restore/phases.ts';
 import {
   isOver,
   openCoordinator,
   openTakeover,
   type CoordinatorState,
-} from '../../src/restore/protocol/coordinator-state.ts';
-import { isTurnToTakeOver, chooseFollowUp } from '../../src/restore/protocol/learn-outcome.ts';
-import { refusalOf } from '../../src/restore/protocol/operator-requests.ts';
-import { openLateParticipant, openParticipant } from '../../src/restore/protocol/participant.ts';
+} from '../../src/recovery/restore/protocol/coordinator-state.ts';
+import { isTurnToTakeOver, chooseFollowUp } from '../../src/recovery/restore/protocol/learn-outcome.ts';
+import { refusalOf } from '../../src/recovery/restore/protocol/operator-requests.ts';
+import { openLateParticipant, openParticipant } from '../../src/recovery/restore/protocol/participant.ts';
 import { CallFailed } from './accidents.ts';
 import type { Request } from './messages.ts';
 import type { SnapshotPlace } from './prepare-steps.ts';

@@ -1,6 +1,6 @@
 import type { JournalEntry } from '../../src/formats/restore-journal.ts';
 import type { ParticipantReport } from '../../src/formats/restore-messages.ts';
-import { coordinatorEntries } from '../../src/restore/journal/journal-entries.ts';
+import { coordinatorEntries } from '../../src/recovery/restore/journal/journal-entries.ts';
 import {
   follows,
   goalFor,
@@ -8,7 +8,7 @@ import {
   type CoordinatorEffect,
   type CoordinatorEvent,
   type CoordinatorState,
-} from '../../src/restore/protocol/coordinator-state.ts';
+} from '../../src/recovery/restore/protocol/coordinator-state.ts';
 import { CallFailed } from './accidents.ts';
 import type { Answer, Request } from './messages.ts';
 import type { Rules } from './rules.ts';

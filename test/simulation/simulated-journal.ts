@@ -1,5 +1,5 @@
 import type { JournalEntry } from '../../src/formats/restore-journal.ts';
-import { lineOf, parseLines } from '../../src/restore/journal/journal-lines.ts';
+import { lineOf, parseLines } from '../../src/recovery/restore/journal/journal-lines.ts';
 import { Breach, CallFailed, HostDown } from './accidents.ts';
 
 /** A crash or error during the next append. */

@@ -1,13 +1,13 @@
 import type { Epoch, JournalEntry } from '../../src/formats/restore-journal.ts';
-import { compareEpochs } from '../../src/restore/epochs.ts';
-import { participantEntries } from '../../src/restore/journal/journal-entries.ts';
-import type { WorkingPhase } from '../../src/restore/phases.ts';
+import { compareEpochs } from '../../src/recovery/restore/epochs.ts';
+import { participantEntries } from '../../src/recovery/restore/journal/journal-entries.ts';
+import type { WorkingPhase } from '../../src/recovery/restore/phases.ts';
 import type {
   ParticipantEvent,
   ParticipantTransition,
   ParticipantState,
-} from '../../src/restore/protocol/participant.ts';
-import { STARTED_ON_NEW_DATA, stepKey, type StepKey } from '../../src/restore/step-names.ts';
+} from '../../src/recovery/restore/protocol/participant.ts';
+import { STARTED_ON_NEW_DATA, stepKey, type StepKey } from '../../src/recovery/restore/step-names.ts';
 import { Breach, CallFailed } from './accidents.ts';
 import type { SnapshotPlace } from './prepare-steps.ts';
 import type { Rules } from './rules.ts';

@@ -1,10 +1,10 @@
+import { withVerification } from '../../src/backup/catalog/grade.ts';
+import type { FileVerification } from '../../src/backup/catalog/verifier.ts';
+import { checkStoredFile } from '../../src/backup/catalog/verify-file.ts';
 import { AgentError } from '../../src/base/agent-error.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
-import { isPlannedFile } from '../../src/restore/plan/choose-snapshot.ts';
-import { withVerification } from '../../src/snapshot/grade.ts';
-import type { FileVerification } from '../../src/snapshot/verifier.ts';
-import { checkStoredFile } from '../../src/snapshot/verify-file.ts';
+import { isPlannedFile } from '../../src/recovery/restore/plan/choose-snapshot.ts';
 import { CallFailed } from './accidents.ts';
 
 /** The content of a file. The SHA-256 stands for the bytes. */

@@ -1,6 +1,8 @@
-import type { WorkingPhase } from '../../src/restore/phases.ts';
-import { STEP } from '../../src/restore/step-names.ts';
+import type { WorkingPhase } from '../../src/recovery/restore/phases.ts';
+import { STEP } from '../../src/recovery/restore/step-names.ts';
 import { CallFailed } from './accidents.ts';
+import { prepareSteps } from './prepare-steps.ts';
+import type { SimulatedMachine } from './simulated-machine.ts';
 import {
   requireStopped,
   stepOn,
@@ -10,8 +12,6 @@ import {
   type SimulatedStep,
   type StepContext,
 } from './simulated-step.ts';
-import type { SimulatedMachine } from './simulated-machine.ts';
-import { prepareSteps } from './prepare-steps.ts';
 import { commitSteps, rollbackSteps } from './swap-steps.ts';
 
 /** Returns the steps of a phase, with the same names, order and checks as in `restore/steps/`. */

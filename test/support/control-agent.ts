@@ -1,9 +1,8 @@
 import { join } from 'node:path';
-import type { ControlMethod } from '../../src/formats/control.ts';
-import { CONTROL_METHODS } from '../../src/formats/control.ts';
-import type { ControlHandlers } from '../../src/http/control-handlers.ts';
-import { openControlServer, type ControlServer } from '../../src/http/control-server.ts';
-import type { Log, LogFields } from '../../src/observe/log.ts';
+import type { ControlHandlers } from '../../src/agent/http/control-handlers.ts';
+import { openControlServer, type ControlServer } from '../../src/agent/http/control-server.ts';
+import type { Log, LogFields } from '../../src/base/log/log.ts';
+import { type ControlMethod, CONTROL_METHODS } from '../../src/formats/control.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 export interface ControlAgent extends AsyncDisposable {

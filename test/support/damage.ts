@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { findBucket, rootBucket } from '../../src/bbolt/bucket.ts';
-import { leaves } from '../../src/bbolt/cursor.ts';
-import { openPageFile } from '../../src/bbolt/page-file.ts';
-import { parseKeyValue } from '../../src/mvcc/key-value.ts';
+import { findBucket, rootBucket } from '../../src/etcd/bbolt/bucket.ts';
+import { leaves } from '../../src/etcd/bbolt/cursor.ts';
+import { openPageFile } from '../../src/etcd/bbolt/page-file.ts';
+import { parseKeyValue } from '../../src/etcd/mvcc/key-value.ts';
 
 /**
  * The offset of the first child's page ID in a branch page: after the page header, key offset and

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { format } from 'prettier';
+import { METRICS, type MetricDefinition } from '../../src/agent/monitoring/metric-definitions.ts';
 import { ERROR_CODES, isErrorCode, type ErrorCode } from '../../src/base/error-codes.ts';
-import { METRICS, type MetricDefinition } from '../../src/observe/metric-definitions.ts';
 import { configKeys, type ConfigKey } from './config-keys.ts';
 
 const ROOT = new URL('../../', import.meta.url);
@@ -81,7 +81,7 @@ The configuration is one YAML file: \`/etc/etcd-lifeboat/config.yaml\`, or the f
 - \`lifeboat config check\` reports all problems at once, with line and column. It never prints a value that could be a secret.
 - The agent reads the file at its start and never writes it.
 
-Generated from the schemas in \`src/config/\` by \`npm run docs\`.
+Generated from the schemas in \`src/host/config/\` by \`npm run docs\`.
 
 ${parts.join('\n')}`;
 }
@@ -100,7 +100,7 @@ stable: a name never changes and never gets another meaning. New metrics can be 
 Times are Unix timestamps. To get an age, subtract the metric from \`time()\`. Most counters start at 0 when the agent starts.
 Counters described as "over restarts" are read from the record that their description names.
 
-Generated from \`src/observe/metric-definitions.ts\` by \`npm run docs\`.
+Generated from \`src/agent/monitoring/metric-definitions.ts\` by \`npm run docs\`.
 
 | metric | type | unit | labels | meaning |
 |---|---|---|---|---|

@@ -1,7 +1,7 @@
-import { execa, ExecaError } from 'execa';
 import { mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { renameDurably, syncDirectory } from '../../src/files/durable-file.ts';
+import { execa, ExecaError } from 'execa';
+import { renameDurably, syncDirectory } from '../../src/base/files/durable-file.ts';
 import { ETCD_PROGRAMS, isBuilt, pinnedReleases, programsOf, type EtcdRelease } from './etcd-releases.ts';
 
 // `npm run etcd:build [-- 3.5 3.6 3.7]` builds newer releases than Debian's from etcd's published

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EtcdClient } from '../../src/etcd/client.ts';
+import type { EtcdClient } from '../../src/etcd/client/client.ts';
 
 const VALUE_BYTES = 64 * 1024;
 const AT_A_TIME = 16;

@@ -7,7 +7,7 @@ import { execa } from 'execa';
 import { stringify } from 'yaml';
 import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
-import { commandLineOf } from '../../src/procfs/open-files.ts';
+import { commandLineOf } from '../../src/host/procfs/open-files.ts';
 import type { CertificateFiles } from './certificates.ts';
 import { etcdBinary } from './etcd-binaries.ts';
 import { etcdctl } from './etcd-process.ts';

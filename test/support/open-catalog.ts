@@ -1,9 +1,9 @@
 import { join } from 'node:path';
+import { Catalog } from '../../src/backup/catalog/catalog.ts';
+import { SnapshotDirectory } from '../../src/backup/catalog/snapshot-directory.ts';
 import { systemClock } from '../../src/base/clock.ts';
-import { Catalog } from '../../src/snapshot/catalog.ts';
-import { SnapshotDirectory } from '../../src/snapshot/snapshot-directory.ts';
-import { testVerifier } from './thread-programs.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
+import { testVerifier } from './thread-programs.ts';
 
 /** Opens an empty catalog for `host-a`, and a scratch directory. Disposing removes both. */
 export async function openTestCatalog({ keep = 24, clock = systemClock } = {}): Promise<

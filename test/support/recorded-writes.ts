@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EtcdClient } from '../../src/etcd/client.ts';
+import type { EtcdClient } from '../../src/etcd/client/client.ts';
 
 const KEYS = 128;
 const VALUE_BYTES = 48 << 10;

@@ -1,7 +1,7 @@
-import { execa } from 'execa';
 import { mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { renameDurably, syncDirectory } from '../../src/files/durable-file.ts';
+import { execa } from 'execa';
+import { renameDurably, syncDirectory } from '../../src/base/files/durable-file.ts';
 import { isS3ServerBuilt, pinnedS3Server } from './s3-server-release.ts';
 
 // `npm run s3:build` builds the S3 server of the tests, versitygw, from its published Go module into the

@@ -1,10 +1,10 @@
-import { PutBucketPolicyCommand, S3Client } from '@aws-sdk/client-s3';
-import { execa } from 'execa';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { S3Settings } from '../../src/remote/remote-settings.ts';
+import { PutBucketPolicyCommand, S3Client } from '@aws-sdk/client-s3';
+import { execa } from 'execa';
+import type { S3Settings } from '../../src/backup/stores/remote-settings.ts';
 import type { CertificateFiles } from './certificates.ts';
 import { freePorts } from './free-port.ts';
 import { isS3ServerBuilt, pinnedS3Server } from './s3-server-release.ts';

@@ -1,7 +1,7 @@
 import { readdir, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
+import { S3Store } from '../../src/backup/stores/s3-store.ts';
 import { systemClock } from '../../src/base/clock.ts';
-import { S3Store } from '../../src/remote/s3-store.ts';
 import type { RemoteStoreFixture } from '../contract/remote-store-contract.ts';
 import { startS3Server, type S3Server } from './s3-server.ts';
 

@@ -1,10 +1,14 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { vi } from 'vitest';
+import {
+  startSchedule,
+  type Schedule,
+  type ScheduleOptions,
+} from '../../src/backup/schedule/start-schedule.ts';
 import type { Clock } from '../../src/base/clock.ts';
+import type { Log } from '../../src/base/log/log.ts';
 import { parseScheduleRecord, type ScheduleRecord } from '../../src/formats/schedule-record.ts';
-import type { Log } from '../../src/observe/log.ts';
-import { startSchedule, type Schedule, type ScheduleOptions } from '../../src/schedule/start-schedule.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 const TIMEOUT_MS = 10_000;

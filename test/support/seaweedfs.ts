@@ -1,11 +1,11 @@
-import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import { execa } from 'execa';
 import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { renameDurably } from '../../src/files/durable-file.ts';
-import type { S3Settings } from '../../src/remote/remote-settings.ts';
+import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
+import { execa } from 'execa';
+import type { S3Settings } from '../../src/backup/stores/remote-settings.ts';
+import { renameDurably } from '../../src/base/files/durable-file.ts';
 import { cacheRoot } from './etcd-releases.ts';
 import { freePorts } from './free-port.ts';
 import { temporaryDirectory } from './temporary-directory.ts';

@@ -1,4 +1,4 @@
-import type { Log } from '../../src/observe/log.ts';
+import type { Log } from '../../src/base/log/log.ts';
 
 /** A log for tests that do not check log messages. */
 export const silentLog: Log = {

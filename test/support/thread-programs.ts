@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { bundleThread } from '../../packaging/bundle-agent.ts';
+import { openVerifier } from '../../src/backup/catalog/verifier.ts';
 import type { ThreadProgram } from '../../src/base/threads/run-in-thread.ts';
-import { openVerifier } from '../../src/snapshot/verifier.ts';
 
 /**
  * Returns a thread program from TypeScript source. Starts slowly, because tsx compiles it in each

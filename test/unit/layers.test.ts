@@ -2,23 +2,31 @@ import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 
 const ROOT = new URL('../../', import.meta.url);
-const { FLOORS } = (await import(new URL('.dependency-cruiser.js', ROOT).href)) as {
-  FLOORS: readonly (readonly string[])[];
+const { LAYERS } = (await import(new URL('.dependency-cruiser.js', ROOT).href)) as {
+  LAYERS: Record<string, string[][]>;
 };
 
-test('the floors that are enforced are those of the plan in docs/architecture.md', async () => {
-  const plan = await readFile(new URL('docs/architecture.md', ROOT), 'utf8');
-  const rows = [...plan.matchAll(/^\| (\d+) +\| `([a-z-]+)\/` +\|/gm)];
-  const planned = FLOORS.map((_, floor) =>
-    rows.filter(([, number]) => Number(number) === floor).map(([, , room]) => room ?? ''),
-  );
-  expect(rows.length).toBe(FLOORS.flat().length);
-  expect(planned.map((rooms) => rooms.toSorted())).toEqual(FLOORS.map((rooms) => rooms.toSorted()));
+async function foldersIn(path: string): Promise<string[]> {
+  const entries = await readdir(new URL(path, ROOT), { withFileTypes: true });
+  return entries
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => name)
+    .toSorted();
+}
+
+test('docs/architecture.md lists the folders in the order that is enforced', async () => {
+  const page = await readFile(new URL('docs/architecture.md', ROOT), 'utf8');
+  const listed = [...page.matchAll(/^\| `([a-z]+)\/` +\|/gm)].map(([, folder]) => folder);
+  expect(listed).toEqual(Object.keys(LAYERS).toReversed());
 });
 
-test('every room stands on a floor', async () => {
-  const entries = await readdir(new URL('src/', ROOT), { withFileTypes: true });
-  const rooms = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-  expect(rooms).toContain('base');
-  expect(rooms.filter((room) => !FLOORS.flat().includes(room))).toEqual([]);
+test('every folder of src has a layer', async () => {
+  expect(await foldersIn('src/')).toEqual(Object.keys(LAYERS).toSorted());
 });
+
+test.each(Object.entries(LAYERS).filter(([, groups]) => groups.length > 0))(
+  'every part of %s has a place in the order',
+  async (folder, groups) => {
+    expect(await foldersIn(`src/${folder}/`)).toEqual(groups.flat().toSorted());
+  },
+);

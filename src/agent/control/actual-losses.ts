@@ -1,6 +1,6 @@
 import type { OperationView } from '../../formats/operation-view.ts';
 import { isUndo, type OperationPlan, type RestorePlan } from '../../formats/restore-plan.ts';
-import { measureActualLoss, type ActualLoss } from '../../restore/actual-loss.ts';
+import { measureActualLoss, type ActualLoss } from '../../recovery/restore/actual-loss.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { memoize } from '../monitoring/memoize.ts';
 

@@ -1,8 +1,8 @@
-import type { SkippedResult, TakenResult } from '../../backup/take-snapshot.ts';
+import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { SaveResult } from '../../formats/snapshot-results.ts';
-import type { ControlContext } from '../../http/control-handlers.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import type { ControlContext } from '../http/control-handlers.ts';
 import { saveResult, trackSnapshot } from './snapshot-handlers.ts';
 
 type Parts = Pick<AgentParts, 'backup' | 'catalog' | 'underWay' | 'activity' | 'tally' | 'log'>;

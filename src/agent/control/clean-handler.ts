@@ -1,11 +1,11 @@
-import { quorumOfMember } from '../../assessment/member-quorum.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { ControlParams, ControlResult } from '../../formats/control.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
-import { decideClean, type CleanChoice, type SetAside } from '../../restore/decide-clean.ts';
-import { findSetAside, removeSetAside } from '../../restore/set-aside.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { decideClean, type CleanChoice, type SetAside } from '../../recovery/restore/decide-clean.ts';
+import { findSetAside, removeSetAside } from '../../recovery/restore/set-aside.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 import { agentStatus } from '../status.ts';
 
 type Input = ControlParams<'restore.clean'>;

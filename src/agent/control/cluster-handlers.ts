@@ -1,12 +1,12 @@
-import { mostInformed, newestOperation, withOwnCommands } from '../../assessment/current-operation.ts';
-import { summarizeCluster, withOperation } from '../../assessment/summarize-cluster.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PeerHandlers, PeerResult } from '../../formats/peer-methods.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
-import { collectFacts } from '../../restore/plan-operation.ts';
+import { mostInformed, newestOperation, withOwnCommands } from '../../health/assessment/current-operation.ts';
+import { summarizeCluster, withOperation } from '../../health/assessment/summarize-cluster.ts';
+import { collectFacts } from '../../health/survey/collect-facts.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { fingerprintHost, summarizeHost } from '../host-summary.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { Fingerprints } from '../monitoring/cluster-watch.ts';
 import { agentStatus } from '../status.ts';
 import { withActualLoss, withActualLosses } from './actual-losses.ts';

@@ -1,11 +1,11 @@
 import { asAgentError, messageOf } from '../../base/agent-error.ts';
-import type { Environment } from '../../config/environment.ts';
-import { examineHost } from '../../doctor/examine-host.ts';
-import type { DoctorContext } from '../../doctor/context.ts';
 import { reportOf, type HostReport } from '../../formats/doctor-report.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
+import type { DoctorContext } from '../../health/doctor/context.ts';
+import { examineHost } from '../../health/doctor/examine-host.ts';
+import type { Environment } from '../../host/config/environment.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { configReaders } from '../config-readers.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 import { requireConfiguredEtcd } from '../require-configured-etcd.ts';
 import { staleAfterSeconds } from '../stale-snapshot.ts';
 

@@ -1,10 +1,10 @@
-import { fenceStatusOf } from '../../assessment/describe-fence.ts';
-import { askForSnapshots } from '../../backup/fetch-copies.ts';
+import { listCopies } from '../../backup/offsite/list-copies.ts';
+import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import type { IdKind } from '../../formats/control.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
-import { listCopies } from '../../offsite/list-copies.ts';
-import { findSetAside } from '../../restore/set-aside.ts';
+import { fenceStatusOf } from '../../health/assessment/describe-fence.ts';
+import { findSetAside } from '../../recovery/restore/set-aside.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 
 /** Handles `ids.list`, so that operators can shorten IDs and shells can complete them. */
 export function idHandlers(parts: AgentParts): Pick<ControlHandlers, 'ids.list'> {

@@ -1,7 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
-import { hasProcess } from '../../supervisor/supervisor.ts';
+import { hasProcess } from '../../host/supervisor/supervisor.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 
 type MemberMethod = Extract<keyof ControlHandlers, `member.${string}`>;
 

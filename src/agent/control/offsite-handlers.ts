@@ -1,15 +1,15 @@
+import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
+import { listCopies, type OffsiteCopy } from '../../backup/offsite/list-copies.ts';
+import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
+import { pruneCopies, type PrunedCopy } from '../../backup/offsite/prune-copies.ts';
+import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
-import { fetchCopy } from '../../offsite/fetch-copy.ts';
-import { listCopies, type OffsiteCopy } from '../../offsite/list-copies.ts';
-import type { OffsiteContext } from '../../offsite/offsite-context.ts';
-import { pinCopy, unpinCopy } from '../../offsite/pin-copy.ts';
-import { pruneCopies, type PrunedCopy } from '../../offsite/prune-copies.ts';
-import { pushCopy } from '../../offsite/push-copy.ts';
 import type { AgentParts, Offsite } from '../agent-parts.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 
 export type OffsiteMethod = keyof typeof OFFSITE_METHODS;
 

@@ -1,9 +1,9 @@
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import { readTextIfPresent, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
 import { formatDuration } from '../../base/units.ts';
-import { readTextIfPresent, removeDurably, writeTextDurably } from '../../files/durable-file.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import { operationPlan, type OperationPlan } from '../../formats/restore-plan.ts';
 

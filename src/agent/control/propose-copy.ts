@@ -1,10 +1,10 @@
+import { isVerified } from '../../backup/catalog/grade.ts';
+import { isTrusted, listCopies } from '../../backup/offsite/list-copies.ts';
+import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isTrusted, listCopies } from '../../offsite/list-copies.ts';
-import type { OffsiteContext } from '../../offsite/offsite-context.ts';
-import { proposalText } from '../../restore/plan-operation.ts';
-import { isVerified } from '../../snapshot/grade.ts';
+import { proposalText } from '../../recovery/restore/plan-operation.ts';
 import type { Offsite } from '../agent-parts.ts';
 
 /** A store that does not respond must not hold up a restore. */

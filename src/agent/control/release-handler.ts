@@ -1,10 +1,10 @@
-import { REJOIN_COMMAND } from '../../assessment/commands.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
-import type { ControlHandlers } from '../../http/control-handlers.ts';
-import { HostReleases } from '../../release/release-host.ts';
-import { commandsAfterRelease } from '../../assessment/commands-after-release.ts';
+import { commandsAfterRelease } from '../../health/assessment/commands-after-restore.ts';
+import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
+import { HostReleases } from '../../recovery/release/release-host.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
 
 /** Handles `lifeboat restore release`. */
 export function releaseHandler(parts: AgentParts): Pick<ControlHandlers, 'restore.release'> {

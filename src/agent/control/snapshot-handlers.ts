@@ -1,13 +1,14 @@
-import { findNewerElsewhere } from '../../backup/choose-copy.ts';
-import { askForSnapshots } from '../../backup/fetch-copies.ts';
-import type { SkippedResult, TakenResult } from '../../backup/take-snapshot.ts';
-import { asAgentError } from '../../base/agent-error.ts';
+import { findNewerElsewhere } from '../../backup/peers/choose-copy.ts';
+import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
+import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
+import { asAgentError, AgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { ControlResult, Progress } from '../../formats/control.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { SaveResult } from '../../formats/snapshot-results.ts';
-import type { ControlContext, ControlHandlers } from '../../http/control-handlers.ts';
+import type { SaveResult, TestRestoreResult } from '../../formats/snapshot-results.ts';
+import type { TestRestoreReport } from '../../recovery/test-restore/run-test-restore.ts';
 import type { AgentParts } from '../agent-parts.ts';
+import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import type { OffsiteMethod } from './offsite-handlers.ts';
 
 type SnapshotMethod = Exclude<
@@ -196,5 +197,33 @@ export function saveResult(
             ? { ok: true }
             : { ok: false, failure: { code: postSnapshot.error.code, message: postSnapshot.error.message } },
         }),
+  };
+}
+
+/** Handles `lifeboat snapshot test-restore`. */
+export function testRestoreHandlers(parts: AgentParts): Pick<ControlHandlers, 'snapshot.test-restore'> {
+  const { testRestores, operations } = parts;
+  return {
+    'snapshot.test-restore': async ({ id }, { signal, onProgress }) => {
+      const { boundBy } = operations;
+      if (boundBy !== undefined)
+        throw new AgentError('OPERATION_IN_PROGRESS', `restore ${boundBy} is running on this host`);
+      return resultOf(await testRestores.run({ id }, signal, onProgress));
+    },
+  };
+}
+
+function resultOf({
+  manifest,
+  etcdVersion,
+  booted,
+  durationMs,
+  loginProblem,
+}: TestRestoreReport): TestRestoreResult {
+  const { revision, keyCount, hash } = booted.served;
+  const served = { revision, keyCount, hash };
+  return {
+    ...{ manifest, etcdVersion, served, readFrom: booted.readFrom, durationMs },
+    ...(loginProblem === undefined ? {} : { warnings: [`${loginProblem.message}. ${loginProblem.hint}`] }),
   };
 }

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
-import type { Config } from '../../config/config-schema.ts';
+import type { Config } from '../../host/config/config-schema.ts';
 
 /** The expiry time of a configured certificate file, or why it cannot be read. */
 export interface CertificateExpiry {

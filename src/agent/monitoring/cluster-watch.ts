@@ -1,13 +1,13 @@
-import { isOver } from '../../assessment/current-operation.ts';
-import { offsiteText, withOperation } from '../../assessment/summarize-cluster.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { Failure } from '../../formats/identifiers.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
-import type { Subscribe } from '../../http/event-stream.ts';
-import { sleepUnlessAborted } from '../../mesh/time-limit.ts';
-import type { Log } from '../../observe/log.ts';
-import { pageStatus } from './page-status.ts';
+import { isOver } from '../../health/assessment/current-operation.ts';
+import { offsiteText, withOperation } from '../../health/assessment/summarize-cluster.ts';
+import type { Subscribe } from '../http/event-stream.ts';
 
 const INTERVAL_MS = 5000;
 /** While a restore runs. */
@@ -143,4 +143,34 @@ export class ClusterWatch {
     this.#latest = JSON.stringify(pageStatus(status));
     for (const viewer of this.#viewers) viewer(this.#latest);
   }
+}
+
+/**
+ * Returns what the web page may show to everyone who can open it. Messages about a failed restore contain lines of etcd's
+ * log, and these can contain keys.
+ */
+export function pageStatus({ operation, ...status }: ClusterStatus): ClusterStatus {
+  if (operation === undefined) return status;
+  const message = operation.failure?.message;
+  return {
+    ...status,
+    operation: withoutMessages(operation),
+    // The next step for a stuck operation repeats its failure.
+    proposals: status.proposals.map((proposal) =>
+      message === undefined ? proposal : { ...proposal, what: proposal.what.replaceAll(`: ${message}`, '') },
+    ),
+  };
+}
+
+function withoutMessages({ hooks: _hooks, failure, hosts, ...operation }: OperationView): OperationView {
+  return {
+    ...operation,
+    ...codeOf(failure),
+    hosts: hosts.map(({ failure: own, ...host }) => ({ ...host, ...codeOf(own) })),
+    gate: [],
+  };
+}
+
+function codeOf(failure: Failure | undefined): { readonly failure?: Failure } {
+  return failure === undefined ? {} : { failure: { code: failure.code, message: '' } };
 }

@@ -1,7 +1,7 @@
-import { quorumOfMember } from '../../assessment/member-quorum.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { operationPhase } from '../../formats/restore-journal.ts';
-import { sample, type Sample } from '../../observe/metrics.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { sample, type Sample } from './metrics.ts';
 import type { MonitorFacts } from './monitor-facts.ts';
 
 const RUN_OUTCOMES = ['done', 'skipped', 'failed', 'interrupted'] as const;

@@ -1,9 +1,9 @@
-import type { AuditState } from '../../audit/audit-log.ts';
-import type { AuditCounts } from '../../audit/audit-tally.ts';
 import type { FileSystemSpace } from '../../base/free-space.ts';
 import type { AgentStatus, Check } from '../../formats/control.ts';
 import type { DoctorCheck } from '../../formats/doctor-report.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import type { AuditState } from '../../host/audit/audit-log.ts';
+import type { AuditCounts } from '../../host/audit/audit-tally.ts';
 import type { CertificateExpiry } from './certificate-expiry.ts';
 
 /** Facts for the metrics that `lifeboat status` does not contain. */

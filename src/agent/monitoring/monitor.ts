@@ -1,7 +1,7 @@
 import { fileSystemSpace } from '../../base/free-space.ts';
 import { withinTime } from '../../base/within-time.ts';
-import { findEarlyProblems } from '../../doctor/early-checks.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import { findEarlyProblems } from '../../health/doctor/early-checks.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { testRestoreStaleAfterSeconds, staleAfterSeconds } from '../stale-snapshot.ts';
 import { readCertificateExpiries } from './certificate-expiry.ts';

@@ -1,19 +1,19 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { sleepUnlessAborted, withTimeLimit } from '../../base/time-limit.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { Check } from '../../formats/control.ts';
-import type { MonitoringView } from '../../http/monitoring-request.ts';
-import { readPageFiles } from '../../http/page-files.ts';
-import { openMonitoringServer, type MonitoringServer } from '../../http/monitoring-server.ts';
-import { sleepUnlessAborted, withTimeLimit } from '../../mesh/time-limit.ts';
-import { METRICS_CONTENT_TYPE, renderMetrics } from '../../observe/metrics.ts';
-import { processSamples } from '../../observe/process-samples.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { readClusterStatus, readFingerprints, readOperation } from '../control/cluster-handlers.ts';
+import type { MonitoringView } from '../http/monitoring-request.ts';
+import { openMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
+import { readPageFiles } from '../http/page-files.ts';
 import { agentStatus } from '../status.ts';
 import { ClusterWatch } from './cluster-watch.ts';
 import { memoize } from './memoize.ts';
 import { metricSamples } from './metric-samples.ts';
+import { METRICS_CONTENT_TYPE, renderMetrics } from './metrics.ts';
 import type { ListenerState } from './monitor-facts.ts';
+import { processSamples } from './process-samples.ts';
 
 /** Less than the default scrape timeout of Prometheus, 10 seconds. */
 const STATUS_TIMEOUT_MS = 8000;

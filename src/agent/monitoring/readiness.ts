@@ -1,7 +1,7 @@
-import { fenceText } from '../../assessment/describe-fence.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatDuration } from '../../base/units.ts';
 import type { AgentStatus, Check } from '../../formats/control.ts';
+import { fenceText } from '../../health/assessment/describe-fence.ts';
 import type { CertificateExpiry } from './certificate-expiry.ts';
 
 /** The input of the checks. The functions run concurrently and throw if their check fails. */

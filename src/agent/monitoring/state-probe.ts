@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { writeTextDurably } from '../../files/durable-file.ts';
+import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { withinTime } from '../../base/within-time.ts';
 import { memoize } from './memoize.ts';
 

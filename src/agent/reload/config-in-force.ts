@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import { validateCron } from '../../backup/schedule/validate-cron.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { Config } from '../../config/config-schema.ts';
-import { loadConfig } from '../../config/load-config.ts';
-import { createLogger } from '../../observe/logger.ts';
-import { validateCron } from '../../schedule/validate-cron.ts';
+import { createLogger } from '../../base/log/logger.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { loadConfig } from '../../host/config/load-config.ts';
 
 /** A configuration as the agent read it, with the log that it configures. */
 export interface ReadConfig {

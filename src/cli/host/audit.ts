@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { findAuditFiles } from '../../audit/audit-files.ts';
-import { ChainCheck } from '../../audit/chain-check.ts';
-import { readAudit, readAuditHead } from '../../audit/read-audit.ts';
-import { verifyAudit, type AuditVerdict } from '../../audit/verify-audit.ts';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import type { AuditRecord, AuditHead } from '../../formats/audit-record.ts';
 import { sha256Hex } from '../../formats/identifiers.ts';
+import { findAuditFiles } from '../../host/audit/audit-files.ts';
+import { ChainCheck } from '../../host/audit/chain-check.ts';
+import { readAudit, readAuditHead } from '../../host/audit/read-audit.ts';
+import { verifyAudit, type AuditVerdict } from '../../host/audit/verify-audit.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import { readConfig } from '../read-config.ts';

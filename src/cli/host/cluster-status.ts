@@ -1,6 +1,6 @@
-import { describeHosts, type HostDescription } from '../../assessment/describe-cluster.ts';
-import { fillTimeline } from '../../assessment/timeline.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
+import { fillTimeline } from '../../health/assessment/timeline.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatTable, indent } from '../terminal/table.ts';
 

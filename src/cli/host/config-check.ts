@@ -1,8 +1,8 @@
-import { uncheckedSettings } from '../../config/command-checks.ts';
-import type { Config } from '../../config/config-schema.ts';
-import { loadConfig } from '../../config/load-config.ts';
-import { readEtcdFile } from '../../config/read-etcd-file.ts';
-import { validateCron } from '../../schedule/validate-cron.ts';
+import { validateCron } from '../../backup/schedule/validate-cron.ts';
+import { uncheckedSettings } from '../../host/config/command-checks.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { loadConfig } from '../../host/config/load-config.ts';
+import { readEtcdFile } from '../../host/config/read-etcd-file.ts';
 import type { Session } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 

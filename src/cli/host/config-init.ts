@@ -1,15 +1,20 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { runCommand } from '../../base/run-command.ts';
-import type { ConfigDraft } from '../../config/config-draft.ts';
-import { draftText } from '../../config/draft-text.ts';
-import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
-import { parseConfig } from '../../config/load-config.ts';
-import { draftConfig, otherMembers, type DraftContext, type Member } from '../../discovery/draft-config.ts';
-import { readServerCertificate } from '../../discovery/draft-tls.ts';
-import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../discovery/find-etcd.ts';
-import { identityFiles } from '../../identity/own-identity.ts';
-import { connectEtcd } from '../../etcd/client.ts';
-import { readMembers } from '../../etcd/cluster-reads.ts';
+import { connectEtcd } from '../../etcd/client/client.ts';
+import { readMembers } from '../../etcd/client/cluster-reads.ts';
+import type { ConfigDraft } from '../../host/config/config-draft.ts';
+import { draftText } from '../../host/config/draft-text.ts';
+import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
+import { parseConfig } from '../../host/config/load-config.ts';
+import {
+  draftConfig,
+  otherMembers,
+  type DraftContext,
+  type Member,
+} from '../../host/discovery/draft-config.ts';
+import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
+import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { identityFiles } from '../../host/identity/own-identity.ts';
 
 export interface ConfigInitInput extends Pick<
   DraftContext,

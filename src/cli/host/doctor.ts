@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import type { LookWithoutAgent } from '../../agent/examine-without-agent.ts';
 import { asAgentError, type AgentError } from '../../base/agent-error.ts';
-import { takeEnvironment } from '../../config/environment.ts';
-import type { Config } from '../../config/config-schema.ts';
 import {
   reportOf,
   type DoctorReport,
   type HostReport,
   type CheckStatus,
 } from '../../formats/doctor-report.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { takeEnvironment } from '../../host/config/environment.ts';
 import { readConfig } from '../read-config.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';

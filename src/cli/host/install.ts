@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { asAgentError } from '../../base/agent-error.ts';
-import { namesIn, pathExists } from '../../files/directories.ts';
+import { namesIn, pathExists } from '../../base/files/directories.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
-import { checkInstall, carryOutInstall, type AgentOutcome } from '../../install/install.ts';
-import { planInstall, type InstallPlan } from '../../install/plan-install.ts';
-import { readDistribution } from '../../install/read-distribution.ts';
-import { carryOutUninstall, checkUninstall } from '../../install/uninstall.ts';
+import { checkInstall, carryOutInstall, type AgentOutcome } from '../../host/install/install.ts';
+import { planInstall, type InstallPlan } from '../../host/install/plan-install.ts';
+import { readDistribution } from '../../host/install/read-distribution.ts';
+import { carryOutUninstall, checkUninstall } from '../../host/install/uninstall.ts';
 import { callAgent } from '../control-client.ts';
 import type { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';

@@ -1,26 +1,26 @@
 import type { Command } from 'commander';
-import { quorumOfMember } from '../../assessment/member-quorum.ts';
-import {
-  SNAPSHOT_AHEAD_COMMAND,
-  snapshotAheadText,
-  type SnapshotAhead,
-} from '../../assessment/find-snapshot-ahead.ts';
+import { damagedSnapshotsText } from '../../backup/catalog/damaged-snapshots.ts';
+import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/dates.ts';
 import { formatAge } from '../../base/age.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
-import { damagedSnapshotsText } from '../../snapshot/damaged-snapshots.ts';
-import { FUTURE_DATES_HINT, futureDatesText } from '../../snapshot/dates.ts';
+import {
+  SNAPSHOT_AHEAD_COMMAND,
+  snapshotAheadText,
+  type SnapshotAhead,
+} from '../../health/assessment/find-snapshot-ahead.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { operationBlock } from '../restore/operation-block.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { clusterStatusText, nextText } from './cluster-status.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import { paintFor, type Paint } from '../terminal/colour.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatSnapshotAge, formatTime } from '../terminal/times.ts';
+import { clusterStatusText, nextText } from './cluster-status.ts';
 
 const CLUSTER_TIMEOUT_MS = 5000;
 /** Each update costs every host about 100 ms of CPU time. */

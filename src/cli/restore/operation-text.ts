@@ -1,7 +1,7 @@
-import { lossText } from '../../assessment/loss-text.ts';
 import { ERROR_CODES } from '../../base/error-codes.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import { lossText } from '../../health/assessment/loss-text.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, indent, lineWithText } from '../terminal/table.ts';
 import { operationBlock } from './operation-block.ts';

@@ -1,6 +1,5 @@
-import { lossNumber } from '../../assessment/loss-text.ts';
-import { formatBytes, formatCount } from '../../base/units.ts';
 import { shownHash } from '../../base/shown-hash.ts';
+import { formatBytes, formatCount } from '../../base/units.ts';
 import {
   isUndo,
   type OperationPlan,
@@ -8,10 +7,11 @@ import {
   type RestorePlan,
   type PlanHost,
 } from '../../formats/restore-plan.ts';
-import { layoutOf } from '../../restore/layout.ts';
+import { lossNumber } from '../../health/assessment/loss-text.ts';
+import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
-import { formatFields, indent, formatTable } from '../terminal/table.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
+import { formatFields, indent, formatTable } from '../terminal/table.ts';
 import { formatTaken, formatTime } from '../terminal/times.ts';
 import { lostKeysLines } from './lost-keys-text.ts';
 import { deadHost, section, toleranceText, warningLines } from './plan-sections.ts';

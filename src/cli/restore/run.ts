@@ -1,18 +1,22 @@
 import type { Command } from 'commander';
+import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { planHashBeginning } from '../../formats/plan-hash.ts';
-import type { OperationPlan, UndoPlan } from '../../formats/restore-plan.ts';
+import { type OperationPlan, type UndoPlan, isUndo } from '../../formats/restore-plan.ts';
+import { lossNumber } from '../../health/assessment/loss-text.ts';
+import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { confirmPlan } from '../terminal/confirm.ts';
+import { confirmPlan, type Consequences } from '../terminal/confirm.ts';
+import { hostsText } from '../terminal/hosts-text.ts';
 import { isInteractive } from '../terminal/terminal.ts';
 import { addCleanCommand } from './clean.ts';
 import { addOperationCommands } from './control.ts';
-import { addReleaseCommand } from './release.ts';
 import { followOperation } from './follow-operation.ts';
-import { consequencesOfPlan } from './plan-consequences.ts';
+import { shortLostKeysText } from './lost-keys-text.ts';
 import { givenPlanFlags, planRequestOf, type PlanOptions } from './plan-request.ts';
 import { planNextStep, planText } from './plan-text.ts';
+import { addReleaseCommand } from './release.ts';
 
 type RunOptions = PlanOptions & { readonly confirm?: string };
 type ShowOptions = PlanOptions & { readonly undo?: string };
@@ -143,4 +147,23 @@ async function confirmAndRun(session: Session, plan: OperationPlan): Promise<num
   session.print(plan, planText);
   await confirmPlan(session, plan.hash, consequencesOfPlan(plan, session.surroundings.clock.now()));
   return await runPlan(session, plan.hash);
+}
+
+/** Describes a plan in the three lines above its confirmation. */
+function consequencesOfPlan(plan: OperationPlan, nowMs: number): Consequences {
+  const { lostKeys } = plan.measured;
+  const keys = lostKeys === undefined ? '' : `: ${shortLostKeysText(lostKeys)}`;
+  return {
+    action: actionOf(plan, nowMs),
+    hosts: hostsText(plan.decided.hosts.map(({ agent }) => agent)),
+    lost: `${lossNumber(plan.measured)}${keys}`,
+  };
+}
+
+function actionOf(plan: OperationPlan, nowMs: number): string {
+  if (isUndo(plan))
+    return `Return to the data from before restore ${plan.decided.undoes.operation}, for good`;
+  const { id, kind, takenAt } = plan.decided.snapshot;
+  const age = kind ?? `taken ${formatAge(takenAt, nowMs)}`;
+  return `Stop etcd, and restore snapshot ${shortIdOf(id)}, ${age}`;
 }

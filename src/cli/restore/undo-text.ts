@@ -1,8 +1,8 @@
-import { formatCount } from '../../base/units.ts';
 import { shownHash } from '../../base/shown-hash.ts';
+import { formatCount } from '../../base/units.ts';
 import type { UndoHost, UndoPlan } from '../../formats/restore-plan.ts';
-import { servingHosts } from '../../restore/expected-cluster.ts';
-import { layoutOf } from '../../restore/layout.ts';
+import { servingHosts } from '../../recovery/restore/expected-cluster.ts';
+import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatTime } from '../terminal/times.ts';

@@ -1,10 +1,10 @@
 import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { AgentError } from '../../base/agent-error.ts';
-import type { Config } from '../../config/config-schema.ts';
-import { parseConfig } from '../../config/load-config.ts';
-import { pathExists } from '../../files/directories.ts';
-import { identityFiles } from '../../identity/own-identity.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { parseConfig } from '../../host/config/load-config.ts';
+import { identityFiles } from '../../host/identity/own-identity.ts';
 import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/config-init.ts';
 import { configPathFor } from '../host/config-path.ts';
 import { readConfig } from '../read-config.ts';

@@ -1,6 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { Config } from '../../config/config-schema.ts';
-import { agentNameOf, type Member } from '../../discovery/draft-config.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { agentNameOf, type Member } from '../../host/discovery/draft-config.ts';
 import { makeFirstConfig } from '../host/config-init.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';

@@ -1,15 +1,15 @@
 import { readFile } from 'node:fs/promises';
-import type { Config } from '../../config/config-schema.ts';
-import { isLoopback } from '../../discovery/choose-endpoint.ts';
-import { pathExists } from '../../files/directories.ts';
-import { createIdentity } from '../../identity/create-identity.ts';
-import { fingerprintOf, formatAgents } from '../../identity/known-agents.ts';
-import { readIdentity } from '../../identity/own-identity.ts';
-import type { AgentAccount } from '../../install/agent-account.ts';
-import { makeDirectoryOf } from '../../install/carry-out-setup.ts';
-import { joinCluster } from '../../invitation/join-cluster.ts';
-import { parseToken } from '../../invitation/token-text.ts';
-import { formerAgentsIn } from '../../identity/recovery-file.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { isLoopback } from '../../host/discovery/choose-endpoint.ts';
+import { createIdentity } from '../../host/identity/create-identity.ts';
+import { fingerprintOf, formatAgents } from '../../host/identity/known-agents.ts';
+import { readIdentity } from '../../host/identity/own-identity.ts';
+import { formerAgentsIn } from '../../host/identity/recovery-file.ts';
+import type { AgentAccount } from '../../host/install/agent-account.ts';
+import { makeDirectoryOf } from '../../host/install/carry-out-setup.ts';
+import { joinCluster } from '../../mesh/invitation/join-cluster.ts';
+import { parseToken } from '../../mesh/invitation/token-text.ts';
 
 /** The arguments of `lifeboat join`. */
 export interface Invitation {

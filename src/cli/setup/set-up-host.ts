@@ -1,6 +1,13 @@
+import { readFile } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
-import { carryOutSetup, type SetupOutcome } from '../../install/carry-out-setup.ts';
-import { planSetup, setupChangesAnything, type SetupPlan } from '../../install/plan-setup.ts';
+import { formatAgents } from '../../host/identity/known-agents.ts';
+import { readIdentity } from '../../host/identity/own-identity.ts';
+import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
+import { carryOutSetup, type SetupOutcome } from '../../host/install/carry-out-setup.ts';
+import { compareFile } from '../../host/install/compare-file.ts';
+import type { InstallFile } from '../../host/install/install-layout.ts';
+import { planSetup, setupChangesAnything, type SetupPlan } from '../../host/install/plan-setup.ts';
+import { writeInstallFile } from '../../host/install/write-install-file.ts';
 import { readConfig } from '../read-config.ts';
 import { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
@@ -8,9 +15,7 @@ import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-co
 import { takeFirstSnapshot } from './first-snapshot.ts';
 import { hostsWithoutAgent, inviteAll } from './invite.ts';
 import { prepareIdentity, type Invitation } from './prepare-identity.ts';
-import { writeRecoveryFile } from './write-recovery-file.ts';
 import { planText, resultText, type SetupResult } from './setup-text.ts';
-import { waitForPeers } from './wait-for-peers.ts';
 
 export interface SetupOptions extends ConfigOptions {
   readonly yes?: boolean;
@@ -134,4 +139,44 @@ function summaryOf(plan: SetupPlan, { path, remarks }: ChosenConfig) {
     newlyReadable: plan.unreadable,
     remarks,
   };
+}
+
+const TIMEOUT_MS = 20_000;
+const PAUSE_MS = 250;
+
+/**
+ * Waits until the agent is connected to all peers, at most 20 s. A peer opens its listener again after it has learned of a new
+ * host.
+ *
+ * @returns The peers that are not connected.
+ */
+async function waitForPeers(session: Session, signal: AbortSignal): Promise<string[]> {
+  const { clock } = session.surroundings;
+  const endMs = clock.now() + TIMEOUT_MS;
+  for (;;) {
+    const { peers } = await session.call('status', {}, { signal });
+    const missing = peers.filter(({ state }) => state !== 'connected').map(({ name }) => name);
+    if (missing.length === 0 || clock.now() > endMs) return missing;
+    await clock.sleep(PAUSE_MS, signal);
+  }
+}
+
+/**
+ * Writes what a new host needs to take the place of this one: the configuration, and the certificates of the agents. It
+ * contains no secrets.
+ */
+async function writeRecoveryFile(
+  { path, config }: ChosenConfig,
+  signal: AbortSignal,
+): Promise<{ path: string; isNew: boolean }> {
+  const { name, stateDir } = config.agent;
+  const agents = formatAgents((await readIdentity(stateDir))?.agents ?? []);
+  const file: InstallFile = {
+    path: recoveryPathOf(name),
+    mode: 0o644,
+    content: { text: recoveryText(name, await readFile(path, 'utf8'), agents) },
+  };
+  const isNew = (await compareFile(file, signal)) !== 'same';
+  if (isNew) await writeInstallFile(file, signal);
+  return { path: file.path, isNew };
 }

@@ -1,8 +1,8 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
-import type { FileChange } from '../../install/compare-file.ts';
-import type { InstallFile } from '../../install/install-layout.ts';
-import type { SetupOutcome } from '../../install/carry-out-setup.ts';
-import type { SetupPlan } from '../../install/plan-setup.ts';
+import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
+import type { FileChange } from '../../host/install/compare-file.ts';
+import type { InstallFile } from '../../host/install/install-layout.ts';
+import type { SetupPlan } from '../../host/install/plan-setup.ts';
 import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { AgentError } from '../../base/agent-error.ts';
-import { fileFingerprint } from '../../files/file-fingerprint.ts';
+import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
 
 /**
  * Detects that a file is the database of a running member: such a file changes while a command

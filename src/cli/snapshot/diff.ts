@@ -1,11 +1,11 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
-import { idToHex } from '../../etcd/wire-numbers.ts';
-import { diffKeys, type KeyDifference } from '../../mvcc/diff-keys.ts';
-import { rangeOfPrefix } from '../../mvcc/key-range.ts';
-import { keyText } from '../../mvcc/key-text.ts';
-import { readKeyspaceFacts } from '../../mvcc/keyspace-facts.ts';
-import type { LiveKey } from '../../mvcc/live-key.ts';
-import { BUDGET_BYTES, liveKeys } from '../../mvcc/live-keys.ts';
+import { idToHex } from '../../etcd/client/wire-numbers.ts';
+import { diffKeys, type KeyDifference } from '../../etcd/mvcc/diff-keys.ts';
+import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
+import { keyText } from '../../etcd/mvcc/key-text.ts';
+import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
+import { BUDGET_BYTES, liveKeys } from '../../etcd/mvcc/live-keys.ts';
 import type { Session } from '../session.ts';
 import { paintFor, type Paint } from '../terminal/colour.ts';
 import { writeLines } from '../terminal/write-lines.ts';

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { exportFile } from '../../backup/catalog/export-file.ts';
 import { formatBytes } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import { exportFile } from '../../snapshot/export-file.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';

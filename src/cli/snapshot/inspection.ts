@@ -1,10 +1,10 @@
-import type { Finding } from '../../bbolt/finding.ts';
+import type { TrailerCheck } from '../../backup/catalog/trailer-hash.ts';
+import type { Finding } from '../../etcd/bbolt/finding.ts';
+import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
+import type { Membership } from '../../etcd/mvcc/membership.ts';
+import type { LargestPrefixes, PrefixSize } from '../../etcd/mvcc/prefix-sizes.ts';
+import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { KeyspaceFacts } from '../../mvcc/keyspace-facts.ts';
-import type { Membership } from '../../mvcc/membership.ts';
-import type { LargestPrefixes, PrefixSize } from '../../mvcc/prefix-sizes.ts';
-import type { KeyspaceVerification } from '../../mvcc/verify-keyspace.ts';
-import type { TrailerCheck } from '../../snapshot/trailer-hash.ts';
 import type { FoundSnapshot } from './find-snapshot.ts';
 
 export interface TopInput {

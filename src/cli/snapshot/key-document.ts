@@ -1,5 +1,5 @@
-import { idToHex } from '../../etcd/wire-numbers.ts';
-import { keyText } from '../../mvcc/key-text.ts';
+import { idToHex } from '../../etcd/client/wire-numbers.ts';
+import { keyText } from '../../etcd/mvcc/key-text.ts';
 
 interface KeyFacts {
   readonly createRevision: number;

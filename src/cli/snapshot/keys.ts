@@ -1,9 +1,9 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { findLastChange } from '../../mvcc/find-last-change.ts';
-import { rangeOfPrefix } from '../../mvcc/key-range.ts';
-import { keyText } from '../../mvcc/key-text.ts';
-import type { LiveKey } from '../../mvcc/live-key.ts';
-import { liveKeys } from '../../mvcc/live-keys.ts';
+import { findLastChange } from '../../etcd/mvcc/find-last-change.ts';
+import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
+import { keyText } from '../../etcd/mvcc/key-text.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
+import { liveKeys } from '../../etcd/mvcc/live-keys.ts';
 import type { Session } from '../session.ts';
 import { writeLines } from '../terminal/write-lines.ts';
 import { keyFacts, keyFields } from './key-document.ts';

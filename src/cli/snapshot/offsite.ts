@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import { readIdentities } from '../../backup/sealing/read-identities.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import { readIdentities } from '../../sealing/read-identities.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';

@@ -1,5 +1,5 @@
 import type { OnBytes } from '../../base/hash-file.ts';
-import { openPageFile, type PageFile } from '../../bbolt/page-file.ts';
+import { openPageFile, type PageFile } from '../../etcd/bbolt/page-file.ts';
 import { READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { detectChange } from './detect-change.ts';

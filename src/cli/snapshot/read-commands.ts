@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import type { Command } from 'commander';
-import { keyOfText } from '../../mvcc/key-text.ts';
+import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession } from '../session.ts';
 import { wholeNumber } from '../terminal/option-values.ts';
 

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
-import { keyOfText } from '../../mvcc/key-text.ts';
+import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { wholeNumber } from '../terminal/option-values.ts';
 import type { RestoreKeysInput } from './restore-keys.ts';

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import type { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
-import { keyText } from '../../mvcc/key-text.ts';
-import type { RunningCluster, Lineage, SnapshotOrigin } from '../../restore-keys/compare-history.ts';
-import type { KeyPlan, RestoreKeysPlan } from '../../restore-keys/plan-restore-keys.ts';
-import type { Selection } from '../../restore-keys/selection.ts';
-import type { SkippedKey, WriteReport } from '../../restore-keys/write-planned.ts';
+import { keyText } from '../../etcd/mvcc/key-text.ts';
+import type { RunningCluster, Lineage, SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
+import type { KeyPlan, RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
+import type { Selection } from '../../recovery/keys/selection.ts';
+import type { SkippedKey, WriteReport } from '../../recovery/keys/write-planned.ts';
 import type { Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';

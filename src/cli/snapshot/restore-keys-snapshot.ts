@@ -1,11 +1,11 @@
 import { stat } from 'node:fs/promises';
+import { openVerifier, type FileVerification } from '../../backup/catalog/verifier.ts';
 import { AgentError } from '../../base/agent-error.ts';
-import { openPageFile } from '../../bbolt/page-file.ts';
-import type { SnapshotOrigin } from '../../restore-keys/compare-history.ts';
-import { problemsOf } from '../../restore-keys/snapshot-problems.ts';
-import { keySourceOf, type KeySource } from '../../restore-keys/key-source.ts';
-import { originOfSnapshot } from '../../restore-keys/origin-of-snapshot.ts';
-import { openVerifier, type FileVerification } from '../../snapshot/verifier.ts';
+import { openPageFile } from '../../etcd/bbolt/page-file.ts';
+import type { SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
+import { keySourceOf, type KeySource } from '../../recovery/keys/key-source.ts';
+import { originOfSnapshot } from '../../recovery/keys/origin-of-snapshot.ts';
+import { problemsOf } from '../../recovery/keys/snapshot-problems.ts';
 import type { Session } from '../session.ts';
 import { detectChange } from './detect-change.ts';
 import { findSnapshot } from './find-snapshot.ts';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
+import { readCredentials } from '../../backup/stores/read-credentials.ts';
+import type { S3Credentials } from '../../backup/stores/remote-settings.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import { readCredentials } from '../../remote/read-credentials.ts';
-import type { S3Credentials } from '../../remote/remote-settings.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';

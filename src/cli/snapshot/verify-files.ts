@@ -1,8 +1,8 @@
+import type { FileVerification } from '../../backup/catalog/verifier.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import type { KeyspaceVerification } from '../../mvcc/verify-keyspace.ts';
-import type { FileVerification } from '../../snapshot/verifier.ts';
 import type { Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, indent } from '../terminal/table.ts';
@@ -51,9 +51,9 @@ export async function verifyFiles(
 async function verifyOne(session: Session, { path, name, manifest }: FoundSnapshot): Promise<VerifiedFile> {
   // Imported on demand, so that other commands start fast.
   const [{ openVerifier }, { checkFile }, { checkStoredFile }] = await Promise.all([
-    import('../../snapshot/verifier.ts'),
-    import('../../snapshot/check-file.ts'),
-    import('../../snapshot/verify-file.ts'),
+    import('../../backup/catalog/verifier.ts'),
+    import('../../backup/catalog/check-file.ts'),
+    import('../../backup/catalog/verify-file.ts'),
   ]);
   const { threadProgram, stdoutGone } = session.surroundings;
   const display = session.openProgress();

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';
-import { PARTIAL_SUFFIX } from '../../files/durable-file.ts';
+import { PARTIAL_SUFFIX } from '../../base/files/durable-file.ts';
 import { requireFreeSpace } from '../../base/free-space.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';

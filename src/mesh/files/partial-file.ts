@@ -2,9 +2,9 @@ import { createHash, type Hash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open, rm, type FileHandle } from 'node:fs/promises';
 import { asAgentError } from '../../base/agent-error.ts';
-import { makePrivate, PARTIAL_SUFFIX, renameDurably } from '../../files/durable-file.ts';
 import { atPath } from '../../base/file-system-error.ts';
-import { OverlappedWriter } from '../../files/overlapped-writer.ts';
+import { makePrivate, PARTIAL_SUFFIX, renameDurably } from '../../base/files/durable-file.ts';
+import { OverlappedWriter } from '../../base/files/overlapped-writer.ts';
 
 const READ_BYTES = 1 << 20;
 

@@ -1,9 +1,9 @@
 import type { WebSocket } from 'ws';
 import { AgentError } from '../../base/agent-error.ts';
+import { withTimeLimit } from '../../base/time-limit.ts';
 import type { LinkTable } from '../link-table.ts';
 import type { MeshPeer, MeshSettings, RequestHandler } from '../mesh-options.ts';
 import { Slots } from '../slots.ts';
-import { withTimeLimit } from '../time-limit.ts';
 import { dial } from './dial.ts';
 import { FrameSocket } from './frame-socket.ts';
 import { greetAsAcceptor, greetAsDialler, type Greeting } from './handshake.ts';

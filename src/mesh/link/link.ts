@@ -1,17 +1,17 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
 import type { DecodedFrame, MeshFrame } from '../../formats/mesh-frame.ts';
-import type { Log } from '../../observe/log.ts';
 import type { MeshLimits, RequestHandler } from '../mesh-options.ts';
 import type { Slots } from '../slots.ts';
 import { CLOSE, type FrameSocket, type SocketEnd } from './frame-socket.ts';
 import type { LinkParty } from './handshake.ts';
-import { sendHeartbeats } from './heartbeat.ts';
 import { errorFromPeer } from './peer-failure.ts';
 import { PendingRequests, type OutgoingRequest } from './pending-requests.ts';
 import { RequestServer } from './request-server.ts';
 
-export interface LinkOptions {
+interface LinkOptions {
   readonly party: LinkParty;
   readonly direction: 'dialled' | 'accepted';
   readonly clock: Clock;
@@ -142,5 +142,36 @@ export class Link {
     }
     if (kind === 'cancel') return;
     this.#server.refuse(id, fault === 'unknown-kind' ? new AgentError('METHOD_UNKNOWN', problem) : error);
+  }
+}
+
+interface HeartbeatOptions {
+  readonly clock: Clock;
+  readonly heartbeatMs: number;
+  /** Aborted when the socket is closed. */
+  readonly signal: AbortSignal;
+  readonly onRoundTrip: (ms: number) => void;
+}
+
+/** A host without power does not close its connections. Only missing replies show the failure. */
+const MAX_MISSED_HEARTBEATS = 2;
+
+/**
+ * Sends a ping at every heartbeat, and terminates the connection after two heartbeats without a
+ * reply.
+ */
+async function sendHeartbeats(socket: FrameSocket, options: HeartbeatOptions): Promise<void> {
+  const { clock, heartbeatMs, signal } = options;
+  let sentAt = 0;
+  socket.onPong(() => {
+    options.onRoundTrip(Math.max(0, clock.now() - sentAt));
+  });
+  for (let missed = 0; ;) {
+    const before = socket.activity;
+    sentAt = clock.now();
+    socket.ping();
+    if (!(await sleepUnlessAborted(clock, heartbeatMs, signal))) return;
+    missed = socket.activity === before ? missed + 1 : 0;
+    if (missed >= MAX_MISSED_HEARTBEATS) socket.cut(`no reply for ${missed * heartbeatMs} ms`);
   }
 }

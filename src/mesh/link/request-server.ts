@@ -1,11 +1,11 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import { withTimeLimit } from '../../base/time-limit.ts';
 import type { MeshFrame, RequestFrame } from '../../formats/mesh-frame.ts';
-import type { Log } from '../../observe/log.ts';
 import type { RequestHandler } from '../mesh-options.ts';
 import type { Slots } from '../slots.ts';
 import { TaskSet } from '../task-set.ts';
-import { withTimeLimit } from '../time-limit.ts';
 import { CLOSE, type FrameSocket } from './frame-socket.ts';
 import { failureFrame } from './peer-failure.ts';
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { readCertificateExpiries } from '../../../src/agent/monitoring/certificate-expiry.ts';
 import { openStateProbe } from '../../../src/agent/monitoring/state-probe.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { parseConfig } from '../../../src/config/load-config.ts';
+import { parseConfig } from '../../../src/host/config/load-config.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -1,12 +1,12 @@
 import { appendFile, mkdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { auditHeadPath, auditPath, findAuditFiles } from '../../../src/audit/audit-files.ts';
-import { AuditLog } from '../../../src/audit/audit-log.ts';
-import { readAuditHead } from '../../../src/audit/read-audit.ts';
-import { verifyAudit, type AuditVerdict } from '../../../src/audit/verify-audit.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { AuditEvent } from '../../../src/formats/audit-record.ts';
+import { auditHeadPath, auditPath, findAuditFiles } from '../../../src/host/audit/audit-files.ts';
+import { AuditLog } from '../../../src/host/audit/audit-log.ts';
+import { readAuditHead } from '../../../src/host/audit/read-audit.ts';
+import { verifyAudit, type AuditVerdict } from '../../../src/host/audit/verify-audit.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { messageOf } from '../../../src/base/agent-error.ts';
+import { readWal } from '../../../src/etcd/wal/read-wal.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { readWal } from '../../../src/wal/read-wal.ts';
 import { startMembers } from '../../support/etcd-members.ts';
 import { etcdctl, startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { replayWholeLog } from '../../support/replay-whole-log.ts';

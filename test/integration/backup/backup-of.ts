@@ -1,9 +1,9 @@
+import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
+import { createBackup, type Backup, type BackupOptions } from '../../../src/backup/take/take-snapshot.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { createBackup, type Backup, type BackupOptions } from '../../../src/backup/take-snapshot.ts';
-import { connectEtcd, type EtcdClient } from '../../../src/etcd/client.ts';
-import { memberBuilder, membershipKeeper } from '../../../src/restored-member/member-builder.ts';
-import type { Catalog } from '../../../src/snapshot/catalog.ts';
-import { logApplier } from '../../../src/temporary-etcd/apply-log.ts';
+import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
+import { memberBuilder, membershipKeeper } from '../../../src/etcd/data-directory/member-builder.ts';
+import { logApplier } from '../../../src/host/temporary-etcd/apply-log.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import type { RunningEtcd } from '../../support/etcd-process.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';

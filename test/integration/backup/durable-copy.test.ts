@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
+import { removeLeftovers } from '../../../src/backup/catalog/storage/remove-leftovers.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { removeLeftovers } from '../../../src/snapshot/storage/remove-leftovers.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { fillEtcd } from '../../support/fill-etcd.ts';
 import { startRestored } from '../../support/restore-snapshot.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { TakenResult } from '../../../src/backup/take-snapshot.ts';
-import { connectEtcd } from '../../../src/etcd/client.ts';
+import type { TakenResult } from '../../../src/backup/take/take-snapshot.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';
 import { startEtcd } from '../../support/etcd-process.ts';

@@ -1,10 +1,14 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { databasePath } from '../../../src/backup/copy-database.ts';
-import { saveSnapshot } from '../../../src/backup/save-snapshot.ts';
-import { createBackup, type SkippedResult, type TakenResult } from '../../../src/backup/take-snapshot.ts';
-import type { KeyValueHash } from '../../../src/etcd/maintenance.ts';
+import { databasePath } from '../../../src/backup/take/copy-database.ts';
+import { saveSnapshot } from '../../../src/backup/take/save-snapshot.ts';
+import {
+  createBackup,
+  type SkippedResult,
+  type TakenResult,
+} from '../../../src/backup/take/take-snapshot.ts';
+import type { KeyValueHash } from '../../../src/etcd/client/maintenance.ts';
 import { damageBranch, sha256Of } from '../../support/damage.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { fillEtcd } from '../../support/fill-etcd.ts';

@@ -1,7 +1,7 @@
 import { appendFile, open, readdir, rename, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createBackup } from '../../../src/backup/take-snapshot.ts';
+import { createBackup } from '../../../src/backup/take/take-snapshot.ts';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';

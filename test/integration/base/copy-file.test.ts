@@ -4,7 +4,7 @@ import { copyFile, mkdir, readdir, readFile, stat, truncate, writeFile, appendFi
 import { join } from 'node:path';
 import { parseCommandString, execa } from 'execa';
 import { describe, expect, test } from 'vitest';
-import { copyFileDurably } from '../../../src/files/copy-file.ts';
+import { copyFileDurably } from '../../../src/base/files/copy-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { bundledThread } from '../../support/thread-programs.ts';
 

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 async function passes(env: Record<string, string>): Promise<{ signal?: string; stdout: string }> {
   const program = `
     const { crashPoints } = await import('./src/base/crash-point.ts');
-    const { takeEnvironment } = await import('./src/config/environment.ts');
+    const { takeEnvironment } = await import('./src/host/config/environment.ts');
     const pass = crashPoints(takeEnvironment().crash);
     for (const name of ['a', 'b', 'a', 'c']) { pass(name); console.log(name); }
   `;

@@ -1,13 +1,17 @@
+import { once } from 'node:events';
 import { chmod, mkdir, open, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { once } from 'node:events';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { asAgentError, type AgentError } from '../../../src/base/agent-error.ts';
-import { canSyncDirectory, requireDirectorySync, writeTextDurably } from '../../../src/files/durable-file.ts';
 import { atPath } from '../../../src/base/file-system-error.ts';
+import {
+  canSyncDirectory,
+  requireDirectorySync,
+  writeTextDurably,
+} from '../../../src/base/files/durable-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const isRoot = process.getuid?.() === 0;

@@ -2,12 +2,12 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { findBucket, rootBucket } from '../../../src/bbolt/bucket.ts';
-import { entries, lastKey } from '../../../src/bbolt/cursor.ts';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
+import { findBucket, rootBucket } from '../../../src/etcd/bbolt/bucket.ts';
+import { entries, lastKey } from '../../../src/etcd/bbolt/cursor.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
-import { putMany } from '../../support/put-many.ts';
 import { outcomeOf } from '../../support/outcome-of.ts';
+import { putMany } from '../../support/put-many.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 let directory: Awaited<ReturnType<typeof temporaryDirectory>>;

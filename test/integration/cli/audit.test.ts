@@ -1,11 +1,10 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { auditPath } from '../../../src/audit/audit-files.ts';
-import { AuditLog } from '../../../src/audit/audit-log.ts';
-import type { AuditVerdict } from '../../../src/audit/verify-audit.ts';
-import type { Clock } from '../../../src/base/clock.ts';
-import { systemClock } from '../../../src/base/clock.ts';
+import { type Clock, systemClock } from '../../../src/base/clock.ts';
+import { auditPath } from '../../../src/host/audit/audit-files.ts';
+import { AuditLog } from '../../../src/host/audit/audit-log.ts';
+import type { AuditVerdict } from '../../../src/host/audit/verify-audit.ts';
 import { typed } from '../../support/command-line.ts';
 import { OPERATION } from '../../support/control-samples.ts';
 import { silentLog } from '../../support/silent-log.ts';

@@ -1,9 +1,12 @@
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import type { ControlParams } from '../../../src/formats/control.ts';
-import { openTakeover, type CoordinatorEvent } from '../../../src/restore/protocol/coordinator-state.ts';
-import { transitionCoordinator } from '../../../src/restore/protocol/coordinator.ts';
-import { nextCommands } from '../../../src/restore/report/next-commands.ts';
+import {
+  openTakeover,
+  type CoordinatorEvent,
+} from '../../../src/recovery/restore/protocol/coordinator-state.ts';
+import { transitionCoordinator } from '../../../src/recovery/restore/protocol/coordinator.ts';
+import { nextCommands } from '../../../src/recovery/restore/report/next-commands.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { finishedView, OPERATION, samplePlan, sampleView } from '../../support/control-samples.ts';

@@ -1,12 +1,12 @@
-import { expect, test } from 'vitest';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AuditLog } from '../../../src/audit/audit-log.ts';
-import { offsiteHandlers } from '../../../src/agent/control/offsite-handlers.ts';
+import { expect, test } from 'vitest';
 import type { AgentParts } from '../../../src/agent/agent-parts.ts';
+import { offsiteHandlers } from '../../../src/agent/control/offsite-handlers.ts';
+import { markExpired } from '../../../src/backup/offsite/mark-expired.ts';
+import type { S3Credentials, S3Settings } from '../../../src/backup/stores/remote-settings.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { markExpired } from '../../../src/offsite/mark-expired.ts';
-import type { S3Credentials, S3Settings } from '../../../src/remote/remote-settings.ts';
+import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { whyNoS3Server } from '../../support/s3-server.ts';

@@ -1,12 +1,12 @@
 import { writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { AuditLog } from '../../../src/audit/audit-log.ts';
+import type { AgentParts } from '../../../src/agent/agent-parts.ts';
 import { retentionHandlers } from '../../../src/agent/control/retention-handlers.ts';
 import { snapshotHandlers } from '../../../src/agent/control/snapshot-handlers.ts';
-import type { AgentParts } from '../../../src/agent/agent-parts.ts';
+import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import type { Catalog } from '../../../src/snapshot/catalog.ts';
+import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';

@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { ControlHandlers } from '../../../src/agent/http/control-handlers.ts';
 import type { ControlMethod } from '../../../src/formats/control.ts';
-import type { ControlHandlers } from '../../../src/http/control-handlers.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 

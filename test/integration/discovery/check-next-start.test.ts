@@ -1,8 +1,8 @@
 import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { findStartProblem } from '../../../src/discovery/check-next-start.ts';
-import { settingsOf } from '../../../src/discovery/etcd-settings.ts';
+import { findStartProblem } from '../../../src/host/discovery/check-next-start.ts';
+import { settingsOf } from '../../../src/host/discovery/etcd-settings.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

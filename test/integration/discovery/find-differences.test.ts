@@ -2,16 +2,16 @@ import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { parseEtcdConfigFile } from '../../../src/config/etcd-config-file.ts';
-import type { ConfiguredEtcd } from '../../../src/discovery/compare-settings.ts';
-import { usesClientCertAuth } from '../../../src/discovery/client-cert-auth.ts';
+import { parseEtcdConfigFile } from '../../../src/host/config/etcd-config-file.ts';
+import { usesClientCertAuth } from '../../../src/host/discovery/client-cert-auth.ts';
+import type { ConfiguredEtcd } from '../../../src/host/discovery/compare-settings.ts';
 import {
   findDifferences,
   type MemberResponse,
   type SettingsCheck,
-} from '../../../src/discovery/find-differences.ts';
-import { nextEtcdOfUnit } from '../../../src/discovery/find-etcd.ts';
-import type { EtcdState } from '../../../src/supervisor/supervisor.ts';
+} from '../../../src/host/discovery/find-differences.ts';
+import { nextEtcdOfUnit } from '../../../src/host/discovery/find-etcd.ts';
+import type { EtcdState } from '../../../src/host/supervisor/supervisor.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,8 +1,8 @@
 import { chmod, chown, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { etcdVersion } from '../../../src/discovery/etcd-version.ts';
-import { runProgram } from '../../../src/discovery/run-program.ts';
+import { etcdVersion } from '../../../src/host/discovery/etcd-version.ts';
+import { runProgram } from '../../../src/host/discovery/run-program.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { findEarlyProblems } from '../../../src/doctor/early-checks.ts';
-import { connectEtcd } from '../../../src/etcd/client.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import { findEarlyProblems } from '../../../src/health/doctor/early-checks.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 
 const never = new AbortController().signal;

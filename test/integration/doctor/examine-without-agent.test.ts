@@ -1,13 +1,13 @@
-import { execa } from 'execa';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { examineWithoutAgent } from '../../../src/agent/examine-without-agent.ts';
-import { loadConfig } from '../../../src/config/load-config.ts';
 import type { HostReport } from '../../../src/formats/doctor-report.ts';
-import { StartPermit } from '../../../src/supervisor/start-permit.ts';
+import { loadConfig } from '../../../src/host/config/load-config.ts';
+import { StartPermit } from '../../../src/host/supervisor/start-permit.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { etcdCommand, installEtcd, installHold, NEVER } from '../../support/supervisor-fixtures.ts';

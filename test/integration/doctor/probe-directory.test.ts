@@ -2,8 +2,8 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { checkDirectory } from '../../../src/doctor/checks/data.ts';
-import { probeDirectory } from '../../../src/doctor/probe-directory.ts';
+import { checkDirectory } from '../../../src/health/doctor/checks/data.ts';
+import { probeDirectory } from '../../../src/health/doctor/probe-directory.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const isRoot = process.getuid?.() === 0;

@@ -2,8 +2,8 @@ import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { checkCertificate, type CertificateFacts } from '../../../src/doctor/checks/certificate.ts';
-import { readCertificate } from '../../../src/doctor/read-certificate.ts';
+import { checkCertificate, type CertificateFacts } from '../../../src/health/doctor/checks/certificate.ts';
+import { readCertificate } from '../../../src/health/doctor/read-certificate.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { asAgentError } from '../../../src/base/agent-error.ts';
-import { connectEtcd, type EtcdClient } from '../../../src/etcd/client.ts';
+import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

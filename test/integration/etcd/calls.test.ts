@@ -3,7 +3,7 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { connectEtcd, type EtcdClient } from '../../../src/etcd/client.ts';
+import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { connectEtcd } from '../../../src/etcd/client.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { freeze } from '../../support/freeze-process.ts';

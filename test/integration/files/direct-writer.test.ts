@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { allocateAligned, DirectWriter } from '../../../src/files/direct-writer.ts';
+import { allocateAligned, DirectWriter } from '../../../src/base/files/direct-writer.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const BLOCK_BYTES = 256 << 10;

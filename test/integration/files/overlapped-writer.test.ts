@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { OverlappedWriter } from '../../../src/files/overlapped-writer.ts';
+import { OverlappedWriter } from '../../../src/base/files/overlapped-writer.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const MIB = 1 << 20;

@@ -1,11 +1,11 @@
 import { systemClock, type Clock } from '../../../src/base/clock.ts';
-import { withIdentity } from '../../../src/config/own-identity.ts';
-import type { Config } from '../../../src/config/config-schema.ts';
 import type { AuditEvent } from '../../../src/formats/audit-record.ts';
-import { createIdentity } from '../../../src/identity/create-identity.ts';
-import { readIdentity } from '../../../src/identity/own-identity.ts';
-import { AgentList } from '../../../src/invitation/agent-list.ts';
-import { joinCluster } from '../../../src/invitation/join-cluster.ts';
+import type { Config } from '../../../src/host/config/config-schema.ts';
+import { withIdentity } from '../../../src/host/config/own-identity.ts';
+import { createIdentity } from '../../../src/host/identity/create-identity.ts';
+import { readIdentity } from '../../../src/host/identity/own-identity.ts';
+import { AgentList } from '../../../src/mesh/invitation/agent-list.ts';
+import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { openMesh, type Mesh } from '../../../src/mesh/mesh.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { silentLog } from '../../support/silent-log.ts';

@@ -2,10 +2,10 @@ import { readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { systemClock, type Clock } from '../../../src/base/clock.ts';
-import { createIdentity } from '../../../src/identity/create-identity.ts';
-import { parseAgents } from '../../../src/identity/known-agents.ts';
-import { joinCluster } from '../../../src/invitation/join-cluster.ts';
-import { formatToken, parseToken } from '../../../src/invitation/token-text.ts';
+import { createIdentity } from '../../../src/host/identity/create-identity.ts';
+import { parseAgents } from '../../../src/host/identity/known-agents.ts';
+import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
+import { formatToken, parseToken } from '../../../src/mesh/invitation/token-text.ts';
 import { makeFirstHost, makeHost, NEVER, type Host } from './host.ts';
 
 const ANY_HOST = { replacesKey: false };

@@ -1,10 +1,10 @@
-import { execa } from 'execa';
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { parseToken } from '../../../src/invitation/token-text.ts';
+import { parseToken } from '../../../src/mesh/invitation/token-text.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { makeFirstHost, type Host } from './host.ts';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ChangedKeys } from '../../../src/formats/lost-keys.ts';
-import { findChangedKeys } from '../../../src/member-data/changed-keys.ts';
+import { findChangedKeys } from '../../../src/health/member-data/changed-keys.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { putMany } from '../../support/put-many.ts';
 import { testVerifier } from '../../support/thread-programs.ts';

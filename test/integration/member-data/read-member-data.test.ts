@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { messageOf } from '../../../src/base/agent-error.ts';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import { readMembers } from '../../../src/etcd/cluster-reads.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import { readMembers } from '../../../src/etcd/client/cluster-reads.ts';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import { readMemberData } from '../../../src/member-data/read-member-data.ts';
+import { readMemberData } from '../../../src/health/member-data/read-member-data.ts';
 import { startMembers, type EtcdMember } from '../../support/etcd-members.ts';
 import { etcdctl, startEtcd } from '../../support/etcd-process.ts';
 import { putMany } from '../../support/put-many.ts';

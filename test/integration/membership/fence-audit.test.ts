@@ -1,13 +1,13 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AuditLog } from '../../../src/audit/audit-log.ts';
-import { findAuditFiles } from '../../../src/audit/audit-files.ts';
-import { verifyAudit } from '../../../src/audit/verify-audit.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { Generation } from '../../../src/formats/generation.ts';
-import { FenceController } from '../../../src/membership/fence-controller.ts';
-import type { Supervisor } from '../../../src/supervisor/supervisor.ts';
+import { findAuditFiles } from '../../../src/host/audit/audit-files.ts';
+import { AuditLog } from '../../../src/host/audit/audit-log.ts';
+import { verifyAudit } from '../../../src/host/audit/verify-audit.ts';
+import type { Supervisor } from '../../../src/host/supervisor/supervisor.ts';
+import { FenceController } from '../../../src/recovery/fence/fence-controller.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import { NEVER, openProcessFixture, type SupervisorFixture } from '../../support/supervisor-fixtures.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

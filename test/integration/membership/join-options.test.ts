@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { joinEtcdOptions } from '../../../src/agent/join-etcd-options.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import type { Config } from '../../../src/config/config-schema.ts';
+import type { Config } from '../../../src/host/config/config-schema.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const NEVER = new AbortController().signal;

@@ -1,10 +1,10 @@
 import { mkdir, readlink, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { localIdentity } from '../../../src/membership/local-identity.ts';
-import { EmptyStartGuard } from '../../../src/membership/empty-start-guard.ts';
-import { markChanged, reasonNotToStart } from '../../../src/membership/start-guard.ts';
-import { updateWalLink, walLinkPath } from '../../../src/membership/wal-link.ts';
+import { localIdentity } from '../../../src/etcd/data-directory/local-identity.ts';
+import { EmptyStartGuard } from '../../../src/recovery/start-guard/empty-start-guard.ts';
+import { markChanged, reasonNotToStart } from '../../../src/recovery/start-guard/start-guard.ts';
+import { updateWalLink, walLinkPath } from '../../../src/recovery/start-guard/start-marks.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

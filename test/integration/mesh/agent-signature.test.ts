@@ -1,10 +1,10 @@
-import { execa } from 'execa';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 import type { AgentSignature } from '../../../src/formats/offsite/copy-manifest.ts';
-import { createIdentity } from '../../../src/identity/create-identity.ts';
-import { identityFiles } from '../../../src/identity/own-identity.ts';
+import { createIdentity } from '../../../src/host/identity/create-identity.ts';
+import { identityFiles } from '../../../src/host/identity/own-identity.ts';
 import { findSignatureProblem, signText, type MeshIdentity } from '../../../src/mesh/agent-signature.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

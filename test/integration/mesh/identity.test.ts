@@ -1,13 +1,11 @@
-import { chmod, copyFile, mkdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { once } from 'node:events';
+import { chmod, copyFile, mkdir, writeFile, readFile } from 'node:fs/promises';
 import { request } from 'node:https';
+import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
-import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
-import { systemClock } from '../../../src/base/clock.ts';
-import { fingerprintOf } from '../../../src/identity/known-agents.ts';
+import { type Clock, systemClock } from '../../../src/base/clock.ts';
+import { fingerprintOf } from '../../../src/host/identity/known-agents.ts';
 import { openMesh } from '../../../src/mesh/mesh.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';
 import { expectState, lastErrorOf, makeFleet, NEVER, stateOf, type Fleet } from './meshes.ts';

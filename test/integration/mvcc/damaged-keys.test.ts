@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { openPageFile, type PageFile } from '../../../src/bbolt/page-file.ts';
-import { findLastChange } from '../../../src/mvcc/find-last-change.ts';
-import { largestPrefixes } from '../../../src/mvcc/largest-prefixes.ts';
-import { liveKeys } from '../../../src/mvcc/live-keys.ts';
-import { readMembership } from '../../../src/mvcc/membership.ts';
+import { openPageFile, type PageFile } from '../../../src/etcd/bbolt/page-file.ts';
+import { findLastChange } from '../../../src/etcd/mvcc/find-last-change.ts';
+import { largestPrefixes } from '../../../src/etcd/mvcc/largest-prefixes.ts';
+import { liveKeys } from '../../../src/etcd/mvcc/live-keys.ts';
+import { readMembership } from '../../../src/etcd/mvcc/membership.ts';
 import { unpackFixture } from '../../support/damage.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -1,11 +1,11 @@
+import { readdir } from 'node:fs/promises';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { KeyState } from '../../../src/mvcc/live-key.ts';
-import { KeyRun } from '../../../src/mvcc/key-run.ts';
-import { mergeRuns } from '../../../src/mvcc/merge-runs.ts';
-import { SpilledRuns } from '../../../src/mvcc/spilled-runs.ts';
+import { KeyRun } from '../../../src/etcd/mvcc/key-run.ts';
+import type { KeyState } from '../../../src/etcd/mvcc/live-key.ts';
+import { mergeRuns } from '../../../src/etcd/mvcc/merge-runs.ts';
+import { SpilledRuns } from '../../../src/etcd/mvcc/spilled-runs.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { readdir } from 'node:fs/promises';
 
 function state(key: string, modRevision: number, isDeleted: boolean): KeyState {
   return {

@@ -2,13 +2,13 @@ import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
-import { readKeyspaceFacts, type KeyspaceFacts } from '../../../src/mvcc/keyspace-facts.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
+import { readKeyspaceFacts, type KeyspaceFacts } from '../../../src/etcd/mvcc/keyspace-facts.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { outcomeOf } from '../../support/outcome-of.ts';
-import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { snapshotStatus } from '../../support/restore-snapshot.ts';
 import { putInTransactions, putMany } from '../../support/put-many.ts';
+import { snapshotStatus } from '../../support/restore-snapshot.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 function factsOf(path: string): KeyspaceFacts {
   using database = openPageFile(path);

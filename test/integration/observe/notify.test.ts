@@ -1,9 +1,9 @@
-import { execa, execaSync } from 'execa';
 import { join } from 'node:path';
+import { execa, execaSync } from 'execa';
 import { expect, test } from 'vitest';
+import { createNotifier } from '../../../src/agent/notify.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { createLogger } from '../../../src/observe/logger.ts';
-import { createNotifier } from '../../../src/observe/notify.ts';
+import { createLogger } from '../../../src/base/log/logger.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 /**

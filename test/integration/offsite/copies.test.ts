@@ -1,9 +1,15 @@
-import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { randomBytes } from 'node:crypto';
 import { cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
 import { withNewerCopy } from '../../../src/agent/control/propose-copy.ts';
+import { dataNameOf, manifestNameOf } from '../../../src/backup/offsite/copy-names.ts';
+import { fetchCopy } from '../../../src/backup/offsite/fetch-copy.ts';
+import { listCopies } from '../../../src/backup/offsite/list-copies.ts';
+import type { OffsiteContext } from '../../../src/backup/offsite/offsite-context.ts';
+import { pushCopy } from '../../../src/backup/offsite/push-copy.ts';
+import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import {
   formatCopyManifest,
@@ -11,12 +17,6 @@ import {
   type CopyManifest,
 } from '../../../src/formats/offsite/copy-manifest.ts';
 import { signText } from '../../../src/mesh/agent-signature.ts';
-import { dataNameOf, manifestNameOf } from '../../../src/offsite/copy-names.ts';
-import { fetchCopy } from '../../../src/offsite/fetch-copy.ts';
-import { listCopies } from '../../../src/offsite/list-copies.ts';
-import type { OffsiteContext } from '../../../src/offsite/offsite-context.ts';
-import { pushCopy } from '../../../src/offsite/push-copy.ts';
-import { RemoteCalls } from '../../../src/remote/remote-calls.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 import { MOUNTED } from '../../support/directory-store-fixture.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';

@@ -1,9 +1,9 @@
 import { copyFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { keepCopyNew, type CopyState } from '../../../src/backup/offsite/keep-copy-new.ts';
+import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { keepCopyNew, type CopyState } from '../../../src/offsite/keep-copy-new.ts';
-import { RemoteCalls } from '../../../src/remote/remote-calls.ts';
 import { MOUNTED } from '../../support/directory-store-fixture.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';
 import { silentLog } from '../../support/silent-log.ts';

@@ -1,10 +1,10 @@
-import { execa } from 'execa';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { listCopies } from '../../../src/offsite/list-copies.ts';
-import { markExpired } from '../../../src/offsite/mark-expired.ts';
-import { pruneCopies } from '../../../src/offsite/prune-copies.ts';
+import { listCopies } from '../../../src/backup/offsite/list-copies.ts';
+import { markExpired } from '../../../src/backup/offsite/mark-expired.ts';
+import { pruneCopies } from '../../../src/backup/offsite/prune-copies.ts';
 import { whyNoS3Server } from '../../support/s3-server.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import { TcpProxy, type Fault } from '../../support/tcp-proxy.ts';

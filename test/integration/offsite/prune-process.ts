@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { pruneCopies } from '../../../src/backup/offsite/prune-copies.ts';
+import type { RemoteSettings } from '../../../src/backup/stores/remote-settings.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { MeshIdentity } from '../../../src/mesh/agent-signature.ts';
-import { pruneCopies } from '../../../src/offsite/prune-copies.ts';
-import type { RemoteSettings } from '../../../src/remote/remote-settings.ts';
 import { KEEP_ONE, openCalls } from './signed-copies.ts';
 
 // Removes the expired copies of the store that standard input describes. A test kills this process.

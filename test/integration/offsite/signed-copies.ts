@@ -1,6 +1,11 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readdir, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { KeepPolicy } from '../../../src/backup/catalog/keep-rules.ts';
+import { dataNameOf, manifestNameOf } from '../../../src/backup/offsite/copy-names.ts';
+import type { StoreContext } from '../../../src/backup/offsite/offsite-context.ts';
+import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
+import type { RemoteSettings } from '../../../src/backup/stores/remote-settings.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import {
   formatCopyManifest,
@@ -8,11 +13,6 @@ import {
   type CopyManifest,
 } from '../../../src/formats/offsite/copy-manifest.ts';
 import { signText } from '../../../src/mesh/agent-signature.ts';
-import { dataNameOf, manifestNameOf } from '../../../src/offsite/copy-names.ts';
-import type { StoreContext } from '../../../src/offsite/offsite-context.ts';
-import type { KeepPolicy } from '../../../src/snapshot/keep-rules.ts';
-import { RemoteCalls } from '../../../src/remote/remote-calls.ts';
-import type { RemoteSettings } from '../../../src/remote/remote-settings.ts';
 import { MOUNTED } from '../../support/directory-store-fixture.ts';
 import { startS3Server, type S3Server } from '../../support/s3-server.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';

@@ -1,9 +1,9 @@
 import { EventEmitter, once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
+import { throttleDuringWrites } from '../../../src/backup/offsite/throttle-during-writes.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import { isThrottled } from '../../../src/base/threads/throttle.ts';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import { throttleDuringWrites } from '../../../src/offsite/throttle-during-writes.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 
 /** Opens a throttle for a new etcd. Time passes only in `isOnAfter`. */

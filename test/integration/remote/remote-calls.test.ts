@@ -1,10 +1,10 @@
-import { execa } from 'execa';
 import { randomBytes } from 'node:crypto';
 import { readFile, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { RemoteCalls } from '../../../src/remote/remote-calls.ts';
-import type { RemoteSettings } from '../../../src/remote/remote-settings.ts';
+import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
+import type { RemoteSettings } from '../../../src/backup/stores/remote-settings.ts';
 import { MOUNTED } from '../../support/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../../support/s3-server.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { connectEtcd, type EtcdClient } from '../../../src/etcd/client.ts';
-import { planRestoreKeys, type RestoreKeysPlan } from '../../../src/restore-keys/plan-restore-keys.ts';
-import type { KeySource } from '../../../src/restore-keys/key-source.ts';
-import { writePlanned, type SkippedKey, type WriteReport } from '../../../src/restore-keys/write-planned.ts';
-import { putInTransactions } from '../../support/put-many.ts';
+import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
+import type { KeySource } from '../../../src/recovery/keys/key-source.ts';
+import { planRestoreKeys, type RestoreKeysPlan } from '../../../src/recovery/keys/plan-restore-keys.ts';
+import { writePlanned, type SkippedKey, type WriteReport } from '../../../src/recovery/keys/write-planned.ts';
 import { personAtTerminal } from '../../support/person-at-terminal.ts';
+import { putInTransactions } from '../../support/put-many.ts';
 import { never, openSource, restoreKeysScene, type RestoreKeysScene } from './scene.ts';
 
 const EVERY_KEY = { keys: [], prefixes: [Buffer.alloc(0)] };

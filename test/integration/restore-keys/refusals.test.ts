@@ -2,14 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { appendFile, copyFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { planRestoreKeys } from '../../../src/restore-keys/plan-restore-keys.ts';
-import { writePlanned } from '../../../src/restore-keys/write-planned.ts';
+import { planRestoreKeys } from '../../../src/recovery/keys/plan-restore-keys.ts';
+import { writePlanned } from '../../../src/recovery/keys/write-planned.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { typed } from '../../support/command-line.ts';
 import { freePorts } from '../../support/free-port.ts';
+import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { putInTransactions } from '../../support/put-many.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { linesOf, never, openSource, restoreKeysScene } from './scene.ts';
 
 const ALL = ['--prefix', '', '--yes'];

@@ -3,13 +3,13 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { auditHandlers } from '../../../src/agent/control/audit-handlers.ts';
-import { AuditLog } from '../../../src/audit/audit-log.ts';
 import { systemClock } from '../../../src/base/clock.ts';
+import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
+import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { putInTransactions } from '../../support/put-many.ts';
 import { silentLog } from '../../support/silent-log.ts';
-import { personAtTerminal } from '../../support/person-at-terminal.ts';
 import { linesOf, never, restoreKeysScene, sha256Of } from './scene.ts';
 
 test('deleted keys come back byte for byte, everything else is left alone, and a second run has nothing to do', async () => {

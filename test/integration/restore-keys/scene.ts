@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
 import type { Surroundings } from '../../../src/cli/session.ts';
-import type { EtcdTlsFiles } from '../../../src/etcd/connection-options.ts';
-import { connectEtcd, type EtcdClient } from '../../../src/etcd/client.ts';
-import { keySourceOf, type KeySource } from '../../../src/restore-keys/key-source.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
+import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
+import type { EtcdTlsFiles } from '../../../src/etcd/client/connection-options.ts';
+import { keySourceOf, type KeySource } from '../../../src/recovery/keys/key-source.ts';
 import { typed, type Finished } from '../../support/command-line.ts';
 import { startEtcd, type EtcdOptions, type RunningEtcd } from '../../support/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,8 +1,8 @@
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { etcdToRun, type EtcdLaunch } from '../../../src/discovery/etcd-to-run.ts';
-import { etcdVersion } from '../../../src/discovery/etcd-version.ts';
+import { etcdToRun, type EtcdLaunch } from '../../../src/host/discovery/etcd-to-run.ts';
+import { etcdVersion } from '../../../src/host/discovery/etcd-version.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import { expectedIdentity } from '../../../src/restore/gate/expected-identity.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import { expectedIdentity } from '../../../src/recovery/restore/gate/expected-identity.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 import { etcdBinary, findEtcdBinary } from '../../support/etcd-binaries.ts';
 import { etcdctl, startEtcd } from '../../support/etcd-process.ts';

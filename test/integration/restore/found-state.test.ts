@@ -1,9 +1,9 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import { isAnswer } from '../../../src/etcd/cluster-reads.ts';
-import { foundState } from '../../../src/restore/inspect-host.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import { isAnswer } from '../../../src/etcd/client/cluster-reads.ts';
+import { foundState } from '../../../src/recovery/restore/inspect-host.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { HistoryStore } from '../../../src/history/history-store.ts';
+import { HistoryStore } from '../../../src/health/history/history-store.ts';
 import { sampleUndo } from '../../support/control-samples.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

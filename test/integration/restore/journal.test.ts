@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { JournalEntry } from '../../../src/formats/restore-journal.ts';
-import { Journal } from '../../../src/restore/journal/journal.ts';
+import { Journal } from '../../../src/recovery/restore/journal/journal.ts';
 import { OPERATION, samplePlan } from '../../support/control-samples.ts';
 import { fill, makeRoom, mountSmallDisk } from '../../support/small-disk.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
-import { refuseNewerSnapshot, versionOfSnapshot } from '../../../src/restore/plan-versions.ts';
-import { databaseFacts } from '../../../src/snapshot/database-facts.ts';
-import { isBuilt, pinnedReleases, programsOf, type EtcdRelease } from '../../support/etcd-releases.ts';
+import { databaseFacts } from '../../../src/backup/catalog/database-facts.ts';
+import { refuseNewerSnapshot, versionOfSnapshot } from '../../../src/recovery/restore/plan-versions.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
+import { isBuilt, pinnedReleases, programsOf, type EtcdRelease } from '../../support/etcd-releases.ts';
 import { startRestored } from '../../support/restore-snapshot.ts';
-import { testVerifier } from '../../support/thread-programs.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { testVerifier } from '../../support/thread-programs.ts';
 
 const NEVER = new AbortController().signal;
 const releases = pinnedReleases();

@@ -1,10 +1,10 @@
-import { execa } from 'execa';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import type { OnStepBytes } from '../../../src/base/repeatable-step.ts';
-import { STAGING_ROOT } from '../../../src/restore/layout.ts';
-import { removeSetAside, sweepStaging } from '../../../src/restore/set-aside.ts';
+import { STAGING_ROOT } from '../../../src/recovery/restore/layout.ts';
+import { removeSetAside, sweepStaging } from '../../../src/recovery/restore/set-aside.ts';
 import { OPERATION } from '../../support/control-samples.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { restoringHost, runPhases, stageByHand, stepHost, treeOf } from './step-host.ts';

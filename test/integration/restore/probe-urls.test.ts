@@ -1,7 +1,7 @@
 import { getEventListeners, once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import { probeUrls } from '../../../src/restore/gate/probe-urls.ts';
+import { probeUrls } from '../../../src/recovery/restore/gate/probe-urls.ts';
 
 test('a probe finds the open ports, and leaves no listener on its signal', async () => {
   await using server = createServer((socket) => {

@@ -1,7 +1,7 @@
 import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findSetAside, removeSetAside, sweepStaging } from '../../../src/restore/set-aside.ts';
+import { findSetAside, removeSetAside, sweepStaging } from '../../../src/recovery/restore/set-aside.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const NEVER = new AbortController().signal;

@@ -3,7 +3,7 @@ import { chmod, chown, mkdir, readFile, stat, writeFile } from 'node:fs/promises
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import type { WorkingPhase } from '../../../src/restore/phases.ts';
+import type { WorkingPhase } from '../../../src/recovery/restore/phases.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {

@@ -3,8 +3,8 @@ import { createServer, type AddressInfo, type Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import { waitForPeersToStop } from '../../../src/restore/operation-context.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import { waitForPeersToStop } from '../../../src/recovery/restore/operation-context.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { freePorts } from '../../support/free-port.ts';
 

@@ -2,13 +2,13 @@ import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import type { NewCluster } from '../../../src/restored-member/restored-cluster.ts';
-import { memberBuilder } from '../../../src/restored-member/member-builder.ts';
-import { bundledThread } from '../../support/thread-programs.ts';
+import { memberBuilder } from '../../../src/etcd/data-directory/member-builder.ts';
+import type { NewCluster } from '../../../src/etcd/data-directory/restored-cluster.ts';
 import { etcdBinary, findEtcdBinary } from '../../support/etcd-binaries.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { snapshotStatus } from '../../support/restore-snapshot.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { bundledThread } from '../../support/thread-programs.ts';
 import { randomFrom, writeAtRandom } from './random-writes.ts';
 import { wholeMember, type WholeMember } from './whole-member.ts';
 

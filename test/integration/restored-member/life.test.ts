@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { connectEtcd } from '../../../src/etcd/client.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';
-import { etcdctl } from '../../support/etcd-process.ts';
 import { startMembers, type EtcdMember, type EtcdMembers } from '../../support/etcd-members.ts';
+import { etcdctl } from '../../support/etcd-process.ts';
 import { randomFrom, writeAtRandom } from './random-writes.ts';
 import { restoreAll } from './restore-all.ts';
 

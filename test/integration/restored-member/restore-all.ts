@@ -1,6 +1,6 @@
 import { copyFile, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { memberBuilder } from '../../../src/restored-member/member-builder.ts';
+import { memberBuilder } from '../../../src/etcd/data-directory/member-builder.ts';
 import type { EtcdMembers } from '../../support/etcd-members.ts';
 import { bundledThread } from '../../support/thread-programs.ts';
 

@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { allBytesIn, fieldAt } from '../../../src/base/protobuf-message.ts';
-import { findBucket, rootBucket } from '../../../src/bbolt/bucket.ts';
-import { checkDatabase } from '../../../src/bbolt/check-database.ts';
-import { entries } from '../../../src/bbolt/cursor.ts';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
-import { RecordReader } from '../../../src/wal/record-reader.ts';
-import { openSegment } from '../../../src/wal/segment-file.ts';
+import { findBucket, rootBucket } from '../../../src/etcd/bbolt/bucket.ts';
+import { checkDatabase } from '../../../src/etcd/bbolt/check-database.ts';
+import { entries } from '../../../src/etcd/bbolt/cursor.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
+import { RecordReader } from '../../../src/etcd/wal/record-reader.ts';
+import { openSegment } from '../../../src/etcd/wal/segment-file.ts';
 
 const NEVER = new AbortController().signal;
 

@@ -1,12 +1,12 @@
-import { execa } from 'execa';
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
+import { readIdentities } from '../../../src/backup/sealing/read-identities.ts';
+import { openSealed, sealFile } from '../../../src/backup/sealing/sealed-file.ts';
 import { createThrottle, setThrottle } from '../../../src/base/threads/throttle.ts';
-import { readIdentities } from '../../../src/sealing/read-identities.ts';
-import { openSealed, sealFile } from '../../../src/sealing/sealed-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../support/thread-programs.ts';
 

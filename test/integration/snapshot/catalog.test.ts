@@ -1,10 +1,10 @@
 import { copyFile, readdir, readFile, rm, stat, truncate, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, afterAll, expect, test } from 'vitest';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import { saveStream } from '../../../src/backup/save-stream.ts';
-import { hashFile } from '../../../src/base/hash-file.ts';
+import { saveStream } from '../../../src/backup/take/save-stream.ts';
 import { systemClock } from '../../../src/base/clock.ts';
+import { hashFile } from '../../../src/base/hash-file.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { flipByte } from '../../support/damage.ts';
 import { startEtcd } from '../../support/etcd-process.ts';

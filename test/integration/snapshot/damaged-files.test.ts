@@ -1,12 +1,12 @@
 import { copyFile, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { Catalog } from '../../../src/backup/catalog/catalog.ts';
+import { rankCandidates } from '../../../src/backup/catalog/ranking.ts';
+import { SnapshotDirectory } from '../../../src/backup/catalog/snapshot-directory.ts';
 import type { AgentError } from '../../../src/base/agent-error.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { rankCandidates } from '../../../src/snapshot/ranking.ts';
-import { Catalog } from '../../../src/snapshot/catalog.ts';
-import { SnapshotDirectory } from '../../../src/snapshot/snapshot-directory.ts';
 import { damageBranch, damageValue, sha256Of, unpackFixture } from '../../support/damage.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';

@@ -1,8 +1,8 @@
-import { execa } from 'execa';
 import { mkdir, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { etcdReserveBytes } from '../../../src/snapshot/etcd-reserve.ts';
+import { etcdReserveBytes } from '../../../src/backup/catalog/etcd-reserve.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const MIB = 2 ** 20;

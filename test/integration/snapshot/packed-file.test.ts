@@ -1,9 +1,9 @@
-import { execa } from 'execa';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { beforeAll, afterAll, expect, test } from 'vitest';
+import { requireUnpacked } from '../../../src/backup/catalog/packed-file.ts';
 import { asAgentError } from '../../../src/base/agent-error.ts';
-import { requireUnpacked } from '../../../src/snapshot/packed-file.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

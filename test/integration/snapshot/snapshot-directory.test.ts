@@ -1,9 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemClock } from '../../../src/base/clock.ts';
 import { expect, test } from 'vitest';
+import { SnapshotDirectory } from '../../../src/backup/catalog/snapshot-directory.ts';
+import { systemClock } from '../../../src/base/clock.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { SnapshotDirectory } from '../../../src/snapshot/snapshot-directory.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

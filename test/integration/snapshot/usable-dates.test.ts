@@ -1,7 +1,7 @@
 import { stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { UsableDates } from '../../../src/snapshot/usable-dates.ts';
+import { UsableDates } from '../../../src/backup/catalog/usable-dates.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

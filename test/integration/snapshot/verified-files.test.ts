@@ -1,10 +1,10 @@
 import { copyFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import type { Catalog } from '../../../src/snapshot/catalog.ts';
 import { unpackFixture } from '../../support/damage.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';
 

@@ -1,5 +1,5 @@
 import { systemClock } from '../../../src/base/clock.ts';
-import { openSupervisor, type SupervisorOptions } from '../../../src/supervisor/open-supervisor.ts';
+import { openSupervisor, type SupervisorOptions } from '../../../src/host/supervisor/open-supervisor.ts';
 import { silentLog } from '../../support/silent-log.ts';
 
 // The part of an agent that matters here, in a process that a test can kill: opens the supervisor of the options in

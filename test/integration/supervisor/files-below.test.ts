@@ -1,7 +1,7 @@
 import { chmod, chown, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { listFilesBelow } from '../../../src/procfs/files-below.ts';
+import { listFilesBelow } from '../../../src/host/procfs/files-below.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const NOBODY = 65_534;

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { processesUsing } from '../../../src/procfs/open-files.ts';
+import { processesUsing } from '../../../src/host/procfs/open-files.ts';
 import { runAsNobody } from '../../support/run-as-nobody.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

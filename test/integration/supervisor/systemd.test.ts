@@ -1,12 +1,12 @@
-import { execa } from 'execa';
 import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
-import { StartMarks } from '../../../src/membership/start-marks.ts';
-import { openSupervisor } from '../../../src/supervisor/open-supervisor.ts';
-import { StartPermit } from '../../../src/supervisor/start-permit.ts';
-import type { Supervisor } from '../../../src/supervisor/supervisor.ts';
+import { openSupervisor } from '../../../src/host/supervisor/open-supervisor.ts';
+import { StartPermit } from '../../../src/host/supervisor/start-permit.ts';
+import type { Supervisor } from '../../../src/host/supervisor/supervisor.ts';
+import { StartMarks } from '../../../src/recovery/start-guard/start-marks.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import {
   etcdCommand,

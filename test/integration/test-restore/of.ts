@@ -1,9 +1,12 @@
+import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { memberBuilder } from '../../../src/restored-member/member-builder.ts';
-import type { TestRestoreContext } from '../../../src/test-restore/context.ts';
-import type { TestRestoreRequest, TestRestoreReport } from '../../../src/test-restore/run-test-restore.ts';
-import { runTestRestore } from '../../../src/test-restore/run-test-restore.ts';
-import type { Catalog } from '../../../src/snapshot/catalog.ts';
+import { memberBuilder } from '../../../src/etcd/data-directory/member-builder.ts';
+import type { TestRestoreContext } from '../../../src/recovery/test-restore/context.ts';
+import {
+  type TestRestoreRequest,
+  type TestRestoreReport,
+  runTestRestore,
+} from '../../../src/recovery/test-restore/run-test-restore.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import { bundledThread, testVerifier } from '../../support/thread-programs.ts';

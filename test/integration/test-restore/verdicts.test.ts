@@ -1,8 +1,8 @@
 import { chmod, readdir, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
 import { formatManifest, type SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import type { Catalog } from '../../../src/snapshot/catalog.ts';
 import { unpackFixture } from '../../support/damage.ts';
 import { etcdBinary } from '../../support/etcd-binaries.ts';
 import { openTestCatalog } from '../../support/open-catalog.ts';

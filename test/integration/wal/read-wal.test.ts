@@ -1,10 +1,10 @@
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { connectEtcd } from '../../../src/etcd/client.ts';
-import type { MemberStatus } from '../../../src/etcd/maintenance.ts';
-import { readLogIdentity } from '../../../src/wal/read-identity.ts';
-import { readWal } from '../../../src/wal/read-wal.ts';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import type { MemberStatus } from '../../../src/etcd/client/maintenance.ts';
+import { readLogIdentity } from '../../../src/etcd/wal/read-identity.ts';
+import { readWal } from '../../../src/etcd/wal/read-wal.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
 import { fillEtcd } from '../../support/fill-etcd.ts';
 import { putMany } from '../../support/put-many.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { pageStatus } from '../../../src/agent/monitoring/page-status.ts';
+import { pageStatus } from '../../../src/agent/monitoring/cluster-watch.ts';
 import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
 
 const failure = {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { withOwnCommands } from '../../../src/assessment/current-operation.ts';
 import type { OperationView } from '../../../src/formats/operation-view.ts';
+import { withOwnCommands } from '../../../src/health/assessment/current-operation.ts';
 
 test('commands from a peer are shown only if this product could print them', () => {
   const own = [

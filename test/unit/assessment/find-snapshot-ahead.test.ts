@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findSnapshotAhead } from '../../../src/assessment/find-snapshot-ahead.ts';
+import { findSnapshotAhead } from '../../../src/health/assessment/find-snapshot-ahead.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const clusterId = 'cdf818194e3a8c32';

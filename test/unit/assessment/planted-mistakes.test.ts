@@ -7,9 +7,10 @@ import { SeededRandom } from '../../simulation/seeded-random.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const SOURCES = new URL('../../../src/', import.meta.url).pathname;
+const ASSESSMENT = 'health/assessment';
 const MOST_CLUSTERS = 10_000;
 
-/** One change in a file of src/assessment, and what it makes the assessment do. */
+/** One change in a file of src/health/assessment, and what it makes the assessment do. */
 const MISTAKES: readonly (readonly [mistake: string, file: string, from: string, to: string])[] = [
   [
     'takes an unknown quorum for a lost one',
@@ -86,17 +87,17 @@ function clustersUntilFound(assessor: Assessor): number {
 
 test.each(MISTAKES)('finds an assessment that %s', { timeout: 60_000 }, async (_, file, from, to) => {
   await using directory = await temporaryDirectory();
-  for (const part of ['assessment', 'base', 'history', join('formats', 'committed-revision.ts')]) {
+  for (const part of [ASSESSMENT, 'base', 'health/history', 'formats/committed-revision.ts']) {
     await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
   }
-  const path = join(directory.path, 'assessment', file);
+  const path = join(directory.path, ASSESSMENT, file);
   const source = await readFile(path, 'utf8');
   expect(source.split(from)).toHaveLength(2);
   await writeFile(path, source.replace(from, to));
 
   const modules = await Promise.all(
     ['assess-cluster.ts', 'recommend-actions.ts'].map(
-      (name) => import(join(directory.path, 'assessment', name)) as Promise<Partial<Assessor>>,
+      (name) => import(join(directory.path, ASSESSMENT, name)) as Promise<Partial<Assessor>>,
     ),
   );
   const assessor = Object.assign({}, ...modules) as Assessor;

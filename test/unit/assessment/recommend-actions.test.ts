@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import { assessCluster } from '../../../src/assessment/assess-cluster.ts';
-import { recommendActions } from '../../../src/assessment/recommend-actions.ts';
-import { decidePlan } from '../../../src/restore/plan/plan-restore.ts';
+import { assessCluster } from '../../../src/health/assessment/assess-cluster.ts';
+import { recommendActions } from '../../../src/health/assessment/recommend-actions.ts';
+import { decidePlan } from '../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const CLUSTER = '00000000000000aa';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { addSnapshot, mergeTimeline } from '../../../src/assessment/timeline.ts';
 import type { Generation } from '../../../src/formats/generation.ts';
 import type { ActivityPeriod } from '../../../src/formats/timeline.ts';
+import { addSnapshot, mergeTimeline } from '../../../src/health/assessment/timeline.ts';
 
 const HOUR_MS = 3_600_000;
 const NOW_MS = Date.parse('2026-12-23T18:20:00Z');

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { BEGINNING, lineOf, readLine, sealRecord } from '../../../src/audit/audit-line.ts';
-import { ChainCheck } from '../../../src/audit/chain-check.ts';
 import type { AuditRecord } from '../../../src/formats/audit-record.ts';
+import { BEGINNING, lineOf, readLine, sealRecord } from '../../../src/host/audit/audit-line.ts';
+import { ChainCheck } from '../../../src/host/audit/chain-check.ts';
 
 const AT = '2026-11-23T15:00:00.000Z';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { chooseCopy, findNewerElsewhere, type HostSnapshots } from '../../../src/backup/choose-copy.ts';
+import { chooseCopy, findNewerElsewhere, type HostSnapshots } from '../../../src/backup/peers/choose-copy.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 

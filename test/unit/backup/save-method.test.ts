@@ -1,9 +1,9 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
-import { databasePath } from '../../../src/backup/copy-database.ts';
-import { chooseSaveMethod } from '../../../src/backup/save-method.ts';
-import { checkMethod } from '../../../src/doctor/checks/snapshots.ts';
+import { databasePath } from '../../../src/backup/take/copy-database.ts';
+import { chooseSaveMethod } from '../../../src/backup/take/save-method.ts';
+import { checkMethod } from '../../../src/health/doctor/checks/snapshots.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const LARGE = { dbSizeBytes: 1 << 30, isMemberRunning: () => Promise.resolve(true) };

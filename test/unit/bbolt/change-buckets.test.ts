@@ -1,11 +1,15 @@
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findBucket, rootBucket } from '../../../src/bbolt/bucket.ts';
-import { changeBuckets, type BucketChange, type DatabaseChanges } from '../../../src/bbolt/change-buckets.ts';
-import { checkDatabase } from '../../../src/bbolt/check-database.ts';
-import { entries } from '../../../src/bbolt/cursor.ts';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
-import { writeChanges } from '../../../src/bbolt/write-changes.ts';
+import { findBucket, rootBucket } from '../../../src/etcd/bbolt/bucket.ts';
+import {
+  changeBuckets,
+  type BucketChange,
+  type DatabaseChanges,
+} from '../../../src/etcd/bbolt/change-buckets.ts';
+import { checkDatabase } from '../../../src/etcd/bbolt/check-database.ts';
+import { entries } from '../../../src/etcd/bbolt/cursor.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
+import { writeChanges } from '../../../src/etcd/bbolt/write-changes.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { bucketAt, DatabaseImage, inlineBucket } from './database-image.ts';
 

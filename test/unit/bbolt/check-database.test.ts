@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { checkDatabase } from '../../../src/bbolt/check-database.ts';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
+import { checkDatabase } from '../../../src/etcd/bbolt/check-database.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
 import { bucketAt, DatabaseImage, inlineBucket } from './database-image.ts';
 import { freshPaths } from './fresh-path.ts';
 

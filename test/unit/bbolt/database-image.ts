@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises';
-import { fnv1a64 } from '../../../src/bbolt/meta.ts';
+import { fnv1a64 } from '../../../src/etcd/bbolt/meta.ts';
 
 /** A database that is built byte by byte, so that a test can create exact damage. */
 export class DatabaseImage {

@@ -1,11 +1,11 @@
 import { writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { rootBucket } from '../../../src/bbolt/bucket.ts';
-import { lastKey } from '../../../src/bbolt/cursor.ts';
-import { decodeMetaPages, readMetaPages, sameMeta } from '../../../src/bbolt/meta-pages.ts';
-import { fnv1a64 } from '../../../src/bbolt/meta.ts';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
+import { rootBucket } from '../../../src/etcd/bbolt/bucket.ts';
+import { lastKey } from '../../../src/etcd/bbolt/cursor.ts';
+import { decodeMetaPages, readMetaPages, sameMeta } from '../../../src/etcd/bbolt/meta-pages.ts';
+import { fnv1a64 } from '../../../src/etcd/bbolt/meta.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
 import { DatabaseImage } from './database-image.ts';
 import { freshPaths } from './fresh-path.ts';
 

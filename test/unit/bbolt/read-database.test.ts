@@ -1,8 +1,8 @@
 import { appendFile, truncate } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
-import { findBucket, readValue, rootBucket, type Bucket } from '../../../src/bbolt/bucket.ts';
-import { entries, lastKey } from '../../../src/bbolt/cursor.ts';
-import { openPageFile } from '../../../src/bbolt/page-file.ts';
+import { findBucket, readValue, rootBucket, type Bucket } from '../../../src/etcd/bbolt/bucket.ts';
+import { entries, lastKey } from '../../../src/etcd/bbolt/cursor.ts';
+import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
 import { bucketAt, DatabaseImage, inlineBucket } from './database-image.ts';
 import { freshPaths } from './fresh-path.ts';
 

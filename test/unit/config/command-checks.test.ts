@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { commandProblems, uncheckedSettings } from '../../../src/config/command-checks.ts';
-import { configSchema } from '../../../src/config/config-schema.ts';
+import { commandProblems, uncheckedSettings } from '../../../src/host/config/command-checks.ts';
+import { configSchema } from '../../../src/host/config/config-schema.ts';
 
 const valid = configSchema.parse({
   agent: { name: 'host1' },

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { parseConfig } from '../../../src/config/load-config.ts';
+import { parseConfig } from '../../../src/host/config/load-config.ts';
 
 const AGENT = { name: 'host1' };
 const ETCD = {

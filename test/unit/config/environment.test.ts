@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { takeEnvironment } from '../../../src/config/environment.ts';
+import { takeEnvironment } from '../../../src/host/config/environment.ts';
 
 test('removes the variables of systemd, so that child processes do not inherit them', () => {
   const variables = { PATH: '/bin', NOTIFY_SOCKET: '/run/n', WATCHDOG_USEC: '30000000', WATCHDOG_PID: '7' };

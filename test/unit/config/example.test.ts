@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { parseConfig } from '../../../src/config/load-config.ts';
+import { parseConfig } from '../../../src/host/config/load-config.ts';
 import { configKeys } from '../../support/config-keys.ts';
 
 const example = await readFile(new URL('../../../config.example.yaml', import.meta.url), 'utf8');

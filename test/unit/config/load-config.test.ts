@@ -2,9 +2,9 @@ import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { loadConfig, parseConfig } from '../../../src/config/load-config.ts';
-import { createIdentity } from '../../../src/identity/create-identity.ts';
-import { identityFiles, readIdentity } from '../../../src/identity/own-identity.ts';
+import { loadConfig, parseConfig } from '../../../src/host/config/load-config.ts';
+import { createIdentity } from '../../../src/host/identity/create-identity.ts';
+import { identityFiles, readIdentity } from '../../../src/host/identity/own-identity.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const SMALLEST = `

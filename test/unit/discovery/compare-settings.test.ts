@@ -3,8 +3,8 @@ import {
   compareSettings,
   type ConfiguredEtcd,
   type RunningFacts,
-} from '../../../src/discovery/compare-settings.ts';
-import { settingsOf } from '../../../src/discovery/etcd-settings.ts';
+} from '../../../src/host/discovery/compare-settings.ts';
+import { settingsOf } from '../../../src/host/discovery/etcd-settings.ts';
 
 const CONFIGURED: ConfiguredEtcd = {
   memberName: 'm1',

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { draftText } from '../../../src/config/draft-text.ts';
-import { parseConfig } from '../../../src/config/load-config.ts';
-import { chooseEndpoint } from '../../../src/discovery/choose-endpoint.ts';
-import { draftConfig, type DraftContext } from '../../../src/discovery/draft-config.ts';
-import type { ServerCertificate } from '../../../src/discovery/draft-tls.ts';
-import { settingsOf } from '../../../src/discovery/etcd-settings.ts';
-import type { FoundEtcd } from '../../../src/discovery/find-etcd.ts';
+import { draftText } from '../../../src/host/config/draft-text.ts';
+import { parseConfig } from '../../../src/host/config/load-config.ts';
+import { chooseEndpoint } from '../../../src/host/discovery/choose-endpoint.ts';
+import { draftConfig, type DraftContext } from '../../../src/host/discovery/draft-config.ts';
+import type { ServerCertificate } from '../../../src/host/discovery/draft-tls.ts';
+import { settingsOf } from '../../../src/host/discovery/etcd-settings.ts';
+import type { FoundEtcd } from '../../../src/host/discovery/find-etcd.ts';
 
 function found(flags: readonly string[], changes: Partial<FoundEtcd> = {}): FoundEtcd {
   const launch = { argv: ['/usr/bin/etcd', ...flags], environment: {}, workingDirectory: '/var/lib/etcd' };

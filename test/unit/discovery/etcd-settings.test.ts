@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { settingsOf } from '../../../src/discovery/etcd-settings.ts';
-import { configFileOf, readFlags, type EtcdLaunch } from '../../../src/discovery/launch.ts';
+import { settingsOf } from '../../../src/host/discovery/etcd-settings.ts';
+import { configFileOf, readFlags, type EtcdLaunch } from '../../../src/host/discovery/launch.ts';
 
 function launched(changes: Partial<EtcdLaunch> = {}): EtcdLaunch {
   return { argv: ['/usr/bin/etcd'], environment: {}, workingDirectory: '/var/lib', ...changes };

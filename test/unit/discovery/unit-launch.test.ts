@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { unitOf } from '../../../src/discovery/etcd-processes.ts';
+import { unitOf } from '../../../src/host/discovery/etcd-processes.ts';
 import {
   expandVariables,
   parseEnvironmentFile,
   parseUnitLaunch,
-} from '../../../src/discovery/unit-launch.ts';
+} from '../../../src/host/discovery/unit-launch.ts';
 
 /** The output of systemd 252 for the etcd.service of Debian. */
 const DEBIAN = `LoadState=loaded

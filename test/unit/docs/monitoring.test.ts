@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { METRICS } from '../../../src/observe/metric-definitions.ts';
+import { METRICS } from '../../../src/agent/monitoring/metric-definitions.ts';
 import { headingAnchors, readPage } from '../../support/markdown.ts';
 import {
   alertsOf,

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { CHECK_IDS, ok, skipped, warn, worstOf } from '../../../src/doctor/checks/check.ts';
 import { reportOf } from '../../../src/formats/doctor-report.ts';
+import { CHECK_IDS, ok, skipped, warn, worstOf } from '../../../src/health/doctor/checks/check.ts';
 
 test('docs/cli.md lists all checks in display order', async () => {
   const text = await readFile(new URL('../../../docs/cli.md', import.meta.url), 'utf8');

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { checkConfig, checkSocketGroup, checkState } from '../../../src/doctor/checks/agent.ts';
-import { checkDirectory } from '../../../src/doctor/checks/data.ts';
-import { checkMember, runningProcess, stoppedProcess } from '../../../src/doctor/checks/member.ts';
-import { checkPeers } from '../../../src/doctor/checks/peers.ts';
-import { checkFreshness, checkListener, checkSchedule } from '../../../src/doctor/checks/snapshots.ts';
-import { checkHold, checkVisibility } from '../../../src/doctor/checks/supervisor.ts';
-import { explainStoppedEtcd, stoppedEtcdText } from '../../../src/assessment/explain-stopped-etcd.ts';
-import { mountOf } from '../../../src/doctor/mount-of.ts';
-import type { DirectoryFacts } from '../../../src/doctor/probe-directory.ts';
+import { explainStoppedEtcd, stoppedEtcdText } from '../../../src/health/assessment/explain-stopped-etcd.ts';
+import { checkConfig, checkSocketGroup, checkState } from '../../../src/health/doctor/checks/agent.ts';
+import { checkDirectory } from '../../../src/health/doctor/checks/data.ts';
+import { checkMember, runningProcess, stoppedProcess } from '../../../src/health/doctor/checks/member.ts';
+import { checkPeers } from '../../../src/health/doctor/checks/peers.ts';
+import { checkFreshness, checkListener, checkSchedule } from '../../../src/health/doctor/checks/snapshots.ts';
+import { checkHold, checkVisibility } from '../../../src/health/doctor/checks/supervisor.ts';
+import { mountOf } from '../../../src/health/doctor/mount-of.ts';
+import type { DirectoryFacts } from '../../../src/health/doctor/probe-directory.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const NOW = Date.parse('2026-11-23T12:00:00Z');

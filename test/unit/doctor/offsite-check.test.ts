@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkOffsite } from '../../../src/doctor/checks/offsite.ts';
+import { checkOffsite } from '../../../src/health/doctor/checks/offsite.ts';
 
 const GOOD = {
   location: 's3://backups/prod',

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { settingsOf } from '../../../src/discovery/etcd-settings.ts';
-import { checkCertificate, type CertificateFacts } from '../../../src/doctor/checks/certificate.ts';
-import { clockOffset, checkClock } from '../../../src/doctor/checks/peers.ts';
-import { checkSettings } from '../../../src/doctor/checks/settings.ts';
-import { checkQuota, checkV2Keys } from '../../../src/doctor/checks/database.ts';
-import { commandForBoot } from '../../../src/discovery/start-at-boot.ts';
-import { checkRetention, checkSpace, type SpaceFacts } from '../../../src/doctor/checks/space.ts';
-import { checkBinary } from '../../../src/doctor/checks/binary.ts';
+import { checkBinary } from '../../../src/health/doctor/checks/binary.ts';
+import { checkCertificate, type CertificateFacts } from '../../../src/health/doctor/checks/certificate.ts';
+import { checkQuota, checkV2Keys } from '../../../src/health/doctor/checks/database.ts';
+import { clockOffset, checkClock } from '../../../src/health/doctor/checks/peers.ts';
+import { checkSettings } from '../../../src/health/doctor/checks/settings.ts';
+import { checkRetention, checkSpace, type SpaceFacts } from '../../../src/health/doctor/checks/space.ts';
+import { settingsOf } from '../../../src/host/discovery/etcd-settings.ts';
+import { commandForBoot } from '../../../src/host/discovery/start-at-boot.ts';
 
 const NOW = Date.parse('2026-11-23T12:00:00Z');
 const DAY = 86_400_000;

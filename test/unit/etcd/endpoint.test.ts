@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseEndpoint } from '../../../src/etcd/endpoint.ts';
+import { parseEndpoint } from '../../../src/etcd/client/endpoint.ts';
 
 test.for([
   ['http://localhost:2379', { target: 'dns:localhost:2379', secure: false, host: 'localhost' }],

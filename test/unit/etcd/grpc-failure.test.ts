@@ -1,6 +1,11 @@
 import { status } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
-import { explainAbort, explainGrpcFailure, isAuthOff, isStaleToken } from '../../../src/etcd/grpc-failure.ts';
+import {
+  explainAbort,
+  explainGrpcFailure,
+  isAuthOff,
+  isStaleToken,
+} from '../../../src/etcd/client/grpc-failure.ts';
 
 function explain(grpcStatus: number, message: string): ReturnType<typeof explainGrpcFailure> {
   return explainGrpcFailure({

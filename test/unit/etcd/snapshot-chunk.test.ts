@@ -2,8 +2,8 @@ import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
+import { decodeSnapshotChunk } from '../../../src/etcd/client/snapshot-chunk.ts';
 import { SnapshotResponse } from '../../../src/etcd/generated/etcdserverpb/maintenance.ts';
-import { decodeSnapshotChunk } from '../../../src/etcd/snapshot-chunk.ts';
 
 const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 

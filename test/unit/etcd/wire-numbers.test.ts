@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { exactNumber, idToHex, signedIdOf, unsignedIdOf } from '../../../src/etcd/wire-numbers.ts';
+import { exactNumber, idToHex, signedIdOf, unsignedIdOf } from '../../../src/etcd/client/wire-numbers.ts';
 
 test('an ID has 16 lower-case digits and is parsed back, signed or not', () => {
   fc.assert(

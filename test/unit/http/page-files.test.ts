@@ -1,8 +1,8 @@
-import { gzipSync } from 'node:zlib';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { afterEach, expect, test, vi } from 'vitest';
 import { bundlePage } from '../../../packaging/bundle-page.ts';
-import { readPageFiles } from '../../../src/http/page-files.ts';
+import { readPageFiles } from '../../../src/agent/http/page-files.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const MAX_PACKED_BYTES = 15_000;

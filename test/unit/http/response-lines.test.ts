@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
+import { openResponseLines } from '../../../src/agent/http/response-lines.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import type { ControlLine, Progress } from '../../../src/formats/control.ts';
-import { openResponseLines } from '../../../src/http/response-lines.ts';
 import { sampleView } from '../../support/control-samples.ts';
 import { readWritten } from '../../support/read-written.ts';
 

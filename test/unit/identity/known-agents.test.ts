@@ -6,8 +6,8 @@ import {
   parseAgents,
   updateAgent,
   type KnownAgent,
-} from '../../../src/identity/known-agents.ts';
-import { makeCertificate } from '../../../src/identity/make-certificate.ts';
+} from '../../../src/host/identity/known-agents.ts';
+import { makeCertificate } from '../../../src/host/identity/make-certificate.ts';
 
 async function certificateFor(name: string): Promise<string> {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formerAgentsIn, isUpToDate, recoveryText } from '../../../src/identity/recovery-file.ts';
+import { formerAgentsIn, isUpToDate, recoveryText } from '../../../src/host/identity/recovery-file.ts';
 
 const CONFIG = '# Configuration of this host\n\nagent:\n  name: h1\n';
 const AGENTS = 'agent h1 wss://h1:7400 1\n-----BEGIN CERTIFICATE-----\nAbC+/=\n-----END CERTIFICATE-----\n';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { hostFiles, writableRoots, type HostNeeds } from '../../../src/install/host-files.ts';
+import { hostFiles, writableRoots, type HostNeeds } from '../../../src/host/install/host-files.ts';
 
 const SYSTEMD = new URL('../../../systemd/', import.meta.url);
 const templates = new Map(

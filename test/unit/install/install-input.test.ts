@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkInput } from '../../../src/install/install-input.ts';
+import { checkInput } from '../../../src/host/install/install-input.ts';
 
 const INPUT = { prefix: '/usr/local', unit: 'etcd.service', user: 'etcd' };
 

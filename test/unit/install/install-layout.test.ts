@@ -1,6 +1,10 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { installLayout, type Distribution, type InstallFile } from '../../../src/install/install-layout.ts';
+import {
+  installLayout,
+  type Distribution,
+  type InstallFile,
+} from '../../../src/host/install/install-layout.ts';
 
 const SYSTEMD = new URL('../../../systemd/', import.meta.url);
 const NAMES = (await readdir(SYSTEMD)).toSorted();

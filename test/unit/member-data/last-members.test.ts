@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { lastMembers } from '../../../src/member-data/last-members.ts';
+import { lastMembers } from '../../../src/health/member-data/last-members.ts';
 
 const [A, B, C] = ['a'.repeat(16), 'b'.repeat(16), 'c'.repeat(16)];
 const configuration = {

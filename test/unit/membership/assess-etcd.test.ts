@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { assessEtcd, countExits, type EtcdSample } from '../../../src/membership/assess-etcd.ts';
+import { assessEtcd, countExits, type EtcdSample } from '../../../src/recovery/rejoin/assess-etcd.ts';
 
 const silence = 'not reachable';
 const running = { state: 'running', pid: 7 } as const;

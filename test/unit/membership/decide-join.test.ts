@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest';
 import type { MemberFacts } from '../../../src/formats/membership.ts';
-import { decideJoin, type JoinCircumstances, type JoinInput } from '../../../src/membership/decide-join.ts';
-import { initialClusterOf, joinLaunch } from '../../../src/membership/join-launch.ts';
+import {
+  decideJoin,
+  type JoinCircumstances,
+  type JoinInput,
+} from '../../../src/recovery/rejoin/decide-join.ts';
+import { initialClusterOf, joinLaunch } from '../../../src/recovery/rejoin/join-launch.ts';
 
 const CLUSTER = 'c'.repeat(16);
 const OLD = 'a'.repeat(16);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Generation } from '../../../src/formats/generation.ts';
-import { clustersSince, historyStatus } from '../../../src/history/history-status.ts';
+import { clustersSince, historyStatus } from '../../../src/health/history/history-status.ts';
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map((letter) => letter.repeat(16)) as [
   string,

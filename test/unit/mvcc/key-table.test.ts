@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { KeyTable, type KeyBytes } from '../../../src/mvcc/key-table.ts';
+import { KeyTable, type KeyBytes } from '../../../src/etcd/mvcc/key-table.ts';
 
 function key(text: string): KeyBytes {
   const bytes = Buffer.from(`..${text}.`);

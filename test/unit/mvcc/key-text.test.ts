@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { keyOfText, keyText } from '../../../src/mvcc/key-text.ts';
+import { keyOfText, keyText } from '../../../src/etcd/mvcc/key-text.ts';
 
 test('every key text is parsed back to its key', () => {
   fc.assert(

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { KeyValue } from '../../../src/etcd/generated/mvccpb/kv.ts';
-import { parseKeyValue } from '../../../src/mvcc/key-value.ts';
+import { parseKeyValue } from '../../../src/etcd/mvcc/key-value.ts';
 
 const revision = fc.maxSafeNat().map(BigInt);
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { parseAlarmKey } from '../../../src/mvcc/keyspace-facts.ts';
-import { parseRevisionKey, revisionKeyOf, subRevisionAt } from '../../../src/mvcc/revision-key.ts';
+import { parseAlarmKey } from '../../../src/etcd/mvcc/keyspace-facts.ts';
+import { parseRevisionKey, revisionKeyOf, subRevisionAt } from '../../../src/etcd/mvcc/revision-key.ts';
 
 test('a revision is two numbers, and its tombstone is marked', () => {
   const key = Buffer.from('00000000000012345f0000000000000002', 'hex');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PrefixSizes, type PrefixSize } from '../../../src/mvcc/prefix-sizes.ts';
+import { PrefixSizes, type PrefixSize } from '../../../src/etcd/mvcc/prefix-sizes.ts';
 
 function add(sizes: PrefixSizes, key: string, bytes: number): void {
   // Between other bytes, as in a page.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { createLogger, type LogLevel } from '../../../src/observe/logger.ts';
+import { createLogger, type LogLevel } from '../../../src/base/log/logger.ts';
 
 test('each line is a JSON object with level, time, name, fields and message', () => {
   const { log, lines } = captured('info');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { METRICS, type MetricDefinition } from '../../../src/observe/metric-definitions.ts';
-import { renderMetrics, sample } from '../../../src/observe/metrics.ts';
+import { METRICS, type MetricDefinition } from '../../../src/agent/monitoring/metric-definitions.ts';
+import { renderMetrics, sample } from '../../../src/agent/monitoring/metrics.ts';
 
 test('a page contains only the families with samples, and nothing from earlier pages', async () => {
   await renderMetrics([sample('etcd_lifeboat_hold', true)]);

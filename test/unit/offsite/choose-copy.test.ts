@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest';
+import {
+  chooseCopy,
+  findHigherRevision,
+  findNewerUnusable,
+} from '../../../src/backup/offsite/choose-copy.ts';
 import type { CopyManifest } from '../../../src/formats/offsite/copy-manifest.ts';
-import { chooseCopy, findHigherRevision, findNewerUnusable } from '../../../src/offsite/choose-copy.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const STORED: CopyManifest['stored'] = {

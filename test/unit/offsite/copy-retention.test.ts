@@ -1,9 +1,9 @@
-import fc from 'fast-check';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import * as retention from '../../../src/offsite/copy-retention.ts';
-import type { OffsiteCopy } from '../../../src/offsite/list-copies.ts';
+import * as retention from '../../../src/backup/offsite/copy-retention.ts';
+import type { OffsiteCopy } from '../../../src/backup/offsite/list-copies.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { anyScene, copyOf, falseRemovals, type Retention, type Scene } from './two-pruners.ts';
 
@@ -33,19 +33,19 @@ const UNTIL_FOUND = { numRuns: 200_000, endOnFailure: true };
 const MISTAKES: readonly (readonly [mistake: string, file: string, from: string, to: string])[] = [
   [
     'forgets the newest verified copy',
-    'snapshot/keep-rules.ts',
+    'backup/catalog/keep-rules.ts',
     'const verified = newestFirst.find(isVerified)',
     'const verified = undefined',
   ],
   [
     'forgets the newest booted copy',
-    'snapshot/keep-rules.ts',
+    'backup/catalog/keep-rules.ts',
     "newestFirst.find(({ grade }) => grade === 'booted')",
     'undefined',
   ],
   [
     'orders by the clocks of the hosts',
-    'snapshot/ranking.ts',
+    'backup/catalog/ranking.ts',
     `        a.order - b.order ||
         compareData`,
     `        a.order - b.order || compareTimes(a.manifest, b.manifest) ||
@@ -53,20 +53,25 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
   ],
   [
     'counts copies that nobody signed',
-    'offsite/copy-retention.ts',
+    'backup/offsite/copy-retention.ts',
     `  const trusted = copies.filter(({ signatureProblem }) => signatureProblem === undefined);
   const byId`,
     `  const trusted = copies;
   const byId`,
   ],
-  ['removes what is marked', 'offsite/copy-retention.ts', '!isKept && copy.expiredAtMs', 'copy.expiredAtMs'],
+  [
+    'removes what is marked',
+    'backup/offsite/copy-retention.ts',
+    '!isKept && copy.expiredAtMs',
+    'copy.expiredAtMs',
+  ],
   [
     'does not wait for a day',
-    'offsite/copy-retention.ts',
+    'backup/offsite/copy-retention.ts',
     'copy.expiredAtMs >= MARKED_MS',
     'copy.expiredAtMs >= 0',
   ],
-  ['overlooks a new pin', 'offsite/copy-retention.ts', "return 'just pinned'", 'void 0'],
+  ['overlooks a new pin', 'backup/offsite/copy-retention.ts', "return 'just pinned'", 'void 0'],
 ];
 
 test.each(MISTAKES)(
@@ -74,14 +79,14 @@ test.each(MISTAKES)(
   { timeout: 120_000 },
   async (_mistake, file, from, to) => {
     await using directory = await temporaryDirectory();
-    for (const part of ['base', 'offsite', 'snapshot', join('formats', 'committed-revision.ts')]) {
+    for (const part of ['base', 'backup/offsite', 'backup/catalog', 'formats/committed-revision.ts']) {
       await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
     }
     const path = join(directory.path, file);
     const source = await readFile(path, 'utf8');
     expect(source.split(from)).toHaveLength(2);
     await writeFile(path, source.replace(from, to));
-    const wrong = (await import(join(directory.path, 'offsite/copy-retention.ts'))) as Retention;
+    const wrong = (await import(join(directory.path, 'backup/offsite/copy-retention.ts'))) as Retention;
 
     expect(() => {
       expectRightRemovals(wrong, UNTIL_FOUND);

@@ -1,17 +1,17 @@
 import fc from 'fast-check';
-import type { CopyManifest } from '../../../src/formats/offsite/copy-manifest.ts';
+import type { KeepPolicy } from '../../../src/backup/catalog/keep-rules.ts';
+import type { Lineage } from '../../../src/backup/catalog/ranking.ts';
 import {
   dataNameOf,
   EXPIRED_NAME,
   manifestNameOf,
   nameIn,
   PIN_NAME,
-} from '../../../src/offsite/copy-names.ts';
-import type * as retention from '../../../src/offsite/copy-retention.ts';
-import type { OffsiteCopy } from '../../../src/offsite/list-copies.ts';
-import type { RemoteFile } from '../../../src/remote/remote-store.ts';
-import type { KeepPolicy } from '../../../src/snapshot/keep-rules.ts';
-import type { Lineage } from '../../../src/snapshot/ranking.ts';
+} from '../../../src/backup/offsite/copy-names.ts';
+import type * as retention from '../../../src/backup/offsite/copy-retention.ts';
+import type { OffsiteCopy } from '../../../src/backup/offsite/list-copies.ts';
+import type { RemoteFile } from '../../../src/backup/stores/remote-store.ts';
+import type { CopyManifest } from '../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { anyPolicyUpTo } from '../snapshot/any-policy.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { uploadTimeMs, type UploadTurn } from '../../../src/offsite/upload-time.ts';
+import { uploadTimeMs, type UploadTurn } from '../../../src/backup/offsite/upload-time.ts';
 
 const MINUTE_MS = 60_000;
 const NOON_MS = Date.parse('2026-12-01T12:00:00Z');

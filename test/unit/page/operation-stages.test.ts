@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { stageStates, trackOf } from '../../../src/page/operation-stages.ts';
+import { stageStates, trackOf } from '../../../src/agent/page/operation-stages.ts';
 
 const failure = { code: 'DISK_FULL', message: 'no space left' };
 

@@ -4,7 +4,7 @@ import {
   type FoundData,
   type FoundEtcd,
   type ReleaseSubject,
-} from '../../../src/release/decide-release.ts';
+} from '../../../src/recovery/release/decide-release.ts';
 import { OPERATION } from '../../support/control-samples.ts';
 
 const path = '/data/member';

@@ -1,10 +1,10 @@
-import { execa } from 'execa';
-import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
+import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, test } from 'vitest';
+import { DirectoryStore } from '../../../src/backup/stores/directory-store.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { DirectoryStore } from '../../../src/remote/directory-store.ts';
 import { MOUNTED } from '../../support/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

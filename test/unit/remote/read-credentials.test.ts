@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readCredentials } from '../../../src/remote/read-credentials.ts';
+import { readCredentials } from '../../../src/backup/stores/read-credentials.ts';
 
 test('reads the access key of the section [default]', () => {
   const text = [

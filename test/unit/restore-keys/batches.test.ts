@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { batchesOf, requestBytes, REQUEST_LIMITS } from '../../../src/restore-keys/batches.ts';
+import { batchesOf, requestBytes, REQUEST_LIMITS } from '../../../src/recovery/keys/batches.ts';
 
 async function sizesOf(bytes: readonly number[], limits = { items: 3, bytes: 100 }): Promise<number[][]> {
   const batches: number[][] = [];

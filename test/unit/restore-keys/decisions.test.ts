@@ -3,8 +3,8 @@ import {
   lineageOf,
   type RunningCluster,
   type SnapshotOrigin,
-} from '../../../src/restore-keys/compare-history.ts';
-import { decideKey, type Decision, type ClusterKey } from '../../../src/restore-keys/decide-key.ts';
+} from '../../../src/recovery/keys/compare-history.ts';
+import { decideKey, type Decision, type ClusterKey } from '../../../src/recovery/keys/decide-key.ts';
 
 const KEY = { modRevision: 50 };
 const RULES = { overwrite: false, comparable: true };

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { rangesOf, tallySelection, type Selection } from '../../../src/restore-keys/selection.ts';
+import { rangesOf, tallySelection, type Selection } from '../../../src/recovery/keys/selection.ts';
 
 function selectionOf(keys: readonly string[], prefixes: readonly string[]): Selection {
   const bytes = (texts: readonly string[]): Buffer[] => texts.map((text) => Buffer.from(text, 'latin1'));

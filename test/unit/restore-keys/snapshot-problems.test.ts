@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { FileVerification } from '../../../src/backup/catalog/verifier.ts';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { problemsOf } from '../../../src/restore-keys/snapshot-problems.ts';
-import type { FileVerification } from '../../../src/snapshot/verifier.ts';
+import { problemsOf } from '../../../src/recovery/keys/snapshot-problems.ts';
 
 const SHA256 = 'a'.repeat(64);
 

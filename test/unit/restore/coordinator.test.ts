@@ -7,8 +7,8 @@ import {
   type CoordinatorEffect,
   type CoordinatorEvent,
   type CoordinatorState,
-} from '../../../src/restore/protocol/coordinator-state.ts';
-import { transitionCoordinator } from '../../../src/restore/protocol/coordinator.ts';
+} from '../../../src/recovery/restore/protocol/coordinator-state.ts';
+import { transitionCoordinator } from '../../../src/recovery/restore/protocol/coordinator.ts';
 import { OPERATION } from '../../support/control-samples.ts';
 
 const HOSTS = ['h1', 'h2', 'h3'];

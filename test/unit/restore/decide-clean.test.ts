@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decideClean, type CleanInput, type SetAside } from '../../../src/restore/decide-clean.ts';
+import { decideClean, type CleanInput, type SetAside } from '../../../src/recovery/restore/decide-clean.ts';
 
 const DAY_MS = 86_400_000;
 const NOW = Date.parse('2026-11-23T15:00:00Z');

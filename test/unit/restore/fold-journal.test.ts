@@ -2,17 +2,20 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { JournalEntry } from '../../../src/formats/restore-journal.ts';
 import type { Goal } from '../../../src/formats/restore-messages.ts';
-import { coordinatorEntries, participantEntries } from '../../../src/restore/journal/journal-entries.ts';
-import { foldJournal } from '../../../src/restore/journal/replay-journal.ts';
-import { isWorking } from '../../../src/restore/phases.ts';
-import { goalFor, openCoordinator } from '../../../src/restore/protocol/coordinator-state.ts';
-import { transitionCoordinator } from '../../../src/restore/protocol/coordinator.ts';
+import {
+  coordinatorEntries,
+  participantEntries,
+} from '../../../src/recovery/restore/journal/journal-entries.ts';
+import { foldJournal } from '../../../src/recovery/restore/journal/replay-journal.ts';
+import { isWorking } from '../../../src/recovery/restore/phases.ts';
+import { goalFor, openCoordinator } from '../../../src/recovery/restore/protocol/coordinator-state.ts';
+import { transitionCoordinator } from '../../../src/recovery/restore/protocol/coordinator.ts';
 import {
   transitionParticipant,
   openParticipant,
   type ParticipantEvent,
   type ParticipantState,
-} from '../../../src/restore/protocol/participant.ts';
+} from '../../../src/recovery/restore/protocol/participant.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 import { sampleJournal } from './sample-journal.ts';
 

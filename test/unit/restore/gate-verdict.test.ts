@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { GateFacts } from '../../../src/formats/restore-messages.ts';
-import { expectedIdentity } from '../../../src/restore/gate/expected-identity.ts';
-import { evaluateGate } from '../../../src/restore/gate/gate-verdict.ts';
+import { expectedIdentity } from '../../../src/recovery/restore/gate/expected-identity.ts';
+import { evaluateGate } from '../../../src/recovery/restore/gate/gate-verdict.ts';
 import { samplePlan, sampleUndo } from '../../support/control-samples.ts';
 
 const plan = samplePlan().decided;

@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest';
 import type { JournalEntry, ParticipantPhase } from '../../../src/formats/restore-journal.ts';
-import { dueHooks, foldHooks, isPending, type HookRecord } from '../../../src/restore/hooks/hook-record.ts';
+import {
+  dueHooks,
+  foldHooks,
+  isPending,
+  type HookRecord,
+} from '../../../src/recovery/restore/hooks/hook-record.ts';
 
 const at = '2026-11-23T15:00:00.000Z';
 const failure = { code: 'NO_SPACE', message: 'no room' };

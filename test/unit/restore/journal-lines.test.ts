@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { JournalEntry } from '../../../src/formats/restore-journal.ts';
-import { lineOf, parseOpening, parseLines } from '../../../src/restore/journal/journal-lines.ts';
+import { lineOf, parseOpening, parseLines } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { sampleJournal } from './sample-journal.ts';
 
 const appends: JournalEntry[][] = sampleJournal();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { GateFacts } from '../../../src/formats/restore-messages.ts';
-import { evaluateWrites } from '../../../src/restore/gate/gate-verdict.ts';
+import { evaluateWrites } from '../../../src/recovery/restore/gate/gate-verdict.ts';
 
 type Seen = Partial<GateFacts> | undefined;
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LoadingWatch } from '../../../src/restore/gate/loading-watch.ts';
+import { LoadingWatch } from '../../../src/recovery/restore/gate/gate-run.ts';
 
 const facts = (work: { cpuMs?: number; majorFaults?: number; pid?: number }, agent = 'h1') => ({
   ...({ agent, process: 'running' } as const),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Generation } from '../../../src/formats/generation.ts';
-import { mergeGenerations } from '../../../src/history/merge-generations.ts';
+import { mergeGenerations } from '../../../src/health/history/merge-generations.ts';
 
 function generation(number: number, more: Partial<Generation> = {}): Generation {
   return {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { auditEvent } from '../../../src/formats/audit-record.ts';
 import type { JournalEntry } from '../../../src/formats/restore-journal.ts';
-import { OperationAudit } from '../../../src/restore/report/operation-audit.ts';
+import { OperationAudit } from '../../../src/recovery/restore/report/operation-audit.ts';
 import { OPERATION as operation, samplePlan } from '../../support/control-samples.ts';
 import { sampleJournal } from './sample-journal.ts';
 

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { participantPhase, type ParticipantPhase } from '../../../src/formats/restore-journal.ts';
 import type { Goal } from '../../../src/formats/restore-messages.ts';
-import { isUndecided, isWorking } from '../../../src/restore/phases.ts';
+import { isUndecided, isWorking } from '../../../src/recovery/restore/phases.ts';
 import {
   transitionParticipant,
   openLateParticipant,
   openParticipant,
   type ParticipantEvent,
   type ParticipantState,
-} from '../../../src/restore/protocol/participant.ts';
+} from '../../../src/recovery/restore/protocol/participant.ts';
 
 const epoch = { counter: 1, agent: 'h1' };
 const failure = { code: 'NO_SPACE', message: 'no room' };

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { canonicalSha256 } from '../../../src/formats/canonical-json.ts';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import type { PlanCircumstances, PlanInput } from '../../../src/restore/plan/plan-request.ts';
-import { decidePlan } from '../../../src/restore/plan/plan-restore.ts';
+import type { PlanCircumstances, PlanInput } from '../../../src/recovery/restore/plan/plan-request.ts';
+import { decidePlan } from '../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const CLUSTER = '00000000000000aa';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Generation } from '../../../src/formats/generation.ts';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import { revisionsRaisedSince } from '../../../src/history/raised-revisions.ts';
-import { decideRevisions } from '../../../src/restore/plan/revisions.ts';
+import { revisionsRaisedSince } from '../../../src/health/history/raised-revisions.ts';
+import { decideRevisions } from '../../../src/recovery/restore/plan/revisions.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const STEP = 1_000_000_000;

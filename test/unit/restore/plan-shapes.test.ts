@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import { hostWarnings } from '../../../src/restore/plan/measurement.ts';
+import { hostWarnings } from '../../../src/recovery/restore/plan/measurement.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 
 const { decided } = samplePlan();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import { decideTestRestore, testRestoreWarnings } from '../../../src/restore/plan/test-restore.ts';
+import { decideTestRestore, testRestoreWarnings } from '../../../src/recovery/restore/plan/test-restore.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const GIB = 2 ** 30;

@@ -3,8 +3,8 @@ import { canonicalSha256 } from '../../../src/formats/canonical-json.ts';
 import type { Generation } from '../../../src/formats/generation.ts';
 import { probeRequest, type HostFacts, type SetAsideFacts } from '../../../src/formats/host-facts.ts';
 import type { CallAgent } from '../../../src/mesh/call-agent.ts';
-import { decideUndo, type UndoCircumstances } from '../../../src/restore/plan/plan-undo.ts';
-import { recheckGuards } from '../../../src/restore/recheck-guards.ts';
+import { decideUndo, type UndoCircumstances } from '../../../src/recovery/restore/plan/plan-undo.ts';
+import { recheckGuards } from '../../../src/recovery/restore/recheck-guards.ts';
 
 const [OLD, PRESENT, OTHER] = ['00000000000000aa', '00000000000000bb', '00000000000000cc'];
 const RESTORE = '20261123T150000Z-a1b2c3';

@@ -3,7 +3,7 @@ import {
   refuseNewerSnapshot,
   versionOfSnapshot,
   versionWarnings,
-} from '../../../src/restore/plan-versions.ts';
+} from '../../../src/recovery/restore/plan-versions.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 

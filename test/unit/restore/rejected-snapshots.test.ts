@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
 import type { HostFacts } from '../../../src/formats/host-facts.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { chooseSnapshot, rejectedSnapshotWarnings } from '../../../src/restore/plan/choose-snapshot.ts';
-import type { PlanInput } from '../../../src/restore/plan/plan-request.ts';
+import {
+  chooseSnapshot,
+  rejectedSnapshotWarnings,
+} from '../../../src/recovery/restore/plan/choose-snapshot.ts';
+import type { PlanInput } from '../../../src/recovery/restore/plan/plan-request.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const at = '2026-11-23T15:00:00.000Z';

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import type { ParticipantReport } from '../../../src/formats/restore-messages.ts';
+import { commandsAfterRelease } from '../../../src/health/assessment/commands-after-restore.ts';
 import {
   openCoordinator,
   openTakeover,
   type CoordinatorEvent,
   type CoordinatorState,
-} from '../../../src/restore/protocol/coordinator-state.ts';
-import { transitionCoordinator } from '../../../src/restore/protocol/coordinator.ts';
-import { commandsAfterRelease } from '../../../src/assessment/commands-after-release.ts';
-import { nextCommands } from '../../../src/restore/report/next-commands.ts';
+} from '../../../src/recovery/restore/protocol/coordinator-state.ts';
+import { transitionCoordinator } from '../../../src/recovery/restore/protocol/coordinator.ts';
+import { nextCommands } from '../../../src/recovery/restore/report/next-commands.ts';
 import { OPERATION, samplePlan } from '../../support/control-samples.ts';
 
 const plan = samplePlan();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { snapshotRelation } from '../../../src/history/ancestry.ts';
-import { layoutOf } from '../../../src/restore/layout.ts';
+import { snapshotRelation } from '../../../src/health/history/ancestry.ts';
+import { layoutOf } from '../../../src/recovery/restore/layout.ts';
 import { sampleUndo } from '../../support/control-samples.ts';
 
 const [A, B, C] = ['00000000000000aa', '00000000000000bb', '00000000000000cc'];

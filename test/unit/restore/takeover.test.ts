@@ -6,10 +6,10 @@ import {
   openTakeover,
   type CoordinatorEvent,
   type CoordinatorState,
-} from '../../../src/restore/protocol/coordinator-state.ts';
-import { transitionCoordinator } from '../../../src/restore/protocol/coordinator.ts';
-import { refusalOf } from '../../../src/restore/protocol/operator-requests.ts';
-import { nextCommands } from '../../../src/restore/report/next-commands.ts';
+} from '../../../src/recovery/restore/protocol/coordinator-state.ts';
+import { transitionCoordinator } from '../../../src/recovery/restore/protocol/coordinator.ts';
+import { refusalOf } from '../../../src/recovery/restore/protocol/operator-requests.ts';
+import { nextCommands } from '../../../src/recovery/restore/report/next-commands.ts';
 import { OPERATION, samplePlan } from '../../support/control-samples.ts';
 
 const HOSTS = ['h1', 'h2', 'h3'];

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { planText } from '../../../src/cli/restore/plan-text.ts';
-import { hookEnvironment } from '../../../src/restore/hooks/hook-environment.ts';
-import { nextCommands } from '../../../src/restore/report/next-commands.ts';
-import { OperationAudit } from '../../../src/restore/report/operation-audit.ts';
+import { hookEnvironment } from '../../../src/recovery/restore/hooks/hook-environment.ts';
+import { nextCommands } from '../../../src/recovery/restore/report/next-commands.ts';
+import { OperationAudit } from '../../../src/recovery/restore/report/operation-audit.ts';
 import { OPERATION, PLAN_HASH, samplePlan, sampleUndo } from '../../support/control-samples.ts';
 
 const plan = sampleUndo();

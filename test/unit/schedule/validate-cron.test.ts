@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { cronProblem } from '../../../src/config/sections/cron-expression.ts';
-import { validateCron } from '../../../src/schedule/validate-cron.ts';
+import { validateCron } from '../../../src/backup/schedule/validate-cron.ts';
+import { cronProblem } from '../../../src/host/config/sections/cron-expression.ts';
 
 test.each([
   '* * * * *',

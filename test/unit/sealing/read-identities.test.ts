@@ -1,6 +1,6 @@
 import { generateX25519Identity } from 'age-encryption';
 import { expect, test } from 'vitest';
-import { readIdentities } from '../../../src/sealing/read-identities.ts';
+import { readIdentities } from '../../../src/backup/sealing/read-identities.ts';
 
 test('finds the keys between comments and empty lines', async () => {
   const [one, two] = [await generateX25519Identity(), await generateX25519Identity()];

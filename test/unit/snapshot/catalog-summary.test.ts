@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { summarize } from '../../../src/backup/catalog/catalog-summary.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { summarize } from '../../../src/snapshot/catalog-summary.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 async function newestVerifiedOf(...manifests: readonly SnapshotManifest[]): Promise<string | undefined> {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { withVerification } from '../../../src/backup/catalog/grade.ts';
 import type { Grade } from '../../../src/formats/snapshot-manifest.ts';
-import { withVerification } from '../../../src/snapshot/grade.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const at = '2026-11-24T00:00:00.000Z';

@@ -1,9 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { isVerified } from '../../../src/backup/catalog/grade.ts';
+import {
+  applyKeepRules,
+  type KeepDecision,
+  type KeepPolicy,
+} from '../../../src/backup/catalog/keep-rules.ts';
+import { newestFirst, type Lineage } from '../../../src/backup/catalog/ranking.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { isVerified } from '../../../src/snapshot/grade.ts';
-import { applyKeepRules, type KeepDecision, type KeepPolicy } from '../../../src/snapshot/keep-rules.ts';
-import { newestFirst, type Lineage } from '../../../src/snapshot/ranking.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { anyPolicyUpTo } from './any-policy.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { newestFirst, rankCandidates, type Lineage } from '../../../src/backup/catalog/ranking.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { newestFirst, rankCandidates, type Lineage } from '../../../src/snapshot/ranking.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const LINEAGES: Record<string, Lineage> = { own: 'own', old: 'discarded', other: 'foreign' };

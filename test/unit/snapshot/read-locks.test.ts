@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ReadLocks } from '../../../src/snapshot/storage/read-locks.ts';
+import { ReadLocks } from '../../../src/backup/catalog/storage/read-locks.ts';
 
 test('a snapshot is removed only after its last lock is released', async () => {
   const locks = new ReadLocks();

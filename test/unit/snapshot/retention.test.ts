@@ -1,8 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Grade, SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { isVerified } from '../../../src/snapshot/grade.ts';
-import { newestFirst } from '../../../src/snapshot/ranking.ts';
+import { isVerified } from '../../../src/backup/catalog/grade.ts';
+import { newestFirst } from '../../../src/backup/catalog/ranking.ts';
 import {
   chooseExpired,
   chooseForRoom,
@@ -10,7 +9,8 @@ import {
   findEndedHistory,
   whyKept,
   type RetentionRule,
-} from '../../../src/snapshot/retention.ts';
+} from '../../../src/backup/catalog/retention.ts';
+import type { Grade, SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 
 const LETTERS: Record<string, Grade> = { r: 'raw', h: 'hashed', b: 'booted', f: 'failed' };

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { makeSnapshotId } from '../../../src/backup/catalog/snapshot-id.ts';
 import { isSnapshotId } from '../../../src/formats/snapshot-manifest.ts';
-import { makeSnapshotId } from '../../../src/snapshot/snapshot-id.ts';
 
 const NOON = Date.UTC(2026, 10, 23, 14, 30, 0, 123);
 

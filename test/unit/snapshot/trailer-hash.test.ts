@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { TrailerHash } from '../../../src/snapshot/trailer-hash.ts';
+import { TrailerHash } from '../../../src/backup/catalog/trailer-hash.ts';
 
 function sha256(bytes: Uint8Array): Buffer {
   return createHash('sha256').update(bytes).digest();

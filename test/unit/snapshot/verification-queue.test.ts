@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { VerificationQueue } from '../../../src/backup/catalog/verification-queue.ts';
+import type { Verifier } from '../../../src/backup/catalog/verifier.ts';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import type { ThreadOptions } from '../../../src/base/threads/run-in-thread.ts';
-import { VerificationQueue } from '../../../src/snapshot/verification-queue.ts';
-import type { Verifier } from '../../../src/snapshot/verifier.ts';
 
 const REFUSAL = new AgentError('SNAPSHOT_DAMAGED', 'for the test');
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { errorLines } from '../../../src/supervisor/error-lines.ts';
+import { errorLines } from '../../../src/host/supervisor/error-lines.ts';
 
 test('of a log in JSON the grave lines are told, in words', () => {
   const log = [

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseLocks } from '../../../src/procfs/open-files.ts';
+import { parseLocks } from '../../../src/host/procfs/open-files.ts';
 
 test('parses held locks with their process IDs, and skips waiting ones', () => {
   const text = [

@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { HoldFile } from '../../../src/supervisor/hold-file.ts';
+import { HoldFile } from '../../../src/host/supervisor/hold-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const SINCE = '2026-01-02T03:04:05.000Z';

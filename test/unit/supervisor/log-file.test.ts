@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { lastLogLines, logSizeBytes, rotateLog } from '../../../src/supervisor/log-file.ts';
+import { lastLogLines, logSizeBytes, rotateLog } from '../../../src/host/supervisor/log-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 test('the last lines of a large log are complete lines', async () => {

@@ -1,7 +1,7 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { StartPermit } from '../../../src/supervisor/start-permit.ts';
+import { StartPermit } from '../../../src/host/supervisor/start-permit.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 test('a permit exists only while the work runs, and its directory is created', async () => {

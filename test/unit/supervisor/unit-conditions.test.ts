@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { findHoldProblem } from '../../../src/supervisor/unit-conditions.ts';
+import { findHoldProblem } from '../../../src/host/supervisor/unit-conditions.ts';
 
 const HOLD = '/var/lib/etcd-lifeboat/hold';
 const PERMIT = '/run/etcd-lifeboat/start-permit';

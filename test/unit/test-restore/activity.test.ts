@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { wasBusy } from '../../../src/temporary-etcd/activity.ts';
+import { wasBusy } from '../../../src/host/temporary-etcd/activity.ts';
 
 const before = { cpuDemandMs: 5000, readBytes: 0, writtenBytes: 0 };
 

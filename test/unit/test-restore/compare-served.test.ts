@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { compareServed, type Expected } from '../../../src/test-restore/compare-served.ts';
-import type { Served } from '../../../src/temporary-etcd/ask-etcd.ts';
+import type { Served } from '../../../src/host/temporary-etcd/ask-etcd.ts';
+import { compareServed, type Expected } from '../../../src/recovery/test-restore/compare-served.ts';
 
 const expected: Expected = {
   revision: 42,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { continueCrc } from '../../../src/wal/checksum.ts';
+import { continueCrc } from '../../../src/etcd/wal/checksum.ts';
 import { Crc32c } from '../../support/crc32c.ts';
 
 test('the checksums match the examples of RFC 3720', () => {

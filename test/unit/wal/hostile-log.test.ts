@@ -3,7 +3,7 @@ import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { readWal, type WalFacts } from '../../../src/wal/read-wal.ts';
+import { readWal, type WalFacts } from '../../../src/etcd/wal/read-wal.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { framed, smallLog, type LogImage } from './log-image.ts';
 

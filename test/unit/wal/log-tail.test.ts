@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { LogTail, type TailStart } from '../../../src/wal/log-tail.ts';
-import { followWal } from '../../../src/wal/read-wal.ts';
+import { LogTail, type TailStart } from '../../../src/etcd/wal/log-tail.ts';
+import { followWal } from '../../../src/etcd/wal/read-wal.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { bytesField, LogImage, varintField } from './log-image.ts';
 

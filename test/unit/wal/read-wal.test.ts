@@ -1,8 +1,8 @@
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readLogIdentity } from '../../../src/wal/read-identity.ts';
-import { readWal, type WalFacts } from '../../../src/wal/read-wal.ts';
+import { readLogIdentity } from '../../../src/etcd/wal/read-identity.ts';
+import { readWal, type WalFacts } from '../../../src/etcd/wal/read-wal.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { allocated, LogImage, smallLog } from './log-image.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isWalEntry } from '../../../src/wal/wal-entries.ts';
+import { isWalEntry } from '../../../src/etcd/wal/wal-entries.ts';
 
 test.each([
   '0000000000000000-0000000000000000.wal',

@@ -1,12 +1,12 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { encodeRaftSnapshot, raftSnapshotName } from '../../../src/wal/raft-snapshot.ts';
-import type { FirstMember } from '../../../src/wal/new-log.ts';
-import { followWal } from '../../../src/wal/read-wal.ts';
-import type { RaftEntry } from '../../../src/wal/record-data.ts';
-import { readNewestConfiguration } from '../../../src/wal/snapshot-files.ts';
-import { writeLog } from '../../../src/wal/write-log.ts';
+import type { FirstMember } from '../../../src/etcd/wal/new-log.ts';
+import { encodeRaftSnapshot, raftSnapshotName } from '../../../src/etcd/wal/raft-snapshot.ts';
+import { followWal } from '../../../src/etcd/wal/read-wal.ts';
+import type { RaftEntry } from '../../../src/etcd/wal/record-data.ts';
+import { readNewestConfiguration } from '../../../src/etcd/wal/snapshot-files.ts';
+import { writeLog } from '../../../src/etcd/wal/write-log.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const NEVER = new AbortController().signal;

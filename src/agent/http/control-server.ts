@@ -1,0 +1,85 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { AgentError } from '../../base/agent-error.ts';
+import { systemClock, type Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { ControlHandlers } from './control-handlers.ts';
+import { handleControlRequest } from './control-request.ts';
+import { listenOnSocketFile } from './control-socket-file.ts';
+
+export interface ControlServerOptions {
+  /** An absolute path of at most 107 bytes (unix(7)). */
+  readonly socketPath: string;
+  /** The group that may use the socket. Default: the group of the agent. */
+  readonly group?: string;
+  readonly handlers: ControlHandlers;
+  readonly log: Log;
+  readonly clock?: Clock;
+}
+
+export interface ControlServer {
+  /** The methods of the open requests. */
+  readonly runningMethods: readonly string[];
+
+  /**
+   * Aborts open requests, closes the server and removes the socket file. Resolves within a second.
+   */
+  close(): Promise<void>;
+}
+
+const MAX_CONNECTIONS = 64;
+const HEADERS_TIMEOUT_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 10_000;
+const MAX_HEADER_BYTES = 8 * 1024;
+/** Time for aborted handlers to send their error. */
+const CLOSE_GRACE_MS = 500;
+
+/**
+ * Opens the Unix socket for the `lifeboat` command: `POST /v1/<method>`, see formats/control.ts.
+ * Access is controlled only by the permissions of the socket file. Every user with access can call
+ * all methods.
+ *
+ * @throws {AgentError} `AGENT_ALREADY_RUNNING`, `CONFIG_INVALID`: see `listenOnSocketFile`.
+ */
+export async function openControlServer(options: ControlServerOptions): Promise<ControlServer> {
+  const { handlers, log, clock = systemClock } = options;
+  const stop = new AbortController();
+  const open = new Map<Promise<void>, string>();
+  const server = createServer({
+    headersTimeout: HEADERS_TIMEOUT_MS,
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    connectionsCheckingInterval: 1_000,
+    maxHeaderSize: MAX_HEADER_BYTES,
+  });
+  server.maxConnections = MAX_CONNECTIONS;
+  server.on('request', (request, response) => {
+    const handling = handleControlRequest(request, response, {
+      handlers,
+      log,
+      clock,
+      stopping: stop.signal,
+    }).finally(() => {
+      open.delete(handling);
+    });
+    open.set(handling, (request.url ?? '').replace('/v1/', ''));
+  });
+  await listenOnSocketFile(server, options);
+  return {
+    get runningMethods() {
+      return [...open.values()];
+    },
+    close: async () => {
+      const closed = once(server, 'close');
+      server.close();
+      stop.abort(new AgentError('CANCELLED', 'the agent is stopping'));
+      const grace = new AbortController();
+      await Promise.race([
+        Promise.all(open.keys()),
+        clock.sleep(CLOSE_GRACE_MS, grace.signal).catch(() => undefined),
+      ]);
+      grace.abort();
+      server.closeAllConnections();
+      await closed;
+    },
+  };
+}

@@ -1,0 +1,137 @@
+import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log/log.ts';
+import { runCheckedCommand } from '../base/run-command.ts';
+
+interface NotifierOptions {
+  /** The notification socket of systemd. If unset, all calls do nothing. */
+  readonly notifySocket?: string;
+  /** The watchdog interval of systemd, in microseconds. If unset, the agent sends no pings. */
+  readonly watchdogUsec?: number;
+  /**
+   * Called before each ping. If it does not return true, no ping is sent, and systemd restarts the
+   * agent.
+   */
+  readonly isHealthy: () => Promise<boolean>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The systemd-notify program. */
+  readonly program?: string;
+}
+
+/**
+ * Sends notifications to systemd (sd_notify(3)) with the `systemd-notify` program, because Node.js
+ * cannot send to Unix datagram sockets. The unit therefore needs `NotifyAccess=all`.
+ */
+export interface Notifier {
+  /**
+   * Reports that the agent is ready, and starts the watchdog pings.
+   *
+   * @throws {AgentError} `COMMAND_NOT_FOUND`, `COMMAND_FAILED` or `TIMED_OUT`. systemd would then
+   *   stop the unit anyway.
+   */
+  ready(): Promise<void>;
+  /** Sets the line in `systemctl status`. Failures are only logged. */
+  status(text: string): Promise<void>;
+  /** Sends a ping before a reload, which must then end within the watchdog interval. Failures are only logged. */
+  reloading(): Promise<void>;
+  /** Reports that the agent is stopping. Pings continue until `close`. */
+  stopping(): Promise<void>;
+  /** Stops the pings. */
+  close(): Promise<void>;
+}
+
+const COMMAND_TIMEOUT_MS = 10_000;
+const MAX_STATUS_CHARS = 200;
+const UNHEALTHY_CHECKS_PER_INTERVAL = 6;
+
+export function createNotifier(options: NotifierOptions): Notifier {
+  const { log, notifySocket, watchdogUsec } = options;
+  if (notifySocket === undefined) {
+    const nothing = (): Promise<void> => Promise.resolve();
+    return { ready: nothing, status: nothing, reloading: nothing, stopping: nothing, close: nothing };
+  }
+  const closing = new AbortController();
+  let pinging: Promise<void> = Promise.resolve();
+  const send = async (...assignments: string[]): Promise<void> => {
+    await runCheckedCommand(options.program ?? 'systemd-notify', assignments, {
+      signal: closing.signal,
+      timeoutMs: COMMAND_TIMEOUT_MS,
+      env: { NOTIFY_SOCKET: notifySocket },
+    });
+  };
+  const sendOrLog = async (assignment: string): Promise<void> => {
+    try {
+      await send(assignment);
+    } catch (error) {
+      log.warn({ err: error }, 'cannot notify systemd');
+    }
+  };
+  return {
+    ready: async () => {
+      await send('READY=1');
+      if (watchdogUsec !== undefined) pinging = pingUntil(closing.signal, watchdogUsec / 2000, options, send);
+    },
+    status: (text) => sendOrLog(`STATUS=${oneLine(text)}`),
+    reloading: () => sendOrLog('WATCHDOG=1'),
+    stopping: () => sendOrLog('STOPPING=1'),
+    close: async () => {
+      closing.abort();
+      await pinging;
+    },
+  };
+}
+
+/**
+ * Sends a ping every `everyMs` (half the watchdog interval) while the agent is healthy. While it is
+ * not, checks more often, so that a recovered agent sends its ping in time. Resolves when `signal`
+ * aborts.
+ */
+async function pingUntil(
+  signal: AbortSignal,
+  everyMs: number,
+  { clock, isHealthy, log }: NotifierOptions,
+  send: (assignment: string) => Promise<void>,
+): Promise<void> {
+  // A health check that never ends must suppress the pings, but not block `close`.
+  const closed = new Promise<false>((resolve) => {
+    signal.addEventListener(
+      'abort',
+      () => {
+        resolve(false);
+      },
+      { once: true },
+    );
+  });
+  for (;;) {
+    const pinged = await pingOnce(signal, () => Promise.race([isHealthy(), closed]), log, send);
+    try {
+      await clock.sleep(pinged ? everyMs : everyMs / UNHEALTHY_CHECKS_PER_INTERVAL, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      throw error;
+    }
+  }
+}
+
+async function pingOnce(
+  signal: AbortSignal,
+  isHealthy: () => Promise<boolean>,
+  log: Log,
+  send: (assignment: string) => Promise<void>,
+): Promise<boolean> {
+  try {
+    if (await isHealthy()) {
+      await send('WATCHDOG=1');
+      return true;
+    }
+    if (!signal.aborted) log.warn({}, 'the agent is unhealthy, no watchdog ping sent');
+  } catch (error) {
+    if (!signal.aborted) log.warn({ err: error }, 'watchdog ping failed, systemd will restart the agent');
+  }
+  return false;
+}
+
+/** Replaces newlines, because each line is a separate assignment. */
+function oneLine(text: string): string {
+  return text.replace(/\s+/g, ' ').slice(0, MAX_STATUS_CHARS);
+}

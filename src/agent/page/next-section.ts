@@ -1,0 +1,44 @@
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { CopiedCommand } from './copy-command.ts';
+import { element } from './element.ts';
+import { nextSteps, type NextStep } from './next-steps.ts';
+
+/** The command to type now, and below it the alternatives. */
+export function nextSection(status: ClusterStatus, copied: CopiedCommand | undefined): Element[] {
+  const [first, ...others] = nextSteps(status);
+  if (first === undefined) return [];
+  return [
+    element('h2', {}, first.command === undefined ? 'Do this next' : 'Run this next'),
+    stepBlock(first, copied),
+    ...(others.length === 0
+      ? []
+      : [element('h3', {}, 'Or'), ...others.map((step) => stepBlock(step, copied))]),
+  ];
+}
+
+/** A command with a button that copies it, and what it does. */
+export function stepBlock(
+  { what, loss, command, note }: NextStep,
+  copied: CopiedCommand | undefined,
+): Element {
+  return element(
+    'div',
+    { class: 'step' },
+    what === undefined ? undefined : element('p', {}, what),
+    loss === undefined ? undefined : element('p', { class: 'loss' }, `Loses ${loss}`),
+    command === undefined
+      ? undefined
+      : element(
+          'div',
+          { class: 'command' },
+          note === undefined ? undefined : element('span', { class: 'note' }, note),
+          // A line breaks only between words, not at the hyphens of an option.
+          element('code', {}, ...command.split(' ').flatMap((word) => [element('span', {}, word), ' '])),
+          element(
+            'button',
+            { type: 'button', 'data-copies': command, 'aria-live': 'polite' },
+            copied?.command === command ? copied.result : 'Copy',
+          ),
+        ),
+  );
+}

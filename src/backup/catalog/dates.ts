@@ -1,0 +1,31 @@
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+
+// Dates of snapshots come from the clock of the host that took them, which can be wrong.
+
+/** Returns true if the clock was ahead when the snapshot was taken, or is behind now. */
+export function isInFuture({ takenAt }: Pick<SnapshotManifest, 'takenAt'>, nowMs: number): boolean {
+  return Date.parse(takenAt) > nowMs + MAX_CLOCK_DIFFERENCE_MS;
+}
+
+/**
+ * Returns the kind of a snapshot if the age of its data is unknown: a copied or imported file does not
+ * show when etcd wrote its newest data. `undefined` if `takenAt` is the time of the data. This is also
+ * true for a pinned copy, because etcd commits everything first.
+ */
+export function undatedKind({
+  kind,
+  method,
+}: Pick<SnapshotManifest, 'kind' | 'method'>): 'copied' | 'imported' | undefined {
+  return kind === 'streamed' || method === 'pinned-copy' ? undefined : kind;
+}
+
+/** The message for snapshots with a date in the future. */
+export function futureDatesText(count: number, example: string): string {
+  return count === 1
+    ? `snapshot ${example} is dated in the future`
+    : `${count} snapshots are dated in the future, for example ${example}`;
+}
+
+export const FUTURE_DATES_HINT =
+  'Check the clock of this host: `timedatectl`. When it is right, take a new snapshot: `lifeboat snapshot save`.';

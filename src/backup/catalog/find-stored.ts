@@ -1,0 +1,55 @@
+import { AgentError } from '../../base/agent-error.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { isVerified } from './grade.ts';
+import { newestFirst, type SnapshotOrder } from './ranking.ts';
+import type { SnapshotDirectoryReader, SnapshotEntry } from './snapshot-directory.ts';
+
+export interface StoredSnapshot {
+  readonly id: string;
+  readonly path: string;
+  readonly manifest?: SnapshotManifest;
+  /** Why the manifest cannot be read. */
+  readonly manifestProblem?: string;
+}
+
+/**
+ * Finds a stored snapshot without asking the agent.
+ *
+ * @param which - An ID, or `latest` for the newest verified snapshot.
+ * @param order - Reads what decides which snapshot is the newest. Called for `latest` only.
+ * @throws {AgentError} `SNAPSHOT_UNKNOWN`. Rejects with the file system's error if the directory
+ *   cannot be read.
+ */
+export async function findStored(
+  snapshots: SnapshotDirectoryReader,
+  which: string,
+  order: () => Promise<SnapshotOrder>,
+): Promise<StoredSnapshot> {
+  const entry =
+    which === 'latest' ? await newestVerified(snapshots, await order()) : await snapshots.read(which);
+  if (entry === undefined) {
+    throw new AgentError(
+      'SNAPSHOT_UNKNOWN',
+      `${snapshots.path} contains no snapshot ${JSON.stringify(which.slice(0, 150))}`,
+    );
+  }
+  const { id } = entry;
+  const path = snapshots.pathOf(id);
+  return 'manifest' in entry
+    ? { id, path, manifest: entry.manifest }
+    : { id, path, manifestProblem: entry.problem };
+}
+
+async function newestVerified(
+  snapshots: SnapshotDirectoryReader,
+  order: SnapshotOrder,
+): Promise<SnapshotEntry> {
+  const entries = (await snapshots.list()).filter((entry) => entry.state === 'readable');
+  const manifests = entries.map(({ manifest }) => manifest);
+  const newest = newestFirst(manifests, order).find(isVerified);
+  if (newest !== undefined) return { state: 'readable', id: newest.id, manifest: newest };
+  throw new AgentError(
+    'SNAPSHOT_UNKNOWN',
+    `none of the ${entries.length} snapshot(s) in ${snapshots.path} is verified`,
+  );
+}

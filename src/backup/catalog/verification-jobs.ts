@@ -1,0 +1,46 @@
+import type { RunJob } from '../../base/threads/serve-thread-job.ts';
+import { openPageFile, type KeptState, type PageFile } from '../../etcd/bbolt/page-file.ts';
+import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
+import { countChangedKeys, type ChangesToCount } from '../../etcd/mvcc/changed-keys.ts';
+import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
+import { readMembership } from '../../etcd/mvcc/membership.ts';
+import { verifyKeyspace } from '../../etcd/mvcc/verify-keyspace.ts';
+import { checkLogin, type LoginToCheck } from './check-login.ts';
+import { hashFileAndTrailer } from './trailer-hash.ts';
+
+interface FileToRead {
+  readonly path: string;
+}
+
+export interface FileToVerify extends FileToRead {
+  /** Also compute the values that `etcdutl snapshot status` prints. */
+  readonly withStatus: boolean;
+  readonly state?: KeptState | undefined;
+}
+
+/** The jobs that run in worker threads. They use blocking reads. */
+export const VERIFICATION_JOBS = {
+  'hash-file': ({ path }: FileToRead, onBytes) => hashFileAndTrailer(path, onBytes),
+  'verify-keyspace': ({ path, ...extent }: FileToVerify, onBytes) =>
+    verifyKeyspace(path, { ...extent, onBytes }),
+  'read-facts': ({ path }: FileToRead) => readLiveFile(path, unchanged(readKeyspaceFacts)),
+  'read-facts-and-members': ({ path }: FileToRead) =>
+    readLiveFile(
+      path,
+      unchanged((file) => ({ facts: readKeyspaceFacts(file), membership: readMembership(file) })),
+    ),
+  'count-changed-keys': ({ path, ...changes }: FileToRead & ChangesToCount) =>
+    readLiveFile(path, (file) => countChangedKeys(file, changes)),
+  'check-login': async ({ path, login }: FileToRead & LoginToCheck) => {
+    using file = openPageFile(path);
+    return await checkLogin(file, login);
+  },
+} as const satisfies Record<string, RunJob>;
+
+function unchanged<T>(read: (file: PageFile) => T): (file: PageFile) => T {
+  return (file) => {
+    const result = read(file);
+    file.requireUnchanged();
+    return result;
+  };
+}

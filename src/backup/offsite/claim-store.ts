@@ -1,0 +1,63 @@
+import { randomUUID } from 'node:crypto';
+import { AgentError } from '../../base/agent-error.ts';
+import { textToSign } from '../../formats/offsite/copy-manifest.ts';
+import { parseStoreMarker, type StoreMarker } from '../../formats/offsite/store-marker.ts';
+import { findSignatureProblem, signText, type MeshIdentity } from '../../mesh/agent-signature.ts';
+import { MARKER_NAME } from './copy-names.ts';
+import { isTrusted, listCopies, type OffsiteCopies } from './list-copies.ts';
+import type { StoreContext } from './offsite-context.ts';
+
+type Owned = Pick<OffsiteCopies, 'copies' | 'marker'>;
+
+/**
+ * Marks the store as used by this cluster, unless it has a marker. Two hosts can do this at the same time.
+ *
+ * @param listed - From `listCopies`.
+ * @throws {AgentError} The errors of `requireOwnStore`, `RemoteCalls` and `signText`.
+ */
+export async function claimStore(context: StoreContext, listed: Owned, signal: AbortSignal): Promise<void> {
+  const { store, identity, clock } = context;
+  if (listed.marker !== undefined) {
+    await requireOwnStore(listed, identity);
+    return;
+  }
+  const marker = {
+    format: 1,
+    storeId: randomUUID(),
+    hosts: [identity.self, ...identity.peers.map(({ name }) => name)].sort(),
+    by: identity.self,
+    at: new Date(clock.now()).toISOString(),
+  };
+  const signature = await signText(textToSign(marker), identity);
+  const text = `${JSON.stringify({ ...marker, signature }, undefined, 2)}\n`;
+  const [isMade = false] = await store.publishFiles({ texts: [{ name: MARKER_NAME, text }] }, { signal });
+  if (!isMade) await requireOwnStore(await listCopies(context, signal), identity);
+}
+
+/**
+ * Checks that no other cluster uses the store. One signature of a host of this cluster is enough, on
+ * the marker or on a copy: the host that made the marker can be gone, and its certificate replaced.
+ *
+ * @throws {AgentError} `REMOTE_MISCONFIGURED`
+ */
+export async function requireOwnStore({ copies, marker }: Owned, identity: MeshIdentity): Promise<void> {
+  if (marker === undefined || copies.some(isTrusted)) return;
+  const parsed = parseStoreMarker(marker);
+  const problem = parsed.ok ? await findMarkerProblem(parsed.manifest, identity) : parsed.problem;
+  if (problem === undefined) return;
+  const owner = parsed.ok
+    ? `the cluster with the hosts ${parsed.manifest.hosts.join(', ')}`
+    : 'another cluster';
+  throw new AgentError(
+    'REMOTE_MISCONFIGURED',
+    `the place in \`snapshots.offsite\` belongs to ${owner} (${MARKER_NAME}: ${problem}). Use another \`prefix\` or \`path\``,
+  );
+}
+
+async function findMarkerProblem(marker: StoreMarker, identity: MeshIdentity): Promise<string | undefined> {
+  const { signature, by, at } = marker;
+  const signed = { text: textToSign(marker), by, atMs: Date.parse(at) };
+  if (signature !== undefined) return await findSignatureProblem(signed, signature, identity);
+  const canSign = identity.tls !== undefined || identity.secretFile !== undefined;
+  return canSign || by !== identity.self ? 'it is not signed' : undefined;
+}

@@ -1,0 +1,42 @@
+import type { Log } from '../../base/log/log.ts';
+import { formatDuration } from '../../base/units.ts';
+import type { KeepPolicy } from '../catalog/keep-rules.ts';
+import { MAX_CLOCK_OFFSET_MS } from '../stores/remote-store.ts';
+import { EXPIRED_NAME, nameIn } from './copy-names.ts';
+import { decideCopies } from './copy-retention.ts';
+import { listCopies } from './list-copies.ts';
+import type { StoreContext } from './offsite-context.ts';
+
+/**
+ * Marks the copies that no rule keeps. Removes nothing, because hosts should not have the permission:
+ * `pruneCopies` does, a day later. Until then, a pin keeps the copy.
+ *
+ * Marks nothing while the clock of this host is wrong: its newest copies then have wrong dates, and
+ * take the places of right ones.
+ *
+ * @returns The IDs of the copies.
+ * @throws {AgentError} The errors of `RemoteCalls`.
+ */
+export async function markExpired(
+  context: StoreContext & { readonly log: Log },
+  keep: KeepPolicy,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { store, identity, clock, lineage, log } = context;
+  const { copies } = await listCopies(context, signal);
+  const expired = decideCopies(copies, { keep, lineage })
+    .filter(({ isKept, copy }) => !isKept && copy.expiredAtMs === undefined)
+    .map(({ copy }) => copy.manifest.id);
+  if (expired.length === 0) return [];
+  const offsetMs = Math.abs((await store.timeMs(signal)) - clock.now());
+  if (offsetMs > MAX_CLOCK_OFFSET_MS) {
+    const difference = formatDuration(offsetMs);
+    log.warn({ difference }, 'expired copies are not marked, because the clock of this host is wrong');
+    return [];
+  }
+  const text = `${JSON.stringify({ by: identity.self, at: new Date(clock.now()).toISOString() })}\n`;
+  const texts = expired.map((id) => ({ name: nameIn(id, EXPIRED_NAME), text }));
+  await store.publishFiles({ texts }, { signal });
+  log.info({ expired }, 'marked expired copies outside of the hosts');
+  return expired;
+}

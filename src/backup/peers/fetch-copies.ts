@@ -1,0 +1,129 @@
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { Mesh } from '../../mesh/mesh.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import type { Lineage } from '../catalog/ranking.ts';
+import { chooseCopy, isWorthCopying, type HostSnapshots, type MissingCopy } from './choose-copy.ts';
+
+export interface CopyOptions {
+  readonly self: string;
+  readonly peers: readonly string[];
+  /** Number of other hosts that get a copy of the newest snapshot. 0: none. */
+  readonly copies: number;
+  readonly catalog: Catalog;
+  readonly lineage: (manifest: SnapshotManifest) => Lineage;
+  readonly call: CallAgent;
+  readonly mesh: Pick<Mesh, 'download'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /**
+   * Runs a transfer, whose signal aborts when a restore begins. Does not run it while one is running,
+   * because the restore needs the disk and the network.
+   */
+  readonly unlessRestoring: <T>(
+    transfer: (signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ) => Promise<T | undefined>;
+}
+
+const INTERVAL_MS = 30 * 60_000;
+/** Snapshots are often taken at the full and the half hour. They are then complete. */
+const OFFSET_MS = 5 * 60_000;
+/** Pauses before the first looks after the start, because peers can start later. */
+const FIRST_PAUSES_MS = [10_000, 50_000, 240_000];
+const ASK_TIMEOUT_MS = 5000;
+const MAX_SNAPSHOTS = 8;
+
+/** Returns the newest verified snapshots of this host, for its peers. */
+export async function newestSnapshots({
+  catalog,
+  lineage,
+}: Pick<CopyOptions, 'catalog' | 'lineage'>): Promise<SnapshotManifest[]> {
+  const stored = await catalog.list();
+  return stored.filter((manifest) => isWorthCopying(manifest, lineage)).slice(0, MAX_SNAPSHOTS);
+}
+
+/** Asks all peers for their newest snapshots. Leaves out the peers that do not respond. */
+export async function askForSnapshots(
+  { peers, call }: Pick<CopyOptions, 'peers' | 'call'>,
+  signal: AbortSignal,
+): Promise<HostSnapshots[]> {
+  const answers = await Promise.all(
+    peers.map(async (agent) => {
+      const options = { timeoutMs: ASK_TIMEOUT_MS, signal };
+      const answer = await call(agent, 'snapshot.newest', {}, options).catch(() => undefined);
+      return answer === undefined ? [] : [{ agent, snapshots: answer.snapshots }];
+    }),
+  );
+  return answers.flat();
+}
+
+/**
+ * Fetches copies of the newest snapshot of the cluster for this host, until `signal` aborts. All
+ * hosts look at the same times, so that they choose the same snapshot.
+ */
+export async function keepFetchingCopies(options: CopyOptions, signal: AbortSignal): Promise<void> {
+  const { clock, copies, log, peers } = options;
+  if (copies === 0 || peers.length === 0) return;
+  for (let look = 0; ; look += 1) {
+    const nextMs = INTERVAL_MS - ((clock.now() - OFFSET_MS) % INTERVAL_MS);
+    await clock.sleep(FIRST_PAUSES_MS[look] ?? nextMs, signal).catch(() => undefined);
+    if (signal.aborted) return;
+    try {
+      await options.unlessRestoring((allowed) => fetchMissingCopy(options, allowed), signal);
+    } catch (error) {
+      const { code, message } = asAgentError(error);
+      if (code !== 'CANCELLED') log.warn({ code, problem: message }, 'cannot copy a snapshot to this host');
+    }
+  }
+}
+
+/**
+ * Fetches the newest verified snapshot of the cluster, if it is the turn of this host, and verifies
+ * it. Then removes older copies.
+ *
+ * @returns The ID of the new copy.
+ * @throws {AgentError} `NO_SPACE`, `CANCELLED`, and the errors of the download and of
+ *   `Catalog.adoptFile`. The next call continues an interrupted download.
+ */
+async function fetchMissingCopy(options: CopyOptions, signal: AbortSignal): Promise<string | undefined> {
+  const { catalog, self, log } = options;
+  const hosts = [
+    { agent: self, snapshots: await newestSnapshots(options) },
+    ...(await askForSnapshots(options, signal)),
+  ];
+  const missing = chooseCopy(hosts, self, options);
+  if (missing === undefined) return undefined;
+  const { id, revision, sizeBytes } = missing.manifest;
+  // The next snapshot of this host also needs space, and is worth more.
+  await catalog.requireSpace(2 * sizeBytes);
+  const from = await fetchFromHolders(options, missing, signal);
+  const removed = await catalog.removeExpired();
+  log.info({ id, revision, sizeBytes, from, removed }, 'stored a copy of the newest snapshot of the cluster');
+  return id;
+}
+
+/** @returns The host that sent the file. */
+async function fetchFromHolders(
+  { catalog, mesh }: CopyOptions,
+  { manifest, holders }: MissingCopy,
+  signal: AbortSignal,
+): Promise<string> {
+  const { id, sha256, sizeBytes } = manifest;
+  const toPath = catalog.incomingPath(id);
+  let last = new AgentError('SNAPSHOT_UNKNOWN', `no host has ${id} any more`);
+  for (const peer of holders) {
+    try {
+      await mesh.download({ peer, fileId: id, toPath, expected: { sizeBytes, sha256 }, signal });
+      await catalog.adoptFile({ manifest, from: peer }, toPath, signal);
+      return peer;
+    } catch (error) {
+      last = asAgentError(error, 'TRANSFER_FAILED');
+      if (signal.aborted || last.code === 'NO_SPACE') throw last;
+    }
+  }
+  throw last;
+}

@@ -1,0 +1,63 @@
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+
+/** Enough for 30 recipients, also if their keys are hybrid. */
+export const MAX_HEADER_BYTES = 64 << 10;
+
+export interface AgeHeader {
+  readonly bytes: Buffer;
+  /** The key from which the key of the payload is derived. */
+  readonly fileKey: Uint8Array;
+}
+
+/**
+ * Makes the header of a file in the age format. Only the recipients can read the file key from it.
+ *
+ * @param recipients - Checked with `recipientProblem`.
+ */
+export async function makeHeader(recipients: readonly string[]): Promise<AgeHeader> {
+  const { Encrypter } = await import('age-encryption');
+  const encrypter = new Encrypter();
+  for (const recipient of recipients) encrypter.addRecipient(recipient);
+  let fileKey = new Uint8Array();
+  encrypter.addRecipient({
+    wrapFileKey: (key) => {
+      fileKey = Uint8Array.from(key);
+      return [];
+    },
+  });
+  const emptyFile = Buffer.from(await encrypter.encrypt(new Uint8Array()));
+  return { bytes: emptyFile.subarray(0, headerSizeOf(emptyFile)), fileKey };
+}
+
+/**
+ * Reads the header of a file in the age format.
+ *
+ * @param start - The first `MAX_HEADER_BYTES` of the file.
+ * @param identities - Checked with `isIdentity`.
+ * @throws {AgentError} `IDENTITY_REJECTED` if no identity belongs to a recipient; `SNAPSHOT_DAMAGED`.
+ */
+export async function openHeader(start: Buffer, identities: readonly string[]): Promise<AgeHeader> {
+  const { Decrypter } = await import('age-encryption');
+  const decrypter = new Decrypter();
+  for (const identity of identities) decrypter.addIdentity(identity);
+  // Called only if none of the others fits.
+  decrypter.addIdentity({
+    unwrapFileKey: (stanzas: readonly unknown[]) => {
+      const found = `the copy is encrypted to ${stanzas.length} recipient(s), and none of the ${identities.length} secret key(s) belongs to one of them`;
+      throw new AgentError('IDENTITY_REJECTED', found);
+    },
+  });
+  const bytes = start.subarray(0, headerSizeOf(start));
+  try {
+    return { bytes, fileKey: await decrypter.decryptHeader(bytes) };
+  } catch (error) {
+    if (error instanceof AgentError) throw error;
+    const message = `the encrypted copy is damaged at its start: ${messageOf(error)}`;
+    throw new AgentError('SNAPSHOT_DAMAGED', message, { cause: error });
+  }
+}
+
+/** The last line begins with `--- `. Returns 0 if there is none. */
+function headerSizeOf(file: Buffer): number {
+  return file.indexOf('\n', file.indexOf('\n--- ') + 1) + 1;
+}

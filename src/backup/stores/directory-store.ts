@@ -1,0 +1,225 @@
+import { randomBytes } from 'node:crypto';
+import { constants, type Dirent, type Stats } from 'node:fs';
+import { link, lstat, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { AgentError, systemCodeOf, withFileSystemCode } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import { pathExists, removeIfEmpty } from '../../base/files/directories.ts';
+import { PARTIAL_SUFFIX, renameDurably, syncDirectory, writeDurably } from '../../base/files/durable-file.ts';
+import { continueCopy } from './continue-copy.ts';
+import { makeDirectoryBelow, requireMounted, requireNoLink } from './mounted-directory.ts';
+import { isRemoteName, requireFewFiles, requireRemoteName, sortedFiles } from './remote-name.ts';
+import {
+  UNFINISHED_UPLOAD_MS,
+  type ByteRange,
+  type RemoteFile,
+  type RemoteStore,
+  type UploadOptions,
+} from './remote-store.ts';
+
+/** Errors of file systems without hard links, such as SMB shares. */
+const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EMLINK'];
+
+/**
+ * Copies in a directory of a mounted file system, for example of an NFS server. Unfinished files have
+ * hidden names that end with `.partial`.
+ *
+ * A call hangs while the file server does not respond. So run it in a thread.
+ */
+export class DirectoryStore implements RemoteStore {
+  readonly location: string;
+  readonly #clock: Clock;
+
+  /** @param path - On a mounted file system. Created if it is missing. */
+  constructor(path: string, clock: Clock) {
+    this.location = path;
+    this.#clock = clock;
+  }
+
+  async putIfAbsent(name: string, content: Uint8Array, signal: AbortSignal): Promise<boolean> {
+    return await this.#at(name, signal, async (path) => {
+      await makeDirectoryBelow(this.location, dirname(path));
+      if (await pathExists(path)) return false;
+      const written = join(dirname(path), `.${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
+      await writeDurably(written, (file) => file.writeFile(content));
+      try {
+        return await publishUnlessTaken(written, path);
+      } finally {
+        await rm(written, { force: true });
+      }
+    });
+  }
+
+  async uploadFile(name: string, path: string, options: UploadOptions): Promise<void> {
+    await this.#at(name, options.signal, async (target) => {
+      const { size } = await stat(path);
+      if ((await sizeOf(target)) === size) return;
+      await makeDirectoryBelow(this.location, dirname(target));
+      const unfinished = join(dirname(target), `.${basename(target)}${PARTIAL_SUFFIX}`);
+      await continueCopy(path, unfinished, options);
+      try {
+        await renameDurably(unfinished, target);
+      } catch (error) {
+        // Another host can have finished the same upload.
+        if (systemCodeOf(error) !== 'ENOENT' || (await sizeOf(target)) !== size) throw error;
+      }
+    });
+  }
+
+  async *read(name: string, range: ByteRange, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const file = await this.#at(name, signal, async (path) => {
+      if (!(await pathExists(path))) {
+        throw new AgentError('REMOTE_FILE_UNKNOWN', `${this.location} has no file ${name}`);
+      }
+      await requireNoLink(this.location, dirname(path));
+      return await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+    });
+    const { startByte: start, lengthBytes } = range;
+    const end = lengthBytes === undefined ? Infinity : start + lengthBytes - 1;
+    if (end < start) {
+      await file.close();
+      return;
+    }
+    try {
+      for await (const chunk of file.createReadStream({ start, end, highWaterMark: 1 << 20 })) {
+        signal.throwIfAborted();
+        yield chunk as Buffer;
+      }
+    } catch (error) {
+      throw withFileSystemCode(error);
+    }
+  }
+
+  async list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {
+    const files = (await this.#walk(signal)).filter(
+      ({ name }) => isRemoteName(name) && name.startsWith(prefix),
+    );
+    return sortedFiles(files);
+  }
+
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    await this.#at(name, signal, async (path) => {
+      if (!(await pathExists(path))) return;
+      try {
+        await requireNoLink(this.location, dirname(path));
+        await rm(path, { force: true });
+        await syncDirectory(dirname(path));
+      } catch (error) {
+        // Another host has removed the last file, and then its directory.
+        if (systemCodeOf(error) !== 'ENOENT') throw error;
+      }
+      for (let parent = dirname(path); parent !== this.location; parent = dirname(parent)) {
+        await removeIfEmpty(parent);
+      }
+    });
+  }
+
+  async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {
+    const storeNow = this.#clock.now() + (await this.clockOffsetMs(signal));
+    const removed: string[] = [];
+    for (const { name, storedAtMs } of await this.#walk(signal)) {
+      const file = basename(name);
+      if (!name.startsWith(prefix) || !file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
+      if (storeNow - storedAtMs < UNFINISHED_UPLOAD_MS) continue;
+      await rm(join(this.location, name), { force: true });
+      removed.push(join(dirname(name), file.slice(1, -PARTIAL_SUFFIX.length)));
+    }
+    return removed;
+  }
+
+  /** The file server sets the time of a new file. */
+  async clockOffsetMs(signal: AbortSignal): Promise<number> {
+    return await this.#at('clock', signal, async () => {
+      await makeDirectoryBelow(this.location, this.location);
+      const probe = join(this.location, `.${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
+      try {
+        await writeFile(probe, 'x', { flag: 'wx', mode: 0o600 });
+        return (await stat(probe)).mtimeMs - this.#clock.now();
+      } finally {
+        await rm(probe, { force: true });
+      }
+    });
+  }
+
+  async checkAccess(signal: AbortSignal): Promise<boolean> {
+    // Writes a file and removes it.
+    await this.clockOffsetMs(signal);
+    return true;
+  }
+
+  keepsVersions(): Promise<boolean> {
+    return Promise.resolve(false);
+  }
+
+  async #at<T>(name: string, signal: AbortSignal, work: (path: string) => Promise<T>): Promise<T> {
+    signal.throwIfAborted();
+    requireRemoteName(name);
+    try {
+      await requireMounted(this.location);
+      return await work(join(this.location, name));
+    } catch (error) {
+      throw withFileSystemCode(error);
+    }
+  }
+
+  /** Returns all files, also hidden ones. Does not follow symbolic links. */
+  async #walk(signal: AbortSignal): Promise<RemoteFile[]> {
+    return await this.#at('all', signal, async () => {
+      const files: RemoteFile[] = [];
+      const directories = [''];
+      for (let parent = directories.pop(); parent !== undefined; parent = directories.pop()) {
+        signal.throwIfAborted();
+        for (const entry of await entriesOf(join(this.location, parent))) {
+          const name = join(parent, entry.name);
+          if (entry.isDirectory()) directories.push(name);
+          if (entry.isFile()) files.push(...(await this.#describe(name)));
+          requireFewFiles(files.length + directories.length, this.location);
+        }
+      }
+      return files;
+    });
+  }
+
+  /** Returns nothing for a file that another host has removed. */
+  async #describe(name: string): Promise<RemoteFile[]> {
+    const stats = await statIfPresent(join(this.location, name));
+    return stats === undefined ? [] : [{ name, sizeBytes: stats.size, storedAtMs: stats.mtimeMs }];
+  }
+}
+
+/** Two hosts can publish the same name at the same time. A hard link never replaces a file. */
+async function publishUnlessTaken(written: string, path: string): Promise<boolean> {
+  try {
+    await link(written, path);
+  } catch (error) {
+    const code = systemCodeOf(error) ?? '';
+    if (code === 'EEXIST') return false;
+    if (!NO_LINKS.includes(code)) throw error;
+    if (await pathExists(path)) return false;
+    await rename(written, path);
+  }
+  await syncDirectory(dirname(path));
+  return true;
+}
+
+async function entriesOf(directory: string): Promise<Dirent[]> {
+  try {
+    return await readdir(directory, { withFileTypes: true });
+  } catch (error) {
+    if (systemCodeOf(error) === 'ENOENT') return [];
+    throw error;
+  }
+}
+
+async function sizeOf(path: string): Promise<number | undefined> {
+  return (await statIfPresent(path))?.size;
+}
+
+async function statIfPresent(path: string): Promise<Stats | undefined> {
+  try {
+    return await lstat(path);
+  } catch (error) {
+    if (systemCodeOf(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,94 @@
+import { changeIn } from '../../base/directory-access.ts';
+import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type {
+  FilesToList,
+  FilesToPublish,
+  FileToDownload,
+  ListedFiles,
+  StoreAccess,
+  StoreJob,
+} from './remote-job-types.ts';
+import type { RemoteSettings } from './remote-settings.ts';
+
+type Without<J extends StoreJob> = Omit<J, 'store'>;
+
+/**
+ * Calls a remote store in a thread of its own, one for each call. So the agent never loads the AWS SDK, and a file server
+ * that hangs does not block it.
+ *
+ * All methods reject with the codes of `RemoteStore`, with `DIRECTORY_UNRESPONSIVE`, `THREAD_DIED`, or the reason of an
+ * aborted signal.
+ */
+export class RemoteCalls {
+  readonly #program: ThreadProgram;
+  readonly #store: RemoteSettings;
+
+  /** @param program - See `remoteThreadProgram`. */
+  constructor(program: ThreadProgram, store: RemoteSettings) {
+    this.#program = program;
+    this.#store = store;
+  }
+
+  /** Lists files, and reads the small ones with the given names. */
+  async listFiles(files: Without<FilesToList>, options: ThreadOptions): Promise<ListedFiles> {
+    return (await this.#run('list-files', files, options)) as ListedFiles;
+  }
+
+  /**
+   * Uploads a large file, and then stores small ones, in this order. After a failure, a part of them is stored, and the same
+   * call continues.
+   *
+   * @returns For each small file, whether it was stored. False if its name is taken.
+   */
+  async publishFiles(files: Without<FilesToPublish>, options: ThreadOptions): Promise<boolean[]> {
+    return (await this.#run('publish-files', files, options)) as boolean[];
+  }
+
+  /**
+   * Downloads a file, and syncs it. After a failure, the same call continues. The caller checks the SHA-256.
+   *
+   * @throws {AgentError} `REMOTE_FILE_UNKNOWN`, `SNAPSHOT_TRUNCATED`, `NO_SPACE`
+   */
+  async downloadFile(file: Without<FileToDownload>, options: ThreadOptions): Promise<void> {
+    await this.#run('download-file', file, options);
+  }
+
+  /** Removes files. Does nothing for those that do not exist. */
+  async removeFiles(names: readonly string[], options: ThreadOptions): Promise<void> {
+    await this.#run('remove-files', { names }, options);
+  }
+
+  /** See `RemoteStore.removeUnfinishedUploads`. */
+  async removeUnfinishedUploads(prefix: string, options: ThreadOptions): Promise<string[]> {
+    return (await this.#run('remove-unfinished-uploads', { prefix }, options)) as string[];
+  }
+
+  /** Returns the time of the store, in milliseconds since 1970. */
+  async timeMs(signal: AbortSignal): Promise<number> {
+    return (await this.#run('time', {}, { signal })) as number;
+  }
+
+  /** Checks that this host may store files. See `RemoteStore.checkAccess`. */
+  async checkAccess(signal: AbortSignal): Promise<StoreAccess> {
+    return (await this.#run('check-access', {}, { signal })) as StoreAccess;
+  }
+
+  async #run(job: string, params: object, options: ThreadOptions): Promise<unknown> {
+    const store = this.#store;
+    const run = async (changes: ThreadOptions): Promise<unknown> =>
+      await runInThread(this.#program, { job, params: { ...params, store } }, changes);
+    if ('s3' in store) return await run(options);
+    // Nothing in the thread notices that a file server hangs.
+    return await changeIn(
+      store.directory.path,
+      async (signal, onProgress) => {
+        const onBytes = (bytes: number): void => {
+          onProgress();
+          options.onBytes?.(bytes);
+        };
+        return await run({ signal, onBytes });
+      },
+      { signal: options.signal },
+    );
+  }
+}

@@ -1,0 +1,51 @@
+import type { Throttle } from '../../base/threads/throttle.ts';
+import type { RemoteSettings } from './remote-settings.ts';
+import type { RemoteFile } from './remote-store.ts';
+
+/** Parameters and results of `REMOTE_JOBS`, apart from the jobs, so that the agent does not load the AWS SDK. */
+export interface StoreJob {
+  readonly store: RemoteSettings;
+}
+
+export interface FilesToList extends StoreJob {
+  /** Files whose names begin with one of them. */
+  readonly prefixes: readonly string[];
+  /** Files whose text is returned, too. Without their directory: `manifest.json`. */
+  readonly textNames: readonly string[];
+  /** Full names of other files whose text is returned if they exist. */
+  readonly alsoRead?: readonly string[];
+}
+
+export interface ListedFiles {
+  readonly files: readonly RemoteFile[];
+  /** By name. Files above 256 KiB are missing, and those that were removed meanwhile. */
+  readonly texts: ReadonlyMap<string, string>;
+}
+
+export interface FilesToPublish extends StoreJob {
+  /** Uploaded first. See `RemoteStore.uploadFile`. */
+  readonly data?: { readonly name: string; readonly path: string; readonly throttle?: Throttle | undefined };
+  /** Then stored one after the other. See `RemoteStore.putIfAbsent`. */
+  readonly texts: readonly { readonly name: string; readonly text: string }[];
+}
+
+export interface FileToDownload extends StoreJob {
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** Can have the first part of the file, from an interrupted call. */
+  readonly to: string;
+}
+
+/** What a host may do in a store. */
+export interface StoreAccess {
+  readonly location: string;
+  readonly canRemove: boolean;
+  /** See `RemoteStore.keepsVersions`. */
+  readonly keepsVersions: boolean | undefined;
+  /** See `RemoteStore.clockOffsetMs`. */
+  readonly clockOffsetMs: number;
+}
+
+export interface FilesToRemove extends StoreJob {
+  readonly names: readonly string[];
+}

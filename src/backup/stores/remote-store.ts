@@ -1,0 +1,94 @@
+import type { OnBytes } from '../../base/hash-file.ts';
+import type { Throttle } from '../../base/threads/throttle.ts';
+
+/** A host that uploads a file tries again much earlier. */
+export const UNFINISHED_UPLOAD_MS = 24 * 60 * 60 * 1000;
+
+/** Dates from a clock that differs more from the one of the store are not usable. */
+export const MAX_CLOCK_OFFSET_MS = 5 * 60_000;
+
+/** A file in a remote store. */
+export interface RemoteFile {
+  /** Relative to the root of the store, with `/` between its parts: `snapshots/ID/manifest.json`. */
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** When the file was published, in milliseconds since 1970, by the clock of the store. */
+  readonly storedAtMs: number;
+}
+
+export interface ByteRange {
+  readonly startByte: number;
+  /** Ends at the end of the file if unset. */
+  readonly lengthBytes?: number;
+}
+
+/**
+ * A place outside of this host that keeps copies of snapshots: a bucket or a mounted directory.
+ *
+ * A file is complete or absent. No method changes a published file, so several hosts can use one
+ * store at the same time. Errors are `AgentError`s: `REMOTE_UNAVAILABLE` if the store does not respond or has
+ * a problem of its own, `REMOTE_REFUSED` if this host lacks a permission, `REMOTE_NOT_MOUNTED`, or the code of an error of
+ * the file system.
+ *
+ * A part of a name has letters, digits and `._-`, and does not begin with a dot.
+ */
+export interface RemoteStore {
+  /** For messages: `s3://BUCKET/PREFIX` or the path of the directory. */
+  readonly location: string;
+
+  /**
+   * Stores a small file, unless the name is taken.
+   *
+   * @returns False if the name is taken. The stored file stays as it is. Some S3 servers ignore the
+   *   condition and replace the file, so the caller must not depend on it alone.
+   */
+  putIfAbsent(name: string, content: Uint8Array, signal: AbortSignal): Promise<boolean>;
+
+  /**
+   * Uploads a local file. After a crash or an error, the next call with the same file sends only the
+   * parts that are missing. Sends nothing if a file with this name and size is stored: so the name
+   * must identify the bytes, for example by their SHA-256.
+   */
+  uploadFile(name: string, path: string, options: UploadOptions): Promise<void>;
+
+  /**
+   * Reads a file, or a part of it, as a stream.
+   *
+   * @throws {AgentError} `REMOTE_FILE_UNKNOWN` if there is no such file.
+   */
+  read(name: string, range: ByteRange, signal: AbortSignal): AsyncIterable<Uint8Array>;
+
+  /** Returns all published files whose names begin with `prefix`, sorted by name. */
+  list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]>;
+
+  /** Removes a file. Does nothing if it does not exist. Many hosts have no permission for this. */
+  remove(name: string, signal: AbortSignal): Promise<void>;
+
+  /**
+   * Removes the parts of uploads that began more than a day ago and did not end.
+   *
+   * @param prefix - Of the names. Other programs can use the same store.
+   * @returns The names of these uploads.
+   */
+  removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]>;
+
+  /** Returns how far the clock of the store is ahead of the clock of this host, in milliseconds. */
+  clockOffsetMs(signal: AbortSignal): Promise<number>;
+
+  /**
+   * Checks that this host may store files, and stores none.
+   *
+   * @returns Whether this host may also remove files.
+   */
+  checkAccess(signal: AbortSignal): Promise<boolean>;
+
+  /** Whether a replaced or removed file can be brought back. `undefined` if the store does not say. */
+  keepsVersions(signal: AbortSignal): Promise<boolean | undefined>;
+}
+
+export interface UploadOptions {
+  readonly signal: AbortSignal;
+  /** Called with the number of bytes that the store has, including those of an earlier attempt. */
+  readonly onBytes?: OnBytes;
+  readonly throttle?: Throttle | undefined;
+}

@@ -1,0 +1,259 @@
+import { createHash } from 'node:crypto';
+import { open, type FileHandle } from 'node:fs/promises';
+import { Readable } from 'node:stream';
+import {
+  AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  CreateMultipartUploadCommand,
+  ListMultipartUploadsCommand,
+  ListPartsCommand,
+  UploadPartCommand,
+  type CompletedPart,
+  type Part,
+} from '@aws-sdk/client-s3';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { transferSteps, isThrottled, type Throttle } from '../../base/threads/throttle.ts';
+import type { UploadOptions } from './remote-store.ts';
+import type { S3Bucket } from './s3-bucket.ts';
+
+/** Files up to this size are sent in one request. S3 needs at least 5 MiB for each part but the last one. */
+export const PART_BYTES = 8 << 20;
+/** S3's limit. */
+const MAX_PARTS = 10_000;
+const PARTS_AT_ONCE = 2;
+
+/** The parts of a request of the SDK that `sendInSteps` changes. */
+interface HttpRequest {
+  readonly headers: Record<string, string>;
+  readonly body: unknown;
+}
+
+interface Upload {
+  readonly bucket: S3Bucket;
+  readonly name: string;
+  readonly uploadId: string;
+  readonly file: FileHandle;
+  readonly sizeBytes: number;
+  readonly partBytes: number;
+  readonly throttle: Throttle | undefined;
+  /** See `sendPart`. */
+  needsMd5: boolean;
+}
+
+/**
+ * Uploads a file in parts. The bucket remembers the parts of an interrupted upload, so this host needs no record of it.
+ * Sends only parts that are missing or have another MD5. With encryption by KMS, the bucket does not tell the MD5, and all
+ * parts are sent again.
+ *
+ * Memory: two parts of 8 MiB, more only for files above 80 GB.
+ */
+export async function uploadInParts(
+  bucket: S3Bucket,
+  { name, path }: { readonly name: string; readonly path: string },
+  options: UploadOptions,
+): Promise<void> {
+  await using file = await open(path, 'r');
+  const { size: sizeBytes } = await file.stat();
+  const uploadId =
+    (await findUpload(bucket, name, options.signal)) ?? (await beginUpload(bucket, name, options.signal));
+  const partBytes = Math.max(PART_BYTES, Math.ceil(sizeBytes / MAX_PARTS));
+  const upload = {
+    bucket,
+    name,
+    uploadId,
+    file,
+    sizeBytes,
+    partBytes,
+    throttle: options.throttle,
+    needsMd5: false,
+  };
+  const parts = await sendParts(upload, options);
+  await bucket.call(`complete ${name}`, options.signal, (client, call) =>
+    client.send(
+      new CompleteMultipartUploadCommand({
+        ...bucket.object(name),
+        UploadId: uploadId,
+        MultipartUpload: { Parts: parts },
+      }),
+      call,
+    ),
+  );
+}
+
+/** Returns the newest unfinished upload of this name. */
+async function findUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string | undefined> {
+  const { Bucket, Key } = bucket.object(name);
+  const { Uploads = [] } = await bucket.call(`list the uploads of ${name}`, signal, (client, call) =>
+    client.send(new ListMultipartUploadsCommand({ Bucket, Prefix: Key }), call),
+  );
+  const began = (upload: { Initiated?: Date | undefined }): number => upload.Initiated?.getTime() ?? 0;
+  return Uploads.filter((upload) => upload.Key === Key).toSorted((a, b) => began(b) - began(a))[0]?.UploadId;
+}
+
+async function beginUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string> {
+  const { UploadId } = await bucket.call(`begin the upload of ${name}`, signal, (client, call) =>
+    client.send(new CreateMultipartUploadCommand({ ...bucket.object(name), ...bucket.encryption }), call),
+  );
+  if (UploadId !== undefined) return UploadId;
+  throw new AgentError('REMOTE_UNAVAILABLE', `${bucket.location}: the server began an upload without an ID`);
+}
+
+/** Sends some parts at a time. After an error, no request of this upload runs any more. */
+async function sendParts(upload: Upload, { signal, onBytes }: UploadOptions): Promise<CompletedPart[]> {
+  const stored = await listParts(upload, signal);
+  const failed = new AbortController();
+  const either = AbortSignal.any([signal, failed.signal]);
+  const count = Math.ceil(upload.sizeBytes / upload.partBytes);
+  const done: CompletedPart[] = [];
+  let [next, sentBytes] = [1, 0];
+  const sendSome = async (): Promise<void> => {
+    const buffer = Buffer.allocUnsafeSlow(Math.min(upload.partBytes, upload.sizeBytes));
+    while (next <= count) {
+      const number = next++;
+      const bytes = await readPart(upload, buffer, number);
+      const etag =
+        (await etagIfEqual(upload, stored.get(number), bytes)) ??
+        (await sendPart(upload, { number, bytes }, either));
+      done.push({ PartNumber: number, ETag: etag });
+      onBytes?.((sentBytes += bytes.length));
+    }
+  };
+  const workers = Array.from({ length: PARTS_AT_ONCE }, async () => {
+    try {
+      await sendSome();
+    } catch (error) {
+      failed.abort(error);
+      throw error;
+    }
+  });
+  await Promise.allSettled(workers);
+  either.throwIfAborted();
+  return done.toSorted((a, b) => (a.PartNumber ?? 0) - (b.PartNumber ?? 0));
+}
+
+/** Returns when the first part of an unfinished upload was stored, or `undefined` if there is none. */
+export async function firstPartTime(
+  bucket: S3Bucket,
+  upload: Pick<Upload, 'name' | 'uploadId'>,
+  signal: AbortSignal,
+): Promise<Date | undefined> {
+  const parts = [...(await listParts({ bucket, ...upload }, signal)).values()];
+  return parts
+    .flatMap(({ LastModified }) => LastModified ?? [])
+    .toSorted((a, b) => a.getTime() - b.getTime())[0];
+}
+
+/** Removes the parts of an unfinished upload. */
+export async function abortUpload(
+  bucket: S3Bucket,
+  { name, uploadId }: Pick<Upload, 'name' | 'uploadId'>,
+  signal: AbortSignal,
+): Promise<void> {
+  await bucket.call(`abort the upload of ${name}`, signal, (client, call) =>
+    client.send(new AbortMultipartUploadCommand({ ...bucket.object(name), UploadId: uploadId }), call),
+  );
+}
+
+async function listParts(
+  { bucket, name, uploadId }: Pick<Upload, 'bucket' | 'name' | 'uploadId'>,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<number, Part>> {
+  const parts = new Map<number, Part>();
+  let marker: string | undefined;
+  do {
+    const page = await bucket.call(`list the parts of ${name}`, signal, (client, call) =>
+      client.send(
+        new ListPartsCommand({ ...bucket.object(name), UploadId: uploadId, PartNumberMarker: marker }),
+        call,
+      ),
+    );
+    for (const part of page.Parts ?? []) parts.set(part.PartNumber ?? 0, part);
+    marker = page.IsTruncated === true ? page.NextPartNumberMarker : undefined;
+  } while (marker !== undefined && parts.size < MAX_PARTS);
+  return parts;
+}
+
+async function readPart(upload: Upload, buffer: Buffer, number: number): Promise<Buffer> {
+  const start = (number - 1) * upload.partBytes;
+  const length = Math.min(upload.partBytes, upload.sizeBytes - start);
+  let filled = 0;
+  while (filled < length) {
+    const { bytesRead } = await upload.file.read(buffer, filled, length - filled, start + filled);
+    if (bytesRead === 0) throw new AgentError('COPY_TORN', `the file of ${upload.name} shrank`);
+    filled += bytesRead;
+  }
+  return buffer.subarray(0, length);
+}
+
+/** Returns the ETag of a stored part if it has these bytes. */
+async function etagIfEqual(
+  { throttle }: Upload,
+  stored: Part | undefined,
+  bytes: Buffer,
+): Promise<string | undefined> {
+  if (stored?.Size !== bytes.length) return undefined;
+  const md5 = await hashInSteps('md5', bytes, throttle);
+  return stored.ETag === `"${md5.toString('hex')}"` ? stored.ETag : undefined;
+}
+
+async function hashInSteps(
+  algorithm: 'md5' | 'sha256',
+  bytes: Buffer,
+  throttle: Throttle | undefined,
+): Promise<Buffer> {
+  const hash = createHash(algorithm);
+  for await (const step of transferSteps(bytes, throttle)) hash.update(step);
+  return hash.digest();
+}
+
+/**
+ * Returns the ETag of the part. The server compares the SHA-256 of the part, which is in the signature of the request.
+ * An MD5 takes longer than all other work, so only a server that refuses a part without it gets one. Buckets with
+ * object lock do that.
+ */
+async function sendPart(
+  upload: Upload,
+  part: { readonly number: number; readonly bytes: Buffer },
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { bucket, name, uploadId, needsMd5, throttle } = upload;
+  const command = new UploadPartCommand({
+    ...bucket.object(name),
+    UploadId: uploadId,
+    PartNumber: part.number,
+    Body: part.bytes,
+    ContentMD5: needsMd5 ? (await hashInSteps('md5', part.bytes, throttle)).toString('base64') : undefined,
+  });
+  if (isThrottled(throttle)) await sendInSteps(command, part.bytes, throttle);
+  try {
+    const action = `send part ${part.number} of ${name}`;
+    return (await bucket.call(action, signal, (client, call) => client.send(command, call))).ETag;
+  } catch (error) {
+    if (needsMd5 || asAgentError(error).code !== 'REMOTE_REFUSED') throw error;
+    upload.needsMd5 = true;
+    return await sendPart(upload, part, signal);
+  }
+}
+
+/** Makes the command hash and send its part in steps. The SDK would do each of them at once. */
+async function sendInSteps(command: UploadPartCommand, bytes: Buffer, throttle: Throttle): Promise<void> {
+  const sha256 = (await hashInSteps('sha256', bytes, throttle)).toString('hex');
+  command.middlewareStack.add(
+    (next) => (call) => {
+      (call.request as HttpRequest).headers['x-amz-content-sha256'] = sha256;
+      return next(call);
+    },
+    { step: 'build' },
+  );
+  // The last step, with a new stream for each attempt: the SDK does not repeat a request whose body is a stream.
+  command.middlewareStack.add(
+    (next) => (call) => {
+      const request = {
+        ...(call.request as HttpRequest),
+        body: Readable.from(transferSteps(bytes, throttle)),
+      };
+      return next({ ...call, request });
+    },
+    { step: 'deserialize', priority: 'low' },
+  );
+}

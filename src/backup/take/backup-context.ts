@@ -1,0 +1,69 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot-manifest.ts';
+import type { ApplyLog } from '../../host/temporary-etcd/apply-log.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import type { Verifier } from '../catalog/verifier.ts';
+
+export interface BackupSettings {
+  /** Name of this agent, used in snapshot IDs. */
+  readonly agent: string;
+  readonly memberName: string;
+  /** etcd's data directory. It contains the database `member/snap/db`. */
+  readonly dataDir: string;
+  /** etcd's WAL directory, if it is not `member/wal` in the data directory. */
+  readonly walDir?: string;
+  /** A snapshot fails after this time without progress. Its total time has no limit. */
+  readonly stallMs: number;
+  /**
+   * Skips the HashKV comparison for members with more data in use, because etcd blocks writes while
+   * it computes HashKV.
+   */
+  readonly compareHashUpToBytes: number;
+}
+
+export interface BackupContext {
+  readonly catalog: Catalog;
+  /** The local member. */
+  readonly etcd: EtcdClient;
+  readonly settings: BackupSettings;
+  readonly verifier: Verifier;
+  readonly applyLog: ApplyLog;
+  /** Copies files in worker threads. Contains `COPY_JOBS`. */
+  readonly threadProgram: ThreadProgram;
+  /** Returns false if no process has a file in the data directory open. */
+  readonly isMemberRunning: () => Promise<boolean>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+type BackupPhase =
+  'connecting' | 'streaming' | 'copying' | 'hashing' | 'applying the log' | 'verifying' | 'publishing';
+
+interface BackupProgress {
+  readonly phase: BackupPhase;
+  /** Bytes processed in this phase. */
+  readonly bytes: number;
+  /** An estimate during `streaming`, because the database may grow. */
+  readonly totalBytes?: number;
+}
+
+export type OnBackupProgress = (progress: BackupProgress) => void;
+
+export interface SnapshotRequest {
+  readonly trigger: SnapshotTrigger;
+  readonly signal: AbortSignal;
+  readonly onProgress: OnBackupProgress;
+  /**
+   * Called when the copy would survive a power failure, before its verification. If the signal is
+   * aborted afterwards, the copy stays on the disk for `finishCopies`.
+   */
+  readonly onDurable?: OnDurable;
+}
+
+export type OnDurable = (copy: {
+  readonly sizeBytes: number;
+  readonly method: SnapshotManifest['method'];
+}) => void;

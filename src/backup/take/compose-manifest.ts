@@ -1,0 +1,62 @@
+import { randomBytes } from 'node:crypto';
+import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import {
+  MANIFEST_VERSION,
+  type SnapshotManifest,
+  type SnapshotVerification,
+  type SnapshotTrigger,
+} from '../../formats/snapshot-manifest.ts';
+import type { VerifiedFacts } from '../catalog/database-facts.ts';
+import { makeSnapshotId } from '../catalog/snapshot-id.ts';
+import type { BackupContext } from './backup-context.ts';
+
+export interface TakenSnapshot {
+  readonly file: Pick<
+    SnapshotManifest,
+    | 'sha256'
+    | 'sizeBytes'
+    | 'kind'
+    | 'hasTrailer'
+    | 'method'
+    | 'reflinked'
+    | 'walEntriesNewer'
+    | 'logEnd'
+    | 'note'
+  >;
+  readonly verification: Omit<SnapshotVerification, 'at'>;
+  readonly facts: VerifiedFacts;
+  /** `undefined` if the member was stopped or did not respond. */
+  readonly status: MemberStatus | undefined;
+  /** From another source, if there is no status. */
+  readonly identity?: Pick<SnapshotManifest, 'clusterId' | 'memberId' | 'etcdVersion'>;
+  readonly trigger: SnapshotTrigger;
+  readonly startedMs: number;
+}
+
+/** Builds the manifest of a new snapshot. `takenAt` is the time when the snapshot started. */
+export function composeManifest(
+  { settings, clock }: Pick<BackupContext, 'settings' | 'clock'>,
+  taken: TakenSnapshot,
+): SnapshotManifest {
+  const { status, facts, startedMs, verification } = taken;
+  const { agent, memberName } = settings;
+  const nowMs = clock.now();
+  return {
+    version: MANIFEST_VERSION,
+    id: makeSnapshotId({ atMs: startedMs, agent, revision: facts.revision, random: randomBytes(3) }),
+    ...taken.file,
+    grade: verification.grade,
+    verifications: [{ ...verification, at: new Date(nowMs).toISOString() }],
+    ...facts,
+    ...(status === undefined ? taken.identity : identityOf(status)),
+    memberName,
+    takenAt: new Date(startedMs).toISOString(),
+    durationMs: Math.max(0, nowMs - startedMs),
+    agent,
+    trigger: taken.trigger,
+  };
+}
+
+function identityOf(status: MemberStatus): Pick<SnapshotManifest, 'clusterId' | 'memberId' | 'etcdVersion'> {
+  return { clusterId: status.clusterId, memberId: status.memberId, etcdVersion: status.version };
+}

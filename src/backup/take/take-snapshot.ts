@@ -1,0 +1,220 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { changeIn } from '../../base/directory-access.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { type HookCommand, type HookOutcome, runHook } from '../../base/run-hook.ts';
+import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { isInFuture } from '../catalog/dates.ts';
+import { isVerified } from '../catalog/grade.ts';
+import type { BackupContext, OnBackupProgress, OnDurable, SnapshotRequest } from './backup-context.ts';
+import { copyMember } from './copy-member.ts';
+import { finishCopies } from './publish-snapshot.ts';
+import { saveSnapshot } from './save-snapshot.ts';
+
+export interface BackupOptions extends BackupContext {
+  readonly postSnapshot?: HookCommand;
+}
+
+export interface TakenResult {
+  readonly manifest: SnapshotManifest;
+  /** IDs that retention removed afterwards. */
+  readonly removed: readonly string[];
+  /** Absent if no post-snapshot command is configured. */
+  readonly postSnapshot?: HookOutcome;
+}
+
+export interface SkippedResult {
+  readonly skipped: 'unchanged';
+  readonly revision: number;
+}
+
+type Trigger = 'schedule' | 'manual' | 'restore';
+
+/** Takes snapshots of the local member, one at a time. */
+export interface Backup {
+  /** Whether one of the functions below runs, including its post-snapshot command. */
+  readonly isRunning: boolean;
+
+  /**
+   * Saves the present state of the running member. With `skipUnchanged`, does nothing if the
+   * newest verified snapshot of this agent has the same cluster and revision.
+   *
+   * @param options - `onDurable`: see `SnapshotRequest`.
+   * @throws {AgentError} `SNAPSHOT_RUNNING`; `ETCD_…` if the member does not respond;
+   *   `DIRECTORY_UNRESPONSIVE`; the errors of `saveSnapshot`.
+   */
+  save(
+    options: {
+      readonly trigger: Trigger;
+      readonly skipUnchanged?: boolean;
+      readonly onDurable?: OnDurable;
+    },
+    signal: AbortSignal,
+    onProgress?: OnBackupProgress,
+  ): Promise<TakenResult | SkippedResult>;
+
+  /**
+   * Like `save`, but also works if the member hangs or is stopped: then copies `member/snap/db`.
+   *
+   * @throws {AgentError} `SNAPSHOT_RUNNING`, `DIRECTORY_UNRESPONSIVE`, and the errors of
+   *   `copyMember`.
+   */
+  copy(
+    options: { readonly trigger: Trigger },
+    signal: AbortSignal,
+    onProgress?: OnBackupProgress,
+  ): Promise<TakenResult>;
+
+  /** Finishes the snapshots that a restart interrupted after `onDurable`. See `finishCopies`. */
+  finish(signal: AbortSignal, onProgress?: OnBackupProgress): Promise<readonly TakenResult[]>;
+}
+
+/**
+ * After each snapshot, applies retention and runs the post-snapshot command. A failure of that
+ * command is returned, not thrown. Snapshots that a restore takes (`trigger: 'restore'`) skip both
+ * steps.
+ */
+export function createBackup(options: BackupOptions): Backup {
+  const { oneAtATime, isRunning } = singleFlight();
+  const hooks = new OneAtATime();
+  return {
+    get isRunning() {
+      return isRunning();
+    },
+    save: ({ trigger, skipUnchanged = false, onDurable }, signal, onProgress = ignore) =>
+      oneAtATime(async (release) => {
+        onProgress({ phase: 'connecting', bytes: 0 });
+        const status = await options.etcd.status(signal);
+        if (skipUnchanged && (await isUnchanged(options, status))) {
+          return { skipped: 'unchanged', revision: status.revision };
+        }
+        const durable = onDurable === undefined ? {} : { onDurable };
+        const manifest = await store(options, { trigger, signal, onProgress, ...durable }, (request) =>
+          saveSnapshot(options, status, request),
+        );
+        return await applyRetentionAndHook(options, manifest, { signal, release, hooks });
+      }),
+    copy: ({ trigger }, signal, onProgress = ignore) =>
+      oneAtATime(async (release) => {
+        const manifest = await store(options, { trigger, signal, onProgress }, (request) =>
+          copyMember(options, request),
+        );
+        return await applyRetentionAndHook(options, manifest, { signal, release, hooks });
+      }),
+    finish: async (signal, onProgress = ignore) => {
+      // Usually there are none, and then a new snapshot need not wait.
+      if ((await options.catalog.keptDrafts()).length === 0) return [];
+      return await oneAtATime(async (release) => {
+        const taken: TakenResult[] = [];
+        const finished = await store(options, { signal, onProgress }, (request) =>
+          finishCopies(options, request),
+        );
+        for (const manifest of finished)
+          taken.push(await applyRetentionAndHook(options, manifest, { signal, release, hooks }));
+        return taken;
+      });
+    },
+  };
+}
+
+/**
+ * Runs `take`. If the snapshot directory hangs, fails and reports no more progress.
+ *
+ * @throws {AgentError} `DIRECTORY_UNRESPONSIVE`, and the errors of `take`.
+ */
+async function store<T, R extends Pick<SnapshotRequest, 'signal' | 'onProgress'>>(
+  { catalog, settings }: BackupContext,
+  request: R,
+  take: (request: R) => Promise<T>,
+): Promise<T> {
+  const { signal, onProgress } = request;
+  return await changeIn(
+    catalog.directory,
+    (watched, reportAlive) => {
+      const report: OnBackupProgress = (progress) => {
+        reportAlive();
+        if (!watched.aborted) onProgress(progress);
+      };
+      return take({ ...request, signal: watched, onProgress: report });
+    },
+    { signal, pauseMs: settings.stallMs },
+  );
+}
+
+/** Runs one function at a time. The next one can begin when it calls `release` or ends. */
+function singleFlight(): {
+  readonly oneAtATime: <T>(take: (release: () => void) => Promise<T>) => Promise<T>;
+  /** Whether a function has not ended, also after it called `release`. */
+  readonly isRunning: () => boolean;
+} {
+  let running: symbol | undefined;
+  const unfinished = new Set<symbol>();
+  return {
+    isRunning: () => unfinished.size > 0,
+    oneAtATime: async (take) => {
+      if (running !== undefined)
+        throw new AgentError('SNAPSHOT_RUNNING', 'another snapshot is being taken on this host');
+      const own = Symbol('snapshot');
+      running = own;
+      unfinished.add(own);
+      const release = (): void => {
+        if (running === own) running = undefined;
+      };
+      try {
+        return await take(release);
+      } finally {
+        release();
+        unfinished.delete(own);
+      }
+    },
+  };
+}
+
+/** Ignores imported snapshots, because their cluster is unknown. */
+async function isUnchanged(
+  { catalog, settings, clock }: BackupContext,
+  status: MemberStatus,
+): Promise<boolean> {
+  const newest = (await catalog.list()).find(
+    (manifest) => isVerified(manifest) && manifest.agent === settings.agent && manifest.kind !== 'imported',
+  );
+  // A new snapshot replaces a wrong date, and its age is known.
+  if (newest === undefined || isInFuture(newest, clock.now())) return false;
+  return newest.revision === status.revision && newest.clusterId === status.clusterId;
+}
+
+async function applyRetentionAndHook(
+  options: BackupOptions,
+  manifest: SnapshotManifest,
+  {
+    signal,
+    release,
+    hooks,
+  }: { readonly signal: AbortSignal; readonly release: () => void; readonly hooks: OneAtATime },
+): Promise<TakenResult> {
+  if (manifest.trigger === 'restore') return { manifest, removed: [] };
+  const { catalog, postSnapshot } = options;
+  const removed = await catalog.removeExpired({ justTaken: manifest.id });
+  if (postSnapshot === undefined) return { manifest, removed };
+  using _lock = catalog.use(manifest.id);
+  const environment = environmentOf(manifest, catalog.pathOf(manifest.id));
+  // An upload can take hours. A restore or an operator may need a snapshot meanwhile.
+  release();
+  const outcome = await hooks.run(() => runHook(postSnapshot, environment, 'POST_SNAPSHOT_FAILED', signal));
+  return { manifest, removed, postSnapshot: outcome };
+}
+
+function ignore(): void {
+  // The caller does not need progress.
+}
+
+function environmentOf(manifest: SnapshotManifest, path: string): Record<string, string> {
+  return {
+    LIFEBOAT_SNAPSHOT_ID: manifest.id,
+    LIFEBOAT_SNAPSHOT_PATH: path,
+    LIFEBOAT_SNAPSHOT_SHA256: manifest.sha256,
+    LIFEBOAT_SNAPSHOT_REVISION: String(manifest.revision),
+    LIFEBOAT_SNAPSHOT_SIZE_BYTES: String(manifest.sizeBytes),
+    LIFEBOAT_SNAPSHOT_KIND: manifest.kind,
+  };
+}

@@ -1,0 +1,50 @@
+import type { AgentError } from './agent-error.ts';
+import type { Clock } from './clock.ts';
+
+interface TimeLimit {
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** Returns the abort reason after the timeout. */
+  readonly late: () => AgentError;
+}
+
+/**
+ * Runs `work` with a signal that aborts together with `limit.signal` or after `timeoutMs`. Waits
+ * until `work` has ended. Does not use `AbortSignal.any`, because on Node.js 20 each call leaks
+ * memory while the source signal exists.
+ */
+export async function withTimeLimit<T>(
+  limit: TimeLimit,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const controller = new AbortController();
+  const timer = new AbortController();
+  const forward = (): void => {
+    controller.abort(limit.signal.reason);
+  };
+  if (limit.signal.aborted) forward();
+  limit.signal.addEventListener('abort', forward, { once: true });
+  limit.clock.sleep(limit.timeoutMs, timer.signal).then(
+    () => {
+      controller.abort(limit.late());
+    },
+    () => undefined,
+  );
+  try {
+    return await work(controller.signal);
+  } finally {
+    timer.abort();
+    limit.signal.removeEventListener('abort', forward);
+  }
+}
+
+/** Sleeps for `ms`. Returns false if `signal` aborted the sleep. */
+export async function sleepUnlessAborted(clock: Clock, ms: number, signal: AbortSignal): Promise<boolean> {
+  try {
+    await clock.sleep(ms, signal);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,84 @@
+import { readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { ChannelCredentials, Client, type ChannelOptions } from '@grpc/grpc-js';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import type { EtcdConnectionOptions, EtcdTlsFiles } from './connection-options.ts';
+import { parseEndpoint } from './endpoint.ts';
+import { expectServer } from './server-identity.ts';
+
+/**
+ * `calls`: one connection for all small calls. `stream`: a separate connection with a large
+ * flow-control window.
+ */
+export type ChannelPurpose = 'calls' | 'stream';
+
+const COMMON: ChannelOptions = {
+  // A proxy from the environment is meant for the internet, not for the local etcd.
+  'grpc.enable_http_proxy': 0,
+  'grpc.service_config_disable_resolution': 1,
+  // With the defaults, gRPC may need two minutes to reconnect to a member.
+  'grpc.initial_reconnect_backoff_ms': 100,
+  'grpc.max_reconnect_backoff_ms': 1000,
+  // Detects a host that disappeared without closing the connection. etcd allows one ping in 5 s
+  // (--grpc-keepalive-min-time).
+  'grpc.keepalive_time_ms': 20_000,
+  'grpc.keepalive_timeout_ms': 10_000,
+};
+
+const BY_PURPOSE: Record<ChannelPurpose, ChannelOptions> = {
+  calls: { 'grpc.max_receive_message_length': 64 << 20 },
+  stream: {
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc-node.flow_control_window': 1 << 20,
+    'grpc.max_receive_message_length': 4 << 20,
+  },
+};
+
+/**
+ * Creates a gRPC channel to the member and reads the certificates. Connects at the first call. The
+ * caller closes it.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE`; `ETCD_AUTH_FAILED` for an invalid certificate or key;
+ *   `CONFIG_INVALID` for an invalid endpoint.
+ */
+export async function openChannel(options: EtcdConnectionOptions, purpose: ChannelPurpose): Promise<Client> {
+  const { target, secure, host } = parseEndpoint(options.endpoint);
+  const common = { ...COMMON, ...BY_PURPOSE[purpose] };
+  if (!secure) return new Client(target, ChannelCredentials.createInsecure(), common);
+  const expectedName = options.tls?.serverName ?? host;
+  return new Client(target, await tlsCredentials(options.tls, expectedName), {
+    ...common,
+    // TLS does not allow an IP address as the server name (DEP0123 in Node.js), but grpc-js would
+    // send it. etcd ignores this name, because it has only one certificate. `tlsCredentials`
+    // compares the certificate with `expectedName`.
+    'grpc.ssl_target_name_override': isIP(expectedName) === 0 ? expectedName : 'localhost',
+  });
+}
+
+async function tlsCredentials(
+  tls: EtcdTlsFiles | undefined,
+  expectedName: string,
+): Promise<ChannelCredentials> {
+  const [ca, key, cert] = await Promise.all([
+    readIfNamed(tls?.caFile),
+    readIfNamed(tls?.keyFile),
+    readIfNamed(tls?.certFile),
+  ]);
+  try {
+    return ChannelCredentials.createSsl(ca, key, cert, { checkServerIdentity: expectServer(expectedName) });
+  } catch (cause) {
+    const files = [tls?.caFile, tls?.certFile, tls?.keyFile].filter((file) => file !== undefined).join(', ');
+    throw new AgentError('ETCD_AUTH_FAILED', `cannot use the TLS files ${files}: ${messageOf(cause)}`, {
+      cause,
+    });
+  }
+}
+
+async function readIfNamed(file: string | undefined): Promise<Buffer | null> {
+  if (file === undefined) return null;
+  try {
+    return await readFile(file);
+  } catch (cause) {
+    throw new AgentError('FILE_UNREADABLE', messageOf(cause), { cause, details: { path: file } });
+  }
+}

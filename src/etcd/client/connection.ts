@@ -1,0 +1,116 @@
+import type { Client, MethodDefinition } from '@grpc/grpc-js';
+import { systemClock } from '../../base/clock.ts';
+import { AuthService } from '../generated/etcdserverpb/auth.ts';
+import { AuthToken } from './auth-token.ts';
+import { openChannel } from './channel.ts';
+import type { EtcdConnectionOptions } from './connection-options.ts';
+import { CurrentChannel } from './current-channel.ts';
+import { callUnary } from './grpc-call.ts';
+import { isAuthOff, isNotAllowed, isStaleToken } from './grpc-failure.ts';
+
+export interface CallLimits {
+  readonly signal: AbortSignal;
+  /** `none` for calls whose duration depends on the database size. Only the signal ends them. */
+  readonly deadline: 'request' | 'none';
+  /**
+   * `before` (the default) gets a token before the call. `on-refusal` first tries the call without
+   * a token, because a token needs a quorum. Use it for calls that work without a quorum.
+   */
+  readonly authenticate?: 'before' | 'on-refusal';
+}
+
+/**
+ * A gRPC connection to one member. Adds deadlines, authentication and `AgentError`. Connects at the
+ * first call.
+ */
+export class EtcdConnection {
+  readonly endpoint: string;
+  readonly token: AuthToken;
+  readonly #options: EtcdConnectionOptions;
+  readonly #channel: CurrentChannel;
+
+  constructor(options: EtcdConnectionOptions) {
+    this.endpoint = options.endpoint;
+    this.#options = options;
+    this.#channel = new CurrentChannel(options);
+    this.token = new AuthToken(options.auth, (credentials, signal) =>
+      this.#authenticate(credentials, signal),
+    );
+  }
+
+  /**
+   * Sends a request and returns the response. If etcd rejects the token, gets a new one and retries
+   * once.
+   *
+   * @throws {AgentError} See `explainGrpcFailure`, `explainAbort` and `openChannel`.
+   */
+  async unary<Request, Response>(
+    method: MethodDefinition<Request, Response>,
+    request: Request,
+    limits: CallLimits,
+  ): Promise<Response> {
+    return await this.withToken(limits, (token) => this.#attempt(method, request, { limits, token }));
+  }
+
+  /**
+   * Runs `attempt` with the current token, and retries with a new one after a rejection. Without a
+   * token, etcd identifies the user by the client certificate. A rejection then means that
+   * authentication is enabled.
+   */
+  async withToken<T>(
+    { signal, authenticate }: Pick<CallLimits, 'signal' | 'authenticate'>,
+    attempt: (token: string | undefined) => Promise<T>,
+  ): Promise<T> {
+    const token = authenticate === 'on-refusal' ? this.token.known : await this.token.get(signal);
+    try {
+      return await attempt(token);
+    } catch (error) {
+      const canRetry = token === undefined ? isNotAllowed(error) : isStaleToken(error);
+      if (!this.token.isConfigured || !canRetry) throw error;
+    }
+    this.token.forget(token);
+    return await attempt(await this.token.get(signal));
+  }
+
+  /** Opens a separate channel for one stream. The caller closes it. */
+  async openStreamChannel(): Promise<Client> {
+    return await openChannel(this.#options, 'stream');
+  }
+
+  /** Running calls continue. New calls fail with `CANCELLED`. */
+  close(): void {
+    this.#channel.close();
+  }
+
+  async #attempt<Request, Response>(
+    method: MethodDefinition<Request, Response>,
+    request: Request,
+    { limits, token }: { readonly limits: CallLimits; readonly token: string | undefined },
+  ): Promise<Response> {
+    return await callUnary(method, request, {
+      endpoint: this.endpoint,
+      channel: await this.#channel.get(),
+      token,
+      signal: limits.signal,
+      deadline: limits.deadline === 'none' ? undefined : this.#requestDeadline(),
+    });
+  }
+
+  async #authenticate(
+    credentials: { readonly name: string; readonly password: string },
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const limits = { signal, deadline: 'request' } as const;
+    try {
+      return (await this.#attempt(AuthService.authenticate, credentials, { limits, token: undefined })).token;
+    } catch (error) {
+      // A restore also restores the authentication settings. Authentication may be disabled now.
+      if (isAuthOff(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #requestDeadline(): Date {
+    return new Date(systemClock.now() + this.#options.requestTimeoutMs);
+  }
+}

@@ -1,0 +1,63 @@
+import { stat } from 'node:fs/promises';
+import type { Client } from '@grpc/grpc-js';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { openChannel } from './channel.ts';
+import type { EtcdConnectionOptions } from './connection-options.ts';
+
+/** The shared channel for small calls. Opens a new channel when a certificate file changes. */
+export class CurrentChannel {
+  readonly #options: EtcdConnectionOptions;
+  #open: { readonly channel: Client; readonly filesSeen: string } | undefined;
+  readonly #turns = new OneAtATime();
+  #closed = false;
+
+  constructor(options: EtcdConnectionOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the current channel. Running calls on an older channel continue.
+   *
+   * @throws {AgentError} As `openChannel`; `CANCELLED` after `close`.
+   */
+  async get(): Promise<Client> {
+    // One at a time. Otherwise two calls could each open a channel, and one would never be closed.
+    return await this.#turns.run(() => this.#getInTurn());
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#open?.channel.close();
+    this.#open = undefined;
+  }
+
+  async #getInTurn(): Promise<Client> {
+    this.#requireOpen();
+    const filesSeen = await certificateFingerprint(this.#options);
+    if (this.#open?.filesSeen === filesSeen) return this.#open.channel;
+    const channel = await openChannel(this.#options, 'calls');
+    this.#open?.channel.close();
+    this.#open = { channel, filesSeen };
+    if (this.#closed) this.close();
+    this.#requireOpen();
+    return channel;
+  }
+
+  #requireOpen(): void {
+    if (this.#closed)
+      throw new AgentError('CANCELLED', `the etcd client for ${this.#options.endpoint} is closed`);
+  }
+}
+
+/** Returns a text that changes when a certificate file changes. */
+async function certificateFingerprint({ tls }: EtcdConnectionOptions): Promise<string> {
+  const files = [tls?.caFile, tls?.certFile, tls?.keyFile].filter((file) => file !== undefined);
+  try {
+    const found = await Promise.all(files.map((file) => stat(file, { bigint: true })));
+    return found.map(fileFingerprint).join('\n');
+  } catch (cause) {
+    throw new AgentError('FILE_UNREADABLE', messageOf(cause), { cause });
+  }
+}

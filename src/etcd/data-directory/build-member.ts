@@ -1,0 +1,86 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AgentError } from '../../base/agent-error.ts';
+import { syncDirectory, writeDurably } from '../../base/files/durable-file.ts';
+import type { RunJob } from '../../base/threads/serve-thread-job.ts';
+import { openPageFile } from '../bbolt/page-file.ts';
+import { writeChanges } from '../bbolt/write-changes.ts';
+import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
+import { copyRequests, type LogEnd } from '../wal/copy-requests.ts';
+import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
+import type { LogPosition } from '../wal/record-data.ts';
+import { writeLog } from '../wal/write-log.ts';
+import { changeDatabase } from './change-database.ts';
+import { keepMembership, type MembershipToKeep } from './keep-membership.ts';
+import { identifyCluster, type NewCluster } from './restored-cluster.ts';
+
+export interface MemberToBuild {
+  /** Contains only `member/snap/db`, which is a verified snapshot. A trailer is removed. */
+  readonly dataDir: string;
+  /** The directory for the write-ahead log. Default: `member/wal` in the data directory. */
+  readonly walDir?: string | undefined;
+  readonly name: string;
+  readonly cluster: NewCluster;
+  /** See `RestoredContent`. */
+  readonly raiseRevisionTo?: number | undefined;
+  /** Entries that etcd applies to the snapshot at its first start. */
+  readonly log?: LogEnd | undefined;
+}
+
+/** Facts about the new database. They do not include the entries of `MemberToBuild.log`. */
+export interface BuiltMember extends KeyspaceFacts {
+  /** The last entry that was copied from `MemberToBuild.log`. */
+  readonly logEnd?: LogPosition;
+}
+
+/**
+ * Makes a snapshot the data directory of a restored member, for etcd 3.4 and later. Changes the file in place: writes a few
+ * pages, the log and the raft snapshot, and syncs all of it. After a crash at any time, the same call completes the work.
+ *
+ * Blocks. Use it only in worker threads.
+ *
+ * @returns The facts about the new database, read from the file.
+ * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`, `FILE_UNREADABLE`; `PLAN_MISMATCH` for a member that
+ *   is not in the cluster; the errors of `copyRequests` and of the file system. Then the data directory is incomplete: do not start etcd on it.
+ */
+async function buildMember({
+  dataDir,
+  walDir = join(dataDir, 'member', 'wal'),
+  name,
+  cluster,
+  raiseRevisionTo,
+  log,
+}: MemberToBuild): Promise<BuiltMember> {
+  const { clusterId, members } = identifyCluster(cluster);
+  const memberId = members.find((member) => member.name === name)?.id;
+  if (memberId === undefined)
+    throw new AgentError('PLAN_MISMATCH', `the restored cluster has no member ${name}`);
+  const snapDir = join(dataDir, 'member', 'snap');
+  const database = join(snapDir, 'db');
+  changeFile(database, { members, raiseRevisionTo });
+  await writeDurably(join(snapDir, raftSnapshotName(members)), (file) =>
+    file.writeFile(encodeRaftSnapshot(members)),
+  );
+  await mkdir(walDir, { recursive: true, mode: 0o700 });
+  let logEnd: LogPosition | undefined;
+  await writeLog(walDir, { memberId, clusterId, members }, async (add) => {
+    // An abort ends the thread.
+    if (log !== undefined) logEnd = await copyRequests(log, add, new AbortController().signal);
+  });
+  for (const directory of [join(dataDir, 'member'), dataDir]) await syncDirectory(directory);
+  using restored = openPageFile(database);
+  return { ...readKeyspaceFacts(restored), ...(logEnd === undefined ? {} : { logEnd }) };
+}
+
+function changeFile(path: string, content: Parameters<typeof changeDatabase>[1]): void {
+  using file = openPageFile(path);
+  writeChanges(path, changeDatabase(file, content));
+}
+
+/** The jobs that run in worker threads. */
+export const MEMBER_JOBS = {
+  'build-member': (member: MemberToBuild) => buildMember(member),
+  'keep-membership': (membership: MembershipToKeep) => {
+    keepMembership(membership);
+  },
+} as const satisfies Record<string, RunJob>;

@@ -1,0 +1,30 @@
+import { continueCrc } from './checksum.ts';
+import { bytesField, numberField } from './encode-protobuf.ts';
+import { FRAME_LENGTH_BYTES, recordTypeNumber, type RecordType } from './record.ts';
+
+/** A record to write. Only `crc` records have no data. */
+export interface NewRecord {
+  readonly type: RecordType;
+  readonly data?: Buffer;
+}
+
+/** Encodes the records of a new log, each with the checksum over all data so far. */
+export class RecordEncoder {
+  #sum = 0;
+
+  /** Returns the frame of a record: its length, the record, and the padding (etcd: server/storage/wal/encoder.go). */
+  encode({ type, data }: NewRecord): Buffer {
+    if (data !== undefined) this.#sum = continueCrc(this.#sum, data);
+    const record = Buffer.concat([
+      numberField(1, recordTypeNumber(type)),
+      numberField(2, this.#sum),
+      ...(data === undefined ? [] : [bytesField(3, data)]),
+    ]);
+    const paddingBytes = -record.length & 7;
+    const frame = Buffer.alloc(FRAME_LENGTH_BYTES + record.length + paddingBytes);
+    frame.writeUInt32LE(record.length, 0);
+    if (paddingBytes > 0) frame.writeUInt8(0x80 | paddingBytes, FRAME_LENGTH_BYTES - 1);
+    record.copy(frame, FRAME_LENGTH_BYTES);
+    return frame;
+  }
+}

@@ -1,0 +1,66 @@
+import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import type { Generation } from '../../formats/generation.ts';
+import { snapshotRelation, type SnapshotPosition } from '../history/ancestry.ts';
+import { revisionsRaisedSince } from '../history/raised-revisions.ts';
+import type { Answer } from './evidence.ts';
+import type { NewestData } from './newest-data.ts';
+
+/** The number of revisions that a restore from a snapshot discards. */
+export interface Loss {
+  /** Revisions that were found in other data. Missing if the snapshot cannot be compared with it. */
+  readonly known?: number;
+  /** The highest possible loss, or why it is unknown. */
+  readonly atMost: Answer<number>;
+}
+
+interface Lost {
+  readonly snapshot: SnapshotPosition;
+  readonly clusterId: string | undefined;
+  readonly newest: NewestData | undefined;
+  readonly generations: readonly Generation[];
+}
+
+/** Computes the loss from the newest data that any host has, not only from the members that answer. */
+export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): Loss {
+  const relation = snapshotRelation(snapshot, clusterId, generations);
+  if (relation === 'foreign' || relation === 'discarded')
+    return { atMost: { unknown: 'the snapshot is not from the history of this cluster' } };
+  if (newest === undefined) return { atMost: { unknown: 'no host has data of this cluster' } };
+  // Earlier restores skipped these revisions. They contain no writes.
+  const raised = revisionsRaisedSince(snapshot, clusterId, generations);
+  const lostSince = (from: number, to: number): number => Math.max(0, to - from - raised);
+  const { atMost } = newest;
+  const isReplaced = isLogReplaced(snapshot, clusterId, newest);
+  const common = isReplaced ? committedRevisionOf(snapshot) : snapshot.revision;
+  return {
+    known: lostSince(snapshot.revision, newest.revision),
+    atMost:
+      relation === 'unknown'
+        ? { unknown: 'the snapshot does not show which cluster it is from' }
+        : 'unknown' in atMost
+          ? atMost
+          : {
+              ...atMost,
+              value: !isReplaced && hasLog(snapshot, newest) ? 0 : lostSince(common, atMost.value),
+            },
+  };
+}
+
+/**
+ * Whether the snapshot has the end of a member's log that a later leader can have replaced. With the same last term, one
+ * log is the beginning of the other.
+ */
+export function isLogReplaced(
+  { clusterId, logEnd }: SnapshotPosition,
+  current: string | undefined,
+  { logEnd: newest }: NewestData,
+): boolean {
+  if (logEnd === undefined) return false;
+  return clusterId !== current || newest === undefined || logEnd.term < newest.lastTerm;
+}
+
+/** Whether a snapshot has all entries of the newest log. Its exact revision is known only after etcd has applied them. */
+function hasLog({ logEnd }: SnapshotPosition, { logEnd: newest }: NewestData): boolean {
+  if (logEnd === undefined || newest === undefined) return false;
+  return logEnd.term > newest.lastTerm || logEnd.index >= newest.lastIndex;
+}

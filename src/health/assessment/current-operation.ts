@@ -1,0 +1,34 @@
+import type { OperationView } from '../../formats/operation-view.ts';
+
+const DAY_MS = 86_400_000;
+const OVER: readonly OperationView['phase'][] = ['finished', 'aborted', 'rolled-back', 'released'];
+
+/** A stuck operation is not over. */
+export function isOver({ phase }: Pick<OperationView, 'phase'>): boolean {
+  return OVER.includes(phase);
+}
+
+/**
+ * Returns the operation that runs or is stuck, or else the newest one that ended within a day.
+ *
+ * @param views - Of one host, the newest first.
+ */
+export function newestOperation(views: readonly OperationView[], nowMs: number): OperationView | undefined {
+  const isRecent = ({ endedAt }: OperationView): boolean =>
+    endedAt !== undefined && nowMs - Date.parse(endedAt) < DAY_MS;
+  return views.find((view) => !isOver(view)) ?? views.find(isRecent);
+}
+
+const COMMAND = /^(lifeboat|systemctl enable) [\w@ .:'=-]+( {2}# \P{Cc}*)?$/u;
+
+/** Removes the next commands that this product would not print. A hostile peer could send any, and operators copy them. */
+export function withOwnCommands(view: OperationView): OperationView {
+  return { ...view, next: view.next.filter((command) => COMMAND.test(command)) };
+}
+
+/** Chooses from the views of several hosts. The coordinator knows most, and after a takeover the newest one. */
+export function mostInformed(views: readonly OperationView[]): OperationView | undefined {
+  const rank = ({ operation, epoch = 0, role }: OperationView): string =>
+    `${operation} ${String(epoch).padStart(9, '0')} ${role === 'coordinator' ? 1 : 0}`;
+  return views.toSorted((a, b) => (rank(a) < rank(b) ? 1 : -1))[0];
+}

@@ -1,0 +1,60 @@
+import type { HostFacts } from '../../formats/host-facts.ts';
+import { quorumOfMember } from './member-quorum.ts';
+
+/** The facts from one host that the assessment uses. */
+export type HostEvidence = Pick<
+  HostFacts,
+  | 'agent'
+  | 'memberName'
+  | 'peerUrls'
+  | 'found'
+  | 'etcd'
+  | 'etcdProblem'
+  | 'clusterId'
+  | 'memberId'
+  | 'data'
+  | 'dataProblem'
+  | 'knownMembers'
+  | 'peerMembers'
+  | 'problems'
+  | 'generations'
+  | 'snapshots'
+>;
+
+/** All facts about a cluster, as collected by one agent. */
+export interface ClusterEvidence {
+  /** One entry for each agent that answered. */
+  readonly hosts: readonly HostEvidence[];
+  /** Agents that could not be asked, and why. */
+  readonly silent: readonly { readonly agent: string; readonly message: string }[];
+  /** URLs of members without an answering agent that accepted a connection from any host. */
+  readonly openUrls: readonly string[];
+  /** Agents and members that the operator declared dead (`--without`). */
+  readonly declaredDead: readonly string[];
+}
+
+/** Returns the cluster of the running member. If etcd does not answer, the cluster of the data on disk. */
+export function clusterOfHost({
+  etcd,
+  clusterId,
+}: Pick<HostEvidence, 'etcd' | 'clusterId'>): string | undefined {
+  return etcd?.clusterId ?? clusterId;
+}
+
+/** Returns the member ID of the running member. If etcd does not answer, the ID in the data on disk. */
+export function memberIdOf({ etcd, memberId }: Pick<HostEvidence, 'etcd' | 'memberId'>): string | undefined {
+  return etcd?.memberId ?? memberId;
+}
+
+/** Whether the host has data of this cluster. */
+export function hasDataOf(host: HostEvidence, clusterId: string | undefined): boolean {
+  return host.found !== 'absent' && clusterOfHost(host) === clusterId;
+}
+
+/** Returns the hosts whose members take part in a working quorum. */
+export function servingHosts<T extends Pick<HostFacts, 'etcd'>>(hosts: readonly T[]): T[] {
+  return hosts.filter(({ etcd }) => quorumOfMember(etcd) === 'yes');
+}
+
+/** A statement with its source, or the reason why the answer is unknown. Unknown never means "no". */
+export type Answer<T> = { readonly value: T; readonly source: string } | { readonly unknown: string };

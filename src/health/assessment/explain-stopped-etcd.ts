@@ -1,0 +1,88 @@
+import type { Fence } from '../../host/supervisor/hold-file.ts';
+import type { EtcdState } from '../../host/supervisor/supervisor.ts';
+import { emptyStartText, type EmptyStart } from './assess-empty-start.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+
+/** What is known about an etcd that is not running. */
+export interface StoppedEtcdFacts {
+  readonly state: EtcdState;
+  /** The operation that holds etcd. */
+  readonly heldBy: string | undefined;
+  readonly fence: Fence | undefined;
+  /** The data directory, or `member` in it, if it does not exist. */
+  readonly missingPath: string | undefined;
+  /** Whether etcd may start without its data. `undefined` if the agent does not run, or if there is data. */
+  readonly emptyStart?: EmptyStart | undefined;
+  /** False if this host is the whole cluster. */
+  readonly hasPeers: boolean;
+  readonly startCommand: string;
+  /** Shows why etcd ended. */
+  readonly logCommand: string;
+}
+
+export interface StoppedEtcd {
+  readonly cause: string;
+  /** The next command for the operator. */
+  readonly command: string;
+  /** The command to use instead in another situation. */
+  readonly otherwise?: { readonly when: 'without quorum' | 'for a new cluster'; readonly command: string };
+}
+
+/** Explains why etcd is not running. */
+export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
+  const { state, heldBy, fence, missingPath, hasPeers, startCommand, logCommand } = facts;
+  if (heldBy === 'unknown') {
+    // No restore belongs to this hold, so `restore status` cannot help.
+    return { cause: 'etcd is stopped: the hold file blocks it', command: 'lifeboat restore release' };
+  }
+  if (heldBy !== undefined) {
+    return { cause: `etcd is stopped: operation ${heldBy} holds it`, command: 'lifeboat restore status' };
+  }
+  if (fence !== undefined) {
+    const cause = `etcd is stopped: operation ${fence.by} fenced this member`;
+    return { cause, command: REJOIN_COMMAND };
+  }
+  if (missingPath !== undefined && state.pid === undefined) {
+    const found = missingData(missingPath, facts.emptyStart, hasPeers);
+    if (found !== undefined) return found;
+  }
+  if (state.state === 'stopped') return { cause: 'etcd is stopped', command: startCommand };
+  return { cause: causeFrom(state), command: logCommand };
+}
+
+/** Returns `undefined` if etcd may start without data, because the host is new. */
+function missingData(
+  path: string,
+  emptyStart: EmptyStart | undefined,
+  hasPeers: boolean,
+): StoppedEtcd | undefined {
+  if (emptyStart?.may === 'yes') return undefined;
+  const found = emptyStart === undefined ? undefined : emptyStartText(emptyStart, path);
+  if (emptyStart?.may === 'unknown') {
+    return {
+      cause: `etcd waits: ${found ?? ''}`,
+      command: 'lifeboat doctor --all',
+      otherwise: { when: 'for a new cluster', command: 'lifeboat member start --new-cluster' },
+    };
+  }
+  const cause = `etcd is stopped: ${found ?? `${path} is missing`}`;
+  const restore = PLAN_COMMAND;
+  if (!hasPeers) return { cause, command: restore };
+  return {
+    cause,
+    command: REJOIN_COMMAND,
+    otherwise: { when: 'without quorum', command: restore },
+  };
+}
+
+function causeFrom({ state, detail = '' }: EtcdState): string {
+  const found = state === 'starting' ? 'etcd is starting' : 'etcd has failed';
+  const [firstLine = ''] = detail.split('\n');
+  return firstLine === '' ? found : `${found}: ${firstLine}`;
+}
+
+/** The explanation in one line, for `lifeboat status`. */
+export function stoppedEtcdText({ cause, command, otherwise }: StoppedEtcd): string {
+  const other = otherwise === undefined ? '' : ` (${otherwise.when}: ${otherwise.command})`;
+  return `${cause}. Next: ${command}${other}`;
+}

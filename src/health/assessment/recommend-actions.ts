@@ -1,0 +1,285 @@
+import { majorityOf } from '../../base/majority.ts';
+import { shownHash } from '../../base/shown-hash.ts';
+import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import type { ClusterAssessment } from './assess-cluster.ts';
+import { isLogReplaced } from './assess-loss.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand } from './commands.ts';
+import type { OtherCluster } from './current-cluster.ts';
+import { hasDataOf, memberIdOf, servingHosts, type ClusterEvidence, type HostEvidence } from './evidence.ts';
+import { lossText } from './loss-text.ts';
+import { measuredLoss } from './measured-loss.ts';
+import { quorumOfMember } from './member-quorum.ts';
+import type { NewestData } from './newest-data.ts';
+import { urlsOfOtherMembers } from './other-members.ts';
+import { restoreLostData } from './restore-lost-data.ts';
+
+type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent' | 'declaredDead'>;
+
+/**
+ * Returns the possible repairs of the cluster, the least destructive first. A restore discards all data that is not in
+ * its snapshot. Starting or adding a member discards nothing.
+ *
+ * @param plan - The restore that can be run now, if any.
+ */
+export function recommendActions(
+  evidence: Evidence,
+  assessment: ClusterAssessment,
+  plan: RestorePlan | undefined,
+): Proposal[] {
+  const { quorum, others } = assessment;
+  const rivals = others.filter(({ serving }) => serving.length > 0);
+  if (rivals.length > 0) return rivals.map((rival) => chooseCluster(rival, assessment));
+  return 'value' in quorum && quorum.value
+    ? repairMembers(evidence, assessment)
+    : recoverCluster(evidence, assessment, plan);
+}
+
+/** Only the operator can decide which of two clusters has the right data. */
+function chooseCluster(
+  { clusterId, agents, serving, replacedBy }: OtherCluster,
+  { clusterId: current = 'unknown', quorum }: ClusterAssessment,
+): Proposal {
+  const state = 'value' in quorum && quorum.value ? 'also has quorum' : 'has no quorum';
+  const undo =
+    replacedBy === undefined ? '' : `. To keep cluster ${clusterId}, run \`${undoCommand(replacedBy)}\``;
+  return {
+    ...{ action: 'decide', hosts: [...agents], loss: 'the writes of the cluster that you give up' },
+    what: `decide which cluster to keep: ${clusterId} serves on ${serving.join(', ')}, and the current cluster ${current} ${state}${undo}. To keep cluster ${current}, run the command below on each of ${agents.join(', ')}`,
+    command: REJOIN_COMMAND,
+  };
+}
+
+/** A cluster with quorum needs no restore, unless it lost data. Its failed members can be repaired one by one. */
+function repairMembers({ hosts, silent }: Evidence, { clusterId }: ClusterAssessment): Proposal[] {
+  const serving = servingHosts(hosts);
+  const lostData = restoreLostData(serving, hosts);
+  if (lostData !== undefined) return [lostData];
+  const repairs = hosts
+    .filter((host) => !serving.includes(host) && host.etcd?.isLearner !== true)
+    .map((host) => repairMember(host, clusterId));
+  const actions = [...repairs, ...silent.map(recoverHost)];
+  if (actions.length > 0) return actions;
+  const unseen = urlsOfOtherMembers(hosts, serving);
+  if (unseen.length > 0)
+    return [checkMembers(`the cluster has quorum, but no agent reports the state of ${unseen.join(', ')}`)];
+  return [
+    {
+      ...{ action: 'nothing', hosts: [], loss: 'nothing' },
+      what: `the cluster has quorum and all members are running (${names(serving)})`,
+    },
+  ];
+}
+
+function repairMember(host: HostEvidence, clusterId: string | undefined): Proposal {
+  const { agent, found } = host;
+  if (hasDoubt(host)) return checkHost(host);
+  if (!holdsData(host, clusterId)) return rejoin(host, 'the host has no data of the cluster');
+  if (found === 'restarting')
+    return rejoin(host, 'etcd exits again and again. If its log shows damaged data');
+  if (found === 'running') return checkHost(host);
+  return startMembers([host], `the cluster has quorum, and ${agent} still has its data`);
+}
+
+function recoverCluster(
+  { hosts, silent, declaredDead }: Evidence,
+  assessment: ClusterAssessment,
+  plan: RestorePlan | undefined,
+): Proposal[] {
+  const { quorum } = assessment;
+  const { holders, members } = findVoters(hosts, assessment);
+  const lost = silent.filter(({ agent }) => !declaredDead.includes(agent));
+  const needed = majorityOf(members);
+  const down = holders.filter(({ found }) => found !== 'running');
+  const proposals: Proposal[] = hosts.filter(hasDoubt).map(checkHost);
+  if (holders.length >= needed && down.length > 0) {
+    const why = `${holders.length} of ${members} members still have their data, and a quorum needs ${needed}`;
+    proposals.push(startMembers(down, why));
+  } else if (holders.length >= needed && 'value' in quorum) {
+    proposals.push(checkConnections(holders, members));
+  } else if (holders.length + lost.length >= needed) {
+    proposals.push(...lost.map(recoverHost));
+  }
+  if (plan === undefined && 'unknown' in quorum) {
+    // A restore would be refused.
+    return proposals.length > 0 ? proposals : [checkMembers(quorum.unknown)];
+  }
+  const save = saveFirst({ hosts, silent, declaredDead }, assessment, plan);
+  return [...proposals, ...save, ...restoreFrom(plan)];
+}
+
+/** A member can have newer data than the snapshot. */
+function saveFirst(
+  { hosts, declaredDead }: Evidence,
+  { newest, quorum, clusterId }: ClusterAssessment,
+  plan: RestorePlan | undefined,
+): Proposal[] {
+  const host = hosts.find(({ agent }) => agent === newest?.agent);
+  if (newest === undefined || host === undefined) return [];
+  const isSaved =
+    plan === undefined ? hasSnapshot(hosts, clusterId, newest) : hasNewestData(plan, clusterId, newest);
+  if (isSaved) return [];
+  const { agent } = host;
+  const { atMost } = newest;
+  const loss = measuredLoss({
+    known: 0,
+    atMost: 'unknown' in atMost ? atMost : { ...atMost, value: Math.max(0, atMost.value - newest.revision) },
+  });
+  const isStreamable = canStreamAll(host);
+  const planCommand = nextPlanCommand(quorum, declaredDead);
+  return [
+    {
+      ...{ action: 'restore', hosts: hosts.map((one) => one.agent) },
+      ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
+      what: `${isStreamable ? 'save a snapshot' : 'copy the data'} of ${agent} first (revision ${newest.revision}), and restore from it`,
+      loss: lossText(loss),
+      command: isStreamable
+        ? `lifeboat snapshot save  # on ${agent}; then ${planCommand}`
+        : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
+    },
+  ];
+}
+
+/** Whether a restore from a stored snapshot needs no special options, and loses nothing that is known. */
+function hasSnapshot(
+  hosts: readonly HostEvidence[],
+  clusterId: string | undefined,
+  newest: NewestData,
+): boolean {
+  return hosts
+    .flatMap(({ snapshots }) => snapshots)
+    .filter(({ grade }) => grade === 'hashed' || grade === 'booted')
+    .filter((snapshot) => snapshot.clusterId === clusterId && snapshot.revision >= newest.revision)
+    .some((snapshot) => !isLogReplaced(snapshot, clusterId, newest));
+}
+
+function hasNewestData(
+  { decided, measured }: RestorePlan,
+  clusterId: string | undefined,
+  newest: NewestData,
+): boolean {
+  return (measured.lostRevisions ?? 0) === 0 && !isLogReplaced(decided.snapshot, clusterId, newest);
+}
+
+/** Whether a streamed snapshot has all writes of a member. Without a leader, it lacks the end of the log. */
+function canStreamAll({ etcd, data }: HostEvidence): boolean {
+  return etcd !== undefined && (data?.revisionAtMost ?? 0) <= etcd.revision;
+}
+
+/** Returns the command for another plan. Without the options of this plan, the next one would be refused. */
+function nextPlanCommand(quorum: ClusterAssessment['quorum'], declaredDead: readonly string[]): string {
+  const options = declaredDead.map((agent) => `--without ${agent}`);
+  if ('unknown' in quorum) options.push('--discard-current');
+  return [PLAN_COMMAND, ...options].join(' ');
+}
+
+function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
+  if (plan === undefined) return [];
+  const { decided, measured, hash } = plan;
+  const { id, revision, kind, takenAt, takenBy } = decided.snapshot;
+  const origin = kind === undefined ? `taken by ${takenBy} at ${takenAt}` : `${kind} by ${takenBy}`;
+  const { lostRevisions } = measured;
+  return [
+    {
+      action: 'restore',
+      hosts: decided.hosts.map(({ agent }) => agent),
+      what: `restore from snapshot ${id} (revision ${revision}, ${origin})`,
+      loss: lossText(measured),
+      ...(lostRevisions === undefined ? {} : { lostRevisions }),
+      command: `lifeboat restore run --confirm ${shownHash(hash)}`,
+    },
+  ];
+}
+
+function startMembers(hosts: readonly HostEvidence[], why: string): Proposal {
+  const restarting = hosts.filter(({ found }) => found === 'restarting');
+  return {
+    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent), loss: 'nothing' },
+    what:
+      restarting.length === 0
+        ? `start etcd on ${names(hosts)}: ${why}`
+        : `read the etcd log on ${names(restarting)} to find out why etcd keeps stopping, then start etcd on ${names(hosts)}: ${why}`,
+    command: `lifeboat member start  # on ${names(hosts)}`,
+  };
+}
+
+function checkConnections(hosts: readonly HostEvidence[], members: number): Proposal {
+  return {
+    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent), loss: 'nothing' },
+    what: `${hosts.length} of ${members} members run (${names(hosts)}) but cannot form a quorum: check the network, the clocks and the certificates between them`,
+    command: 'lifeboat doctor --all',
+  };
+}
+
+/** Some members have no agent, so only the operator can check them. */
+function checkMembers(why: string): Proposal {
+  return { action: 'start', hosts: [], loss: 'nothing', what: `check the members without an agent: ${why}` };
+}
+
+function rejoin({ agent, found }: HostEvidence, why: string): Proposal {
+  const present = found === 'absent' ? '' : '; its present data is set aside';
+  return {
+    ...{ action: 'rejoin', hosts: [agent], loss: 'nothing: the running members have all data' },
+    what: `${why}: add ${agent} to the running cluster with an empty data directory${present}`,
+    command: `${REJOIN_COMMAND}  # on ${agent}`,
+  };
+}
+
+/** Whether the agent cannot tell the state of its etcd, for example because its configuration is wrong. */
+function hasDoubt({ etcd, found, problems }: HostEvidence): boolean {
+  const isAsked =
+    etcd === undefined ? found !== 'running' : quorumOfMember(etcd) !== 'unknown' || etcd.isLearner === true;
+  return problems.length > 0 || !isAsked;
+}
+
+function checkHost({ agent, etcdProblem, problems }: HostEvidence): Proposal {
+  const why = problems[0]?.message ?? etcdProblem ?? 'etcd has no leader';
+  return {
+    ...{ action: 'start', hosts: [agent], loss: 'nothing' },
+    what: `check etcd and the agent on ${agent}: ${why}`,
+    command: `lifeboat doctor  # on ${agent}`,
+  };
+}
+
+function recoverHost({ agent, message }: ClusterEvidence['silent'][number]): Proposal {
+  return {
+    ...{ action: 'start', hosts: [agent], loss: 'nothing' },
+    what: `repair ${agent} or check which data it still has: its agent is unreachable (${message})`,
+    command: `lifeboat doctor  # on ${agent}`,
+  };
+}
+
+/** Whether the host has data of the cluster. The data of a fenced host belongs to another cluster. */
+function holdsData(host: HostEvidence, clusterId: string | undefined): boolean {
+  return clusterId !== undefined && hasDataOf(host, clusterId);
+}
+
+/**
+ * Returns the number of voting members, and one host with the data of each. The newest data decides who the members are.
+ * Without it, the largest known member list does.
+ */
+function findVoters(
+  hosts: readonly HostEvidence[],
+  { clusterId, newest }: ClusterAssessment,
+): { holders: HostEvidence[]; members: number } {
+  const best = hosts.find(({ agent }) => agent === newest?.agent);
+  const lists = [best?.data?.members, best?.etcd?.members].filter((list) => (list?.length ?? 0) > 0);
+  const known = hosts.map(({ etcd, knownMembers }) => etcd?.members ?? knownMembers);
+  const [voters = []] = [...lists, ...known.toSorted((a, b) => b.length - a.length)].map((list = []) =>
+    list.filter(({ isLearner }) => isLearner !== true).map(({ id }) => id),
+  );
+  const seen = new Set<string>();
+  const holders = hosts.filter((host) => {
+    const id = memberIdOf(host);
+    if (!holdsData(host, clusterId)) return false;
+    if (id === undefined) return true;
+    // A removed member, a learner, or a copy of another host's data does not count.
+    if (seen.has(id) || (lists.length > 0 && !voters.includes(id))) return false;
+    seen.add(id);
+    return true;
+  });
+  return { holders, members: voters.length || hosts.length };
+}
+
+function names(hosts: readonly HostEvidence[]): string {
+  return hosts.map(({ agent }) => agent).join(', ');
+}

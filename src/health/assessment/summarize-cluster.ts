@@ -1,0 +1,91 @@
+import { formatRoughAge } from '../../base/age.ts';
+import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
+import type { OperationView } from '../../formats/operation-view.ts';
+import type { Proposal } from '../../formats/restore-plan.ts';
+import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
+import { PLAN_COMMAND } from './commands.ts';
+import { isOver } from './current-operation.ts';
+import { clusterOfHost, servingHosts, type ClusterEvidence } from './evidence.ts';
+import { recommendActions } from './recommend-actions.ts';
+import { mergeTimeline } from './timeline.ts';
+
+/** Returns the state of the cluster and the next commands, from the facts of all hosts. Pure. */
+export function summarizeCluster(
+  evidence: ClusterEvidence,
+  summaries: readonly HostSummary[],
+  nowMs: number,
+): ClusterStatus {
+  const assessment = assessCluster(evidence);
+  const { quorum } = assessment;
+  const generations = evidence.hosts.flatMap((host) => host.generations);
+  const activities = summaries.map(({ activity = [] }) => activity);
+  return {
+    at: new Date(nowMs).toISOString(),
+    headline: headlineOf(evidence, assessment),
+    quorum: 'unknown' in quorum ? 'unknown' : quorum.value ? 'yes' : 'no',
+    offsite: offsiteText(summaries, nowMs),
+    hosts: summaries.map(({ activity: _, ...host }) => host).sort((a, b) => (a.agent < b.agent ? -1 : 1)),
+    silent: evidence.silent.map(({ agent, message }) => ({ agent, message })),
+    proposals: nextActions(evidence, assessment),
+    timeline: mergeTimeline(activities, generations, nowMs),
+  };
+}
+
+/** Adds an operation. Until it is over, the headline and the next command are about it. */
+export function withOperation(status: ClusterStatus, view: OperationView | undefined): ClusterStatus {
+  if (view === undefined) return status;
+  if (isOver(view)) return { ...status, operation: view };
+  const { operation, phase, failure, next } = view;
+  const isStuck = phase === 'stuck';
+  const why = failure === undefined ? '' : `: ${failure.message}`;
+  const [command] = next;
+  return {
+    ...status,
+    operation: view,
+    headline: isStuck ? `Restore ${operation} is stuck.` : `A restore is running: ${phase}.`,
+    proposals: [
+      {
+        ...{ action: isStuck ? 'decide' : 'nothing', hosts: [], loss: 'nothing' },
+        what: isStuck ? `restore ${operation} needs a decision${why}` : 'follow the restore',
+        ...(command === undefined ? {} : { command }),
+      },
+    ],
+  };
+}
+
+function headlineOf({ hosts }: ClusterEvidence, { quorum, clusterId }: ClusterAssessment): string {
+  if ('unknown' in quorum) return `It is unknown whether the cluster works: ${quorum.unknown}.`;
+  const serving = servingHosts(hosts).length;
+  // A fenced host still knows the members of an older cluster.
+  const lists = hosts
+    .filter((host) => clusterOfHost(host) === clusterId)
+    .map(({ etcd, knownMembers }) => (etcd?.members ?? knownMembers).length);
+  const members = Math.max(serving, ...lists);
+  const count = `${serving} of ${members === 1 ? '1 member serves' : `${members} members serve`}`;
+  return quorum.value ? `The cluster works: ${count}.` : `The cluster has no quorum: ${count}.`;
+}
+
+/** Returns one sentence about what would be lost with all disks. */
+export function offsiteText(
+  hosts: readonly Pick<HostSummary, 'offsiteDataAt' | 'undated'>[],
+  nowMs: number,
+): string {
+  const newest = hosts
+    .flatMap(({ offsiteDataAt }) => offsiteDataAt ?? [])
+    .sort()
+    .at(-1);
+  if (newest === undefined && hosts.some(({ undated = [] }) => undated.includes('offsite')))
+    return 'If all disks failed now, you could restore data of unknown age.';
+  return newest === undefined
+    ? 'If all disks failed now, all data would be lost: no off-site copy is known.'
+    : `If all disks failed now, you could restore the data from ${formatRoughAge(newest, nowMs)}.`;
+}
+
+function nextActions(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
+  const actions = recommendActions(evidence, assessment, undefined);
+  const { quorum } = assessment;
+  const isLost = 'value' in quorum && !quorum.value;
+  if (!isLost || actions.some(({ action }) => action === 'restore')) return actions;
+  const what = 'find out what a restore would do and lose; this changes nothing';
+  return [...actions, { action: 'restore', hosts: [], loss: 'nothing', what, command: PLAN_COMMAND }];
+}

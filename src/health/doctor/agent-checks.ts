@@ -1,0 +1,139 @@
+import { mkdtemp, open, readFile, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { validateCron } from '../../backup/schedule/validate-cron.ts';
+import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { readTextIfPresent } from '../../base/files/durable-file.ts';
+import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
+import { readIdentity } from '../../host/identity/own-identity.ts';
+import { isUpToDate, recoveryPathOf } from '../../host/identity/recovery-file.ts';
+import { checkAudit, checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
+import { fail, ok, skipped, type Check } from './checks/check.ts';
+import { checkOffsite } from './checks/offsite.ts';
+import { checkListener, checkSchedule } from './checks/snapshots.ts';
+import { ownUser, type Step, type DoctorContext } from './context.ts';
+
+/** Checks of the agent itself, its configuration and its state directory. */
+export function agentSteps(context: DoctorContext): Step[] {
+  const { config, agent } = context;
+  const by = agent === undefined ? 'command' : 'agent';
+  return [
+    { ids: ['agent.running'], run: () => Promise.resolve([runningCheck(context)]) },
+    { ids: ['agent.config'], run: async () => [checkConfig(await configFacts(context))] },
+    {
+      ids: ['agent.state'],
+      run: async () => [checkState(await stateFacts(config.agent.stateDir), by, ownUser())],
+    },
+    { ids: ['agent.socket'], run: async () => [await socketCheck(context, by)] },
+    {
+      ids: ['agent.audit'],
+      run: () =>
+        Promise.resolve([
+          agent === undefined
+            ? skipped(
+                'agent.audit',
+                'the agent is not running. To check the log, run `lifeboat audit verify`',
+              )
+            : checkAudit(agent.audit),
+        ]),
+    },
+    { ids: ['snapshots.schedule'], run: () => Promise.resolve([scheduleCheck(context)]) },
+    { ids: ['snapshots.offsite'], run: async (signal) => [await offsiteCheck(context, signal)] },
+    { ids: ['monitoring.listener'], run: () => Promise.resolve([listenerCheck(context)]) },
+  ];
+}
+
+function runningCheck({ agent, agentProblem, release, config }: DoctorContext): Check {
+  const id = 'agent.running';
+  if (agent !== undefined) {
+    return ok(id, `release ${release}, process ${process.pid}, as ${ownUser()}`);
+  }
+  return fail(
+    id,
+    `${agentProblem ?? `no agent responds on ${config.agent.controlSocket}`}. This command ran the checks below itself, as user ${ownUser()}`,
+    'Start the agent: `systemctl start lifeboat.service`. If it fails, read its log: `journalctl -u lifeboat.service -n 50`.',
+  );
+}
+
+async function configFacts({ configFile, configProblem, agent }: DoctorContext) {
+  const problem = await configProblem();
+  const stats = await stat(configFile).catch(() => undefined);
+  return {
+    path: configFile,
+    problem,
+    mode: stats?.mode,
+    changedAtMs: stats?.mtimeMs,
+    readAtMs: agent?.configReadAtMs,
+  };
+}
+
+/** Reads facts about the state directory, and checks that a file can be written there. */
+async function stateFacts(path: string): Promise<StateFacts> {
+  try {
+    const { mode, uid, gid } = await stat(path);
+    const owner = `${(await nameOfUser(uid)) ?? uid}:${(await nameOfGroup(gid)) ?? gid}`;
+    return { path, mode: mode & 0o7777, owner, ...(await writeProblem(path)) };
+  } catch (error) {
+    return systemCodeOf(error) === 'ENOENT' ? { path, missing: true } : { path, problem: messageOf(error) };
+  }
+}
+
+/** Writes and syncs a file as the journal does, and removes the file. */
+async function writeProblem(path: string): Promise<{ problem?: string }> {
+  let scratch: string | undefined;
+  try {
+    scratch = await mkdtemp(join(path, 'doctor.'));
+    await using file = await open(join(scratch, 'probe'), 'wx', 0o600);
+    await file.writeFile('lifeboat doctor\n');
+    await file.sync();
+    return {};
+  } catch (error) {
+    return { problem: messageOf(error) };
+  } finally {
+    if (scratch !== undefined) await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+async function socketCheck({ config }: DoctorContext, by: 'agent' | 'command'): Promise<Check> {
+  const name = config.agent.controlSocketGroup;
+  const id = name === undefined ? undefined : await idOfGroup(name);
+  const own = [process.getuid?.(), process.getegid?.(), ...(process.getgroups?.() ?? [])];
+  const isOurs = own[0] === 0 || (id !== undefined && own.slice(1).includes(id));
+  return checkSocketGroup({ name, id, isOurs, by });
+}
+
+function scheduleCheck({ config }: DoctorContext): Check {
+  const { schedule } = config.snapshots;
+  const problem = schedule === undefined ? undefined : validateCron(schedule.cron, schedule.timeZone);
+  return checkSchedule(schedule, problem);
+}
+
+async function offsiteCheck(context: DoctorContext, signal: AbortSignal): Promise<Check> {
+  const { config, agent } = context;
+  const id = 'snapshots.offsite';
+  const { mesh, snapshots } = config;
+  const { offsite } = snapshots;
+  if (offsite === undefined) return skipped(id, '`snapshots.offsite` is not set');
+  if (agent?.offsiteAccess === undefined) return skipped(id, 'the agent is not running');
+  return checkOffsite({
+    ...(await agent.offsiteAccess(signal)),
+    outdatedRecoveryFile: await findOutdatedRecoveryFile(context),
+    isBucket: offsite.s3 !== undefined,
+    isEncrypted: offsite.encryptTo.length > 0,
+    isSigned: (mesh.tls ?? mesh.secretFile) !== undefined,
+  });
+}
+
+/** Only hosts that were set up with `lifeboat init` or `join` have a recovery file. */
+async function findOutdatedRecoveryFile({ config, configFile }: DoctorContext): Promise<string | undefined> {
+  const path = recoveryPathOf(config.agent.name);
+  if (dirname(configFile) !== dirname(path)) return undefined;
+  const recovery = await readTextIfPresent(path);
+  if (recovery === undefined) return undefined;
+  const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
+  return isUpToDate(recovery, await readFile(configFile, 'utf8'), agents) ? undefined : path;
+}
+
+function listenerCheck({ config, agent }: DoctorContext): Check {
+  if (agent === undefined) return skipped('monitoring.listener', 'the agent is not running');
+  return checkListener(config.monitoring, agent.listenerProblem);
+}

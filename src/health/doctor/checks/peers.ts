@@ -1,0 +1,120 @@
+import { formatDuration } from '../../../base/units.ts';
+import type { EtcdMember } from '../../../etcd/client/cluster.ts';
+import type { MemberIdentity } from '../../../formats/generation.ts';
+import type { LinkState } from '../../../mesh/link-table.ts';
+import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
+
+/** Checks the link to each peer, and the release of the peer. */
+export function checkPeers(links: readonly LinkState[], release: string, nowMs: number): Check[] {
+  if (links.length === 0) return [skipped('mesh.peer', 'no peers are configured')];
+  return links.map((link) => withSubject(link.peer, checkPeer(link, release, nowMs)));
+}
+
+function checkPeer({ peer, state, since, release, lastError }: LinkState, own: string, nowMs: number): Check {
+  const id = 'mesh.peer';
+  if (state === 'refused') {
+    return fail(
+      id,
+      `the connection to ${peer} is refused: ${lastError ?? 'unknown reason'}`,
+      'Compare `mesh.tls` or `mesh.secretFile`, and `agent.name`, on both hosts. If the peer was reinstalled, run `lifeboat invite NAME --replace-key` here.',
+    );
+  }
+  if (state === 'connecting') {
+    const age = formatDuration(Math.max(0, nowMs - since));
+    return fail(
+      id,
+      `no connection to ${peer} for ${age}: ${lastError ?? 'not reached yet'}`,
+      `Run \`systemctl status lifeboat.service\` on ${peer}. If the agent is running, check the firewall there and \`mesh.peers\` here.`,
+    );
+  }
+  if (release !== undefined && release !== own) {
+    return warn(
+      id,
+      `${peer} runs release ${release} of etcd-lifeboat, this host runs ${own}`,
+      'Install the same release on all hosts.',
+    );
+  }
+  return ok(id, `${peer} is connected${release === undefined ? '' : `, release ${release}`}`);
+}
+
+export interface MemberCoverage {
+  readonly clusterId: string;
+  readonly members: readonly Pick<EtcdMember, 'id' | 'name' | 'peerUrls'>[];
+  readonly ownMemberId: string;
+  /** By the name of the peer. `undefined` if its member is unknown. */
+  readonly memberOfPeer: ReadonlyMap<string, MemberIdentity | undefined>;
+  /** Whether new hosts join with a token. Otherwise, the configuration names them. */
+  readonly usesTokens: boolean;
+}
+
+/** Checks that each member of etcd has an agent on its host. A restore needs all hosts. */
+export function checkMembers(found: MemberCoverage): Check {
+  const id = 'mesh.members';
+  const { clusterId, members, ownMemberId, memberOfPeer, usesTokens } = found;
+  // After a restore or a replacement, a peer reports its new member within seconds.
+  const current = [...memberOfPeer].map(([peer, member]) => ({
+    peer,
+    memberId: member?.clusterId === clusterId ? member.memberId : undefined,
+  }));
+  const covered = new Set([ownMemberId, ...current.map(({ memberId }) => memberId)]);
+  const left = members.filter((member) => !covered.has(member.id));
+  const unknown = current.filter(({ memberId }) => memberId === undefined).map(({ peer }) => peer);
+  if (left.length === 0) return ok(id, `each of the ${members.length} members of etcd has an agent`);
+  const named = left
+    .map(({ name, peerUrls }) => `${name || 'a new member'} (${peerUrls.join(', ')})`)
+    .join(', ');
+  if (left.length <= unknown.length)
+    return skipped(
+      id,
+      `${unknown.join(', ')} did not report a member yet, so it is unknown whose agent ${named} has`,
+    );
+  return fail(
+    id,
+    `${left.length === 1 ? 'a member' : `${left.length} members`} of etcd without an agent: ${named}. A restore needs the agents of all members`,
+    usesTokens
+      ? 'Run `lifeboat invite` here, and the line that it prints on the host of the member.'
+      : 'Install the agent on the host of the member, and add it to `mesh.peers` on all hosts.',
+  );
+}
+
+/** One clock request to a peer. All times are in milliseconds since the epoch. */
+export interface ClockSample {
+  readonly sentAtMs: number;
+  readonly peerTimeMs: number;
+  readonly receivedAtMs: number;
+}
+
+/** A larger offset causes no failure yet, but shows that a clock is not synchronized. */
+const MAX_OFFSET_MS = 1000;
+
+/**
+ * Returns how far the peer's clock is ahead of the local clock. A negative offset means that it is behind. The error
+ * is at most half a round trip, so the sample with the shortest round trip is used.
+ */
+export function clockOffset(samples: readonly ClockSample[]): { offsetMs: number; errorMs: number } {
+  const [best] = [...samples].sort((left, right) => roundTripMs(left) - roundTripMs(right));
+  if (best === undefined) throw new Error('no clock samples');
+  const { sentAtMs, peerTimeMs, receivedAtMs } = best;
+  return { offsetMs: peerTimeMs - (sentAtMs + receivedAtMs) / 2, errorMs: roundTripMs(best) / 2 };
+}
+
+/** Checks the clock of a peer. Offsets within the measurement error are ignored. */
+export function checkClock(peer: string, samples: readonly ClockSample[]): Check {
+  const { offsetMs, errorMs } = clockOffset(samples);
+  const direction = offsetMs < 0 ? 'behind' : 'ahead';
+  const size = formatDuration(Math.abs(offsetMs));
+  const found = `the clock of ${peer} is ${size} ${direction}, ± ${formatDuration(errorMs)}`;
+  const isOff = Math.abs(offsetMs) - errorMs > MAX_OFFSET_MS;
+  const check = isOff
+    ? warn(
+        'mesh.clock',
+        found,
+        'Check the time synchronization on both hosts: `timedatectl`. The ages of snapshots and certificates depend on the clocks.',
+      )
+    : ok('mesh.clock', found);
+  return withSubject(peer, check);
+}
+
+function roundTripMs({ sentAtMs, receivedAtMs }: ClockSample): number {
+  return Math.max(0, receivedAtMs - sentAtMs);
+}

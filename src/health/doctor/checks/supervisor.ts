@@ -1,0 +1,71 @@
+import type { FileUser } from '../../../host/procfs/open-files.ts';
+import type { Fence } from '../../../host/supervisor/hold-file.ts';
+import { HINTS } from '../../assessment/commands.ts';
+import { fail, ok, warn, type Check } from './check.ts';
+
+/**
+ * Checks that the agent can see which processes use etcd's data. Without this, the agent cannot verify that etcd
+ * is stopped.
+ */
+export function checkVisibility(users: readonly FileUser[], pid: number | undefined, user: string): Check {
+  const id = 'supervisor.sight';
+  if (pid === undefined) return ok(id, 'etcd is stopped, and no process uses its data');
+  const writers = users.filter(({ writing }) => writing);
+  const others = writers.filter((other) => other.pid !== pid);
+  if (!writers.some((writer) => writer.pid === pid)) {
+    return fail(
+      id,
+      `user ${user} cannot see that etcd (process ${pid}) uses the data directory`,
+      'Check that `etcd.dataDir` is the directory of this etcd, and run the agent as the same user as etcd.',
+    );
+  }
+  if (others.length > 0) {
+    const names = others.map((other) => `process ${other.pid} (${other.command})`).join(', ');
+    return warn(
+      id,
+      `other processes than etcd (process ${pid}) use its data: ${names}`,
+      'Stop these processes. A restore waits until no process uses the data.',
+    );
+  }
+  return ok(id, `etcd (process ${pid}) uses the data directory`);
+}
+
+/** Checks whether a hold or a fence prevents etcd from starting. */
+export function checkHold(
+  heldBy: string | undefined,
+  activeOperation: string | undefined,
+  fence: Fence | undefined,
+): Check {
+  const id = 'supervisor.hold';
+  if (fence !== undefined && heldBy === undefined) {
+    return fail(
+      id,
+      `etcd is fenced since ${fence.since}: operation ${fence.by} superseded this member`,
+      HINTS.fenced,
+    );
+  }
+  if (heldBy === undefined) return ok(id, 'no hold prevents etcd from starting');
+  if (heldBy === activeOperation) {
+    return warn(
+      id,
+      `restore ${heldBy} is running and holds etcd`,
+      'Follow the restore: `lifeboat restore status`.',
+    );
+  }
+  return fail(
+    id,
+    `operation ${heldBy} holds etcd, but is not active on this host`,
+    'Run `lifeboat restore status`. It shows how the operation ended and what to do next.',
+  );
+}
+
+/**
+ * Checks that systemd starts etcd at the next boot.
+ *
+ * @param command - The command that makes systemd do so, if it does not. See `commandForBoot`.
+ */
+export function checkBoot(unit: string, command: string | undefined): Check {
+  const id = 'supervisor.boot';
+  if (command === undefined) return ok(id, `systemd starts ${unit} at boot`);
+  return warn(id, `${unit} will not start at the next boot`, `Run \`${command}\`.`);
+}

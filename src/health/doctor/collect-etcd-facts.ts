@@ -1,0 +1,114 @@
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import type { EtcdMember } from '../../etcd/client/cluster.ts';
+import { readQuorum } from '../../etcd/client/read-quorum.ts';
+import { etcdVersion } from '../../host/discovery/etcd-version.ts';
+import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
+import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
+import type { MemberFacts } from './checks/member.ts';
+import type { DoctorContext } from './context.ts';
+
+/** Facts about etcd that several checks use. An error stands for a fact that could not be read. */
+export interface EtcdFacts {
+  readonly state: EtcdState | AgentError;
+  /** The process that writes to the data directory, or the process that the supervisor reports. */
+  readonly pid: number | undefined;
+  readonly users: readonly FileUser[] | AgentError;
+  readonly member: MemberFacts;
+  readonly program: { readonly version: string | undefined; readonly problem?: string };
+  readonly process: FoundEtcd | AgentError | undefined;
+}
+
+export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSignal): Promise<EtcdFacts> {
+  const { config, supervisor, searchPath } = subject;
+  const directories = [
+    config.etcd.dataDir,
+    ...(config.etcd.walDir === undefined ? [] : [config.etcd.walDir]),
+  ];
+  // Before `etcd --version` runs, because that is also a process with the name etcd.
+  const users = await orError(() => processesUsing(directories));
+  const [state, member, program] = await Promise.all([
+    'unavailable' in supervisor
+      ? new AgentError('SUPERVISOR_FAILED', supervisor.unavailable)
+      : orError(() => supervisor.state(signal)),
+    askMember(subject, signal),
+    programOf({ etcdPath: config.etcd.binary, searchPath }, signal),
+  ]);
+  const pid = pidOf(state, users);
+  return {
+    state,
+    pid,
+    users,
+    member,
+    program,
+    process:
+      pid === undefined ? undefined : await orError(() => runningEtcd(pid, discovery(subject, signal))),
+  };
+}
+
+function discovery({ config, parseYaml }: DoctorContext, signal: AbortSignal) {
+  const named = config.supervisor.kind === 'systemd' ? config.supervisor.systemctl : undefined;
+  return { parseYaml, systemctl: named ?? 'systemctl', signal };
+}
+
+function pidOf(state: EtcdFacts['state'], users: EtcdFacts['users']): number | undefined {
+  const writer = Array.isArray(users)
+    ? (users as FileUser[]).find(({ writing, pid }) => writing && pid > 0)
+    : undefined;
+  if (writer !== undefined) return writer.pid;
+  return state instanceof AgentError || !hasProcess(state) ? undefined : state.pid;
+}
+
+async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): Promise<MemberFacts> {
+  try {
+    const status = await etcd.status(signal);
+    const listed = await listedMember(etcd, status.memberId, signal);
+    return {
+      version: status.version,
+      revision: status.revision,
+      dbSizeBytes: status.dbSizeBytes,
+      isLearner: status.isLearner,
+      errors: status.errors,
+      ...(listed === undefined ? {} : { name: listed.name, peerUrls: listed.peerUrls }),
+      quorum: await readQuorum(etcd, status, signal),
+    };
+  } catch (thrown) {
+    const { message, hint } = asAgentError(thrown);
+    const { endpoint } = config.etcd;
+    return { problem: message.includes(endpoint) ? message : `${endpoint}: ${message}`, hint, errors: [] };
+  }
+}
+
+/** `undefined` if the member list is not available, for example without quorum or on a learner. */
+async function listedMember(
+  etcd: DoctorContext['etcd'],
+  memberId: string,
+  signal: AbortSignal,
+): Promise<EtcdMember | undefined> {
+  try {
+    const { members } = await etcd.members(signal);
+    return members.find(({ id }) => id === memberId);
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
+}
+
+async function programOf(
+  search: { readonly etcdPath: string | undefined; readonly searchPath: string },
+  signal: AbortSignal,
+): Promise<EtcdFacts['program']> {
+  try {
+    return { version: await etcdVersion(search, signal) };
+  } catch (error) {
+    return { version: undefined, problem: messageOf(error) };
+  }
+}
+
+async function orError<T>(read: () => Promise<T>): Promise<T | AgentError> {
+  try {
+    return await read();
+  } catch (error) {
+    return asAgentError(error);
+  }
+}

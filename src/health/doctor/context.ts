@@ -1,0 +1,88 @@
+import { userInfo } from 'node:os';
+import type { StoreAccess } from '../../backup/stores/remote-job-types.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { MemberIdentity } from '../../formats/generation.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import type { Supervisor } from '../../host/supervisor/supervisor.ts';
+import type { LinkState } from '../../mesh/link-table.ts';
+import type { EmptyStart } from '../assessment/assess-empty-start.ts';
+import type { Check, CheckId } from './checks/check.ts';
+
+/** The host to check, and the ports that the checks use. All of them only read. */
+export interface DoctorContext {
+  readonly config: Config;
+  readonly configFile: string;
+  /** The problems in the current configuration file, one a line. `undefined` if the file is valid. */
+  readonly configProblem: () => Promise<string | undefined>;
+  readonly release: string;
+  /** The value of `PATH`. */
+  readonly searchPath: string;
+  readonly clock: Clock;
+  readonly parseYaml: (text: string, path: string) => unknown;
+  readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'range' | 'quotaBytes' | 'holdsV2Keys'>;
+  /** The supervisor, or why it cannot be used. */
+  readonly supervisor:
+    Pick<Supervisor, 'state' | 'check' | 'heldBy' | 'fencedBy'> | { readonly unavailable: string };
+  /** Newest first. */
+  readonly snapshots: () => Promise<readonly SnapshotManifest[]>;
+  /** The stored snapshots that cannot be restored. */
+  readonly unusableSnapshots: () => Promise<readonly { readonly id: string; readonly problem: string }[]>;
+  /** Maximum age of the newest verified snapshot. `undefined` if no snapshots are scheduled. */
+  readonly staleAfterMs: number | undefined;
+  /** Facts from the running agent. Absent if the command runs the checks itself. */
+  readonly agent?: RunningAgent;
+  /** Why the agent is not reachable, if the command runs the checks itself. */
+  readonly agentProblem?: string;
+}
+
+interface AuditProblems {
+  readonly problem?: string;
+  readonly damage?: string;
+}
+
+/** Facts that only the running agent has. */
+export interface RunningAgent {
+  /** When the agent read the settings that it uses. */
+  readonly configReadAtMs: number;
+  readonly links: () => readonly LinkState[];
+  /** The last known member of each peer, by the name of its agent. */
+  readonly peerMembers: Readonly<Record<string, MemberIdentity>>;
+  /** Returns the time on a peer, in milliseconds since the epoch. Throws the same errors as `Mesh.request`. */
+  readonly clockOf: (peer: string, signal: AbortSignal) => Promise<number>;
+  readonly activeOperation: string | undefined;
+  /** The other agents that use the snapshot directory. */
+  readonly otherSnapshotUsers: () => Promise<readonly string[]>;
+  /** Looks at the store for copies outside of the hosts. `undefined` if none is configured. */
+  readonly offsiteAccess: ((signal: AbortSignal) => Promise<StoreAccess>) | undefined;
+  /** Why a restore would refuse the running or the next etcd: it differs from the configuration. */
+  readonly settingsProblem: (signal: AbortSignal) => Promise<string | undefined>;
+  /** Whether etcd may start without data. `undefined` if it has data. */
+  readonly emptyStart: () => Promise<EmptyStart | undefined>;
+  /** The audit log, why it cannot be written, and where it is damaged. */
+  readonly audit: { readonly path: string; readonly head?: { readonly seq: number } } & AuditProblems;
+  /** Why the agent does not serve metrics. `undefined` if it does, or if monitoring is disabled. */
+  readonly listenerProblem: string | undefined;
+}
+
+/** The systemd unit of etcd, or `etcd` if another supervisor runs it. */
+export function etcdName(config: Config): string {
+  return config.supervisor.kind === 'systemd' ? config.supervisor.unit : 'etcd';
+}
+
+/** The user of this process. Falls back to the user id if it has no name. */
+export function ownUser(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return `uid ${process.getuid?.() ?? 'unknown'}`;
+  }
+}
+
+/** A function that produces the results of one or more checks. */
+export interface Step {
+  /** The checks that this step produces. All of them fail if the step throws. */
+  readonly ids: readonly CheckId[];
+  run(signal: AbortSignal): Promise<readonly Check[]>;
+}

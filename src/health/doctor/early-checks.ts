@@ -1,0 +1,65 @@
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { findBootCommand } from '../../host/discovery/start-at-boot.ts';
+import { skipped, type Check, type CheckId } from './checks/check.ts';
+import { checkQuota, checkV2Keys } from './checks/database.ts';
+import { checkSharing } from './checks/snapshots.ts';
+import { checkBoot } from './checks/supervisor.ts';
+import type { Step } from './context.ts';
+
+interface EarlyCheckHost {
+  readonly config: Pick<Config, 'etcd' | 'supervisor' | 'snapshots'>;
+  readonly etcd: Pick<EtcdClient, 'status' | 'quotaBytes' | 'holdsV2Keys'>;
+  /** The other agents that use the snapshot directory. Absent without a running agent. */
+  readonly otherSnapshotUsers?: () => Promise<readonly string[]>;
+}
+
+/**
+ * Checks for problems that nobody notices before the next boot or restore. `lifeboat doctor` shows all
+ * results. `lifeboat status` shows the problems, so these checks must be fast and write nothing.
+ */
+export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost): Step[] {
+  return [
+    stepWithEtcd('etcd.quota', async (signal) => {
+      const [{ dbSizeBytes }, quotaBytes] = await Promise.all([etcd.status(signal), etcd.quotaBytes(signal)]);
+      return checkQuota({ sizeBytes: dbSizeBytes, quotaBytes, access: config.etcd });
+    }),
+    stepWithEtcd('etcd.v2keys', async (signal) => checkV2Keys(await etcd.holdsV2Keys(signal), config.etcd)),
+    { ids: ['supervisor.boot'], run: async (signal) => [await bootCheck(config.supervisor, signal)] },
+    {
+      ids: ['snapshots.shared'],
+      run: async () => [
+        otherSnapshotUsers === undefined
+          ? skipped('snapshots.shared', 'the agent is not running')
+          : checkSharing(config.snapshots.directory, await otherSnapshotUsers()),
+      ],
+    },
+  ];
+}
+
+/** Runs the steps and returns the problems. Ignores what cannot be read, which `lifeboat doctor` reports. */
+export async function findEarlyProblems(host: EarlyCheckHost, signal: AbortSignal): Promise<Check[]> {
+  const results = await Promise.all(earlySteps(host).map((step) => step.run(signal).catch(() => [])));
+  return results.flat().filter(({ status }) => status === 'warn' || status === 'fail');
+}
+
+/** `etcd.member` reports an etcd that does not respond. */
+function stepWithEtcd(id: CheckId, check: (signal: AbortSignal) => Promise<Check>): Step {
+  return {
+    ids: [id],
+    run: async (signal) => {
+      try {
+        return [await check(signal)];
+      } catch {
+        signal.throwIfAborted();
+        return [skipped(id, 'etcd does not respond')];
+      }
+    },
+  };
+}
+
+async function bootCheck(supervisor: Config['supervisor'], signal: AbortSignal): Promise<Check> {
+  if (supervisor.kind !== 'systemd') return skipped('supervisor.boot', 'etcd does not run as a systemd unit');
+  const { unit, systemctl = 'systemctl' } = supervisor;
+  return checkBoot(unit, await findBootCommand(unit, systemctl, signal));
+}

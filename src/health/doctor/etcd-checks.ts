@@ -1,0 +1,217 @@
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { etcdReserveBytes } from '../../backup/catalog/etcd-reserve.ts';
+import { databasePath } from '../../backup/take/copy-database.ts';
+import { chooseSaveMethod } from '../../backup/take/save-method.ts';
+import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
+import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+import type { LogIdentity } from '../../etcd/wal/record-data.ts';
+import { WAL_BYTES } from '../../etcd/wal/segments.ts';
+import { quorumOfMember } from '../assessment/member-quorum.ts';
+import { checkBinary } from './checks/binary.ts';
+import { checkCertificate } from './checks/certificate.ts';
+import { fail, ok, skipped, type Check } from './checks/check.ts';
+import { checkDirectory } from './checks/data.ts';
+import { checkMember, memberIsDown, runningProcess, stoppedProcess } from './checks/member.ts';
+import { checkSettings, SETTINGS_HINT } from './checks/settings.ts';
+import { checkFiles, checkFreshness, checkMethod } from './checks/snapshots.ts';
+import { checkRetention, mostKept, checkSpace, type SpaceFacts } from './checks/space.ts';
+import { checkHold, checkVisibility } from './checks/supervisor.ts';
+import type { EtcdFacts } from './collect-etcd-facts.ts';
+import { ownUser, type Step, etcdName, type DoctorContext } from './context.ts';
+import { findStopCause } from './find-stop-cause.ts';
+import { probeDirectory } from './probe-directory.ts';
+import { readCertificate } from './read-certificate.ts';
+import { readSnapshotAhead } from './read-snapshot-ahead.ts';
+
+/** Checks of etcd on this host: its process, its data, and what a restore needs. */
+export function etcdSteps(context: DoctorContext, facts: EtcdFacts): Step[] {
+  return [
+    step('etcd.process', () => processCheck(context, facts)),
+    step('etcd.settings', (signal) => settingsCheck(context, facts, signal)),
+    step('etcd.member', (signal) => memberCheck(context, facts, signal)),
+    step('etcd.binary', () => checkBinary(facts.program, facts.member.version)),
+    step('etcd.certificate', () => certificateCheck(context)),
+    { ids: ['data.directory', 'data.swap', 'data.reflink'], run: () => directoryChecks(context, facts) },
+    step('supervisor.rights', (signal) => rightsCheck(context, signal)),
+    step('supervisor.sight', () => visibilityCheck(facts)),
+    step('supervisor.hold', () => holdCheck(context)),
+    step('restore.space', async () => checkSpace(await spaceFacts(context, facts), WAL_BYTES)),
+    step('snapshots.fresh', async () =>
+      checkFreshness({
+        snapshots: await context.snapshots(),
+        staleAfterMs: context.staleAfterMs,
+        memberRevision: facts.member.revision,
+        nowMs: context.clock.now(),
+      }),
+    ),
+    step('snapshots.method', () => methodCheck(context, facts)),
+    step('snapshots.files', async () => checkFiles(await context.unusableSnapshots())),
+    step('snapshots.space', (signal) => retentionCheck(context, facts, signal)),
+  ];
+}
+
+function step(id: Check['id'], run: (signal: AbortSignal) => Promise<Check> | Check): Step {
+  return { ids: [id], run: async (signal) => [await run(signal)] };
+}
+
+async function processCheck(
+  { config, supervisor, agent }: DoctorContext,
+  { state, pid }: EtcdFacts,
+): Promise<Check> {
+  if ('unavailable' in supervisor) {
+    return pid === undefined
+      ? skipped('etcd.process', supervisor.unavailable)
+      : ok('etcd.process', `etcd is running, process ${pid}`);
+  }
+  if (state instanceof AgentError) return fail('etcd.process', state.message, state.hint);
+  if (state.state === 'running') return runningProcess(state, etcdName(config));
+  return stoppedProcess(
+    state.state,
+    await findStopCause(config, supervisor, state, await agent?.emptyStart()),
+  );
+}
+
+async function settingsCheck(
+  { config, agent }: DoctorContext,
+  { process: found, member }: EtcdFacts,
+  signal: AbortSignal,
+): Promise<Check> {
+  if (found instanceof AgentError) return fail('etcd.settings', found.message, found.hint);
+  const { peerUrls, quorum } = member;
+  const listed = peerUrls === undefined ? {} : { listedPeerUrls: peerUrls };
+  const facts = { ...listed, hasQuorum: quorumOfMember(quorum) === 'yes' };
+  const check =
+    found === undefined
+      ? skipped('etcd.settings', 'etcd is not running')
+      : checkSettings(config.etcd, found, facts);
+  // The agent also compares the command or unit that starts etcd next.
+  const problem = check.status === 'fail' ? undefined : await agent?.settingsProblem(signal);
+  return problem === undefined ? check : fail('etcd.settings', problem, SETTINGS_HINT);
+}
+
+async function memberCheck(
+  { config, etcd, snapshots }: DoctorContext,
+  { member, users, pid }: EtcdFacts,
+  signal: AbortSignal,
+): Promise<Check> {
+  const isDown = pid === undefined && !(users instanceof AgentError);
+  if (isDown && member.problem !== undefined) return memberIsDown(await identityFromWal(config.etcd, signal));
+  const snapshotAhead = await readSnapshotAhead(etcd, snapshots, signal);
+  return checkMember({ ...member, snapshotAhead }, config.etcd.memberName, config.etcd.endpoint);
+}
+
+/** Returns `undefined` if the WAL cannot be read. `data.directory` reports problems with the directories. */
+async function identityFromWal(
+  { dataDir, walDir }: DoctorContext['config']['etcd'],
+  signal: AbortSignal,
+): Promise<LogIdentity | undefined> {
+  try {
+    return await readLogIdentity(walDir ?? join(dataDir, 'member', 'wal'), signal);
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
+}
+
+async function certificateCheck({ config, clock }: DoctorContext): Promise<Check> {
+  const { tls } = config.etcd;
+  if (tls?.certFile === undefined || tls.keyFile === undefined) {
+    return skipped('etcd.certificate', 'no client certificate is configured');
+  }
+  const facts = await readCertificate({ caFile: tls.caFile, certFile: tls.certFile, keyFile: tls.keyFile });
+  // etcd can use another CA for client certificates, so `etcd.member` checks whether etcd accepts this one.
+  return checkCertificate(facts, {
+    id: 'etcd.certificate',
+    uses: ['client'],
+    chain: false,
+    nowMs: clock.now(),
+  });
+}
+
+async function directoryChecks({ config, agent }: DoctorContext, { pid }: EtcdFacts): Promise<Check[]> {
+  const { dataDir, walDir } = config.etcd;
+  const writeTest = agent?.activeOperation === undefined;
+  const facts = [
+    await probeDirectory(dataDir, { kind: 'data', writeTest }),
+    ...(walDir === undefined ? [] : [await probeDirectory(walDir, { kind: 'wal', writeTest })]),
+  ];
+  return facts.flatMap((directory) => checkDirectory(directory, pid !== undefined));
+}
+
+async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortSignal): Promise<Check> {
+  const id = 'supervisor.rights';
+  if ('unavailable' in supervisor) return skipped(id, supervisor.unavailable);
+  try {
+    await supervisor.check(signal);
+    return ok(id, `user ${ownUser()} can stop, hold and start ${etcdName(config)}`);
+  } catch (error) {
+    if (!(error instanceof AgentError)) throw error;
+    return fail(id, error.message, error.hint);
+  }
+}
+
+function visibilityCheck({ users, pid }: EtcdFacts): Check {
+  if (users instanceof AgentError) return fail('supervisor.sight', users.message, users.hint);
+  return checkVisibility(users, pid, ownUser());
+}
+
+async function holdCheck({ supervisor, agent }: DoctorContext): Promise<Check> {
+  if ('unavailable' in supervisor) return skipped('supervisor.hold', supervisor.unavailable);
+  return checkHold(await supervisor.heldBy(), agent?.activeOperation, await supervisor.fencedBy());
+}
+
+async function spaceFacts(context: DoctorContext, { member }: EtcdFacts): Promise<SpaceFacts> {
+  const { dataDir, walDir } = context.config.etcd;
+  const snapshotDirectory = context.config.snapshots.directory;
+  const newest = (await context.snapshots())[0]?.sizeBytes ?? 0;
+  const database = member.dbSizeBytes ?? (await sizeOf(join(dataDir, 'member', 'snap', 'db')));
+  return {
+    dataDir,
+    snapshotDirectory,
+    dataFreeBytes: await freeSpaceBytes(dataDir),
+    snapshotFreeBytes: await freeSpaceBytes(snapshotDirectory),
+    ...(walDir === undefined ? {} : { walDir, walFreeBytes: await freeSpaceBytes(walDir) }),
+    shared: await isSameFileSystem(dataDir, snapshotDirectory),
+    databaseBytes: Math.max(newest, database),
+  };
+}
+
+async function methodCheck(
+  { config: { etcd } }: DoctorContext,
+  { member: { dbSizeBytes }, pid }: EtcdFacts,
+): Promise<Check> {
+  if (dbSizeBytes === undefined) return skipped('snapshots.method', 'etcd does not respond');
+  const isMemberRunning = (): Promise<boolean> => Promise.resolve(pid !== undefined);
+  const chosen = await chooseSaveMethod({ dataDir: etcd.dataDir, dbSizeBytes, isMemberRunning });
+  return checkMethod(databasePath(etcd.dataDir), chosen.method === 'stream' ? chosen : undefined);
+}
+
+async function retentionCheck(context: DoctorContext, facts: EtcdFacts, signal: AbortSignal): Promise<Check> {
+  const { dataDir, walDir } = context.config.etcd;
+  const { directory, keep, copies } = context.config.snapshots;
+  const { databaseBytes, snapshotFreeBytes: freeBytes } = await spaceFacts(context, facts);
+  const onDisk = {
+    dataDir,
+    ...(walDir === undefined ? {} : { walDir }),
+    quotaBytes: () => context.etcd.quotaBytes(signal),
+  };
+  const snapshots = await context.snapshots();
+  return checkRetention({
+    ...{ directory, databaseBytes, freeBytes },
+    // One more is the copy from another host.
+    keep: mostKept(keep) + (copies > 0 && context.config.mesh.peers.length > 0 ? 1 : 0),
+    storedBytes: snapshots.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    reservedBytes: await etcdReserveBytes(onDisk, directory),
+  });
+}
+
+async function sizeOf(path: string): Promise<number> {
+  try {
+    return (await stat(path)).size;
+  } catch (error) {
+    if (['ENOENT', 'EACCES'].includes(systemCodeOf(error) ?? '')) return 0;
+    throw error;
+  }
+}

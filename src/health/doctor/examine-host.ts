@@ -1,0 +1,59 @@
+import { asAgentError, messageOf } from '../../base/agent-error.ts';
+import { withinTime } from '../../base/within-time.ts';
+import type { HostReport } from '../../formats/doctor-report.ts';
+import { agentSteps } from './agent-checks.ts';
+import { CHECK_IDS, fail, skipped, type Check } from './checks/check.ts';
+import { collectEtcdFacts } from './collect-etcd-facts.ts';
+import { ownUser, type Step, type DoctorContext } from './context.ts';
+import { earlySteps } from './early-checks.ts';
+import { etcdSteps } from './etcd-checks.ts';
+import { peerSteps } from './peer-checks.ts';
+
+/** Longer than every timeout inside a step. A step that reaches this limit is reported as failed. */
+const STEP_TIMEOUT_MS = 25_000;
+
+/**
+ * Checks everything that a snapshot or a restore needs on this host. Changes nothing. A check that cannot run is
+ * reported as failed; only an aborted `signal` throws.
+ */
+export async function examineHost(context: DoctorContext, signal: AbortSignal): Promise<HostReport> {
+  const { config, clock, release, agent } = context;
+  const etcd = await collectEtcdFacts(context, signal);
+  const steps = [
+    ...agentSteps(context),
+    ...etcdSteps(context, etcd),
+    ...earlySteps({ ...context, ...agent }),
+    ...peerSteps(context),
+  ];
+  const checks = await Promise.all(steps.map((step) => runStep(step, context, signal)));
+  signal.throwIfAborted();
+  return {
+    agent: config.agent.name,
+    release,
+    by: agent === undefined ? 'command' : 'agent',
+    user: ownUser(),
+    checkedAt: new Date(clock.now()).toISOString(),
+    checks: inOrder(checks.flat()),
+  };
+}
+
+async function runStep(step: Step, { clock }: DoctorContext, signal: AbortSignal): Promise<readonly Check[]> {
+  try {
+    return await withinTime(step.run(signal), {
+      clock,
+      timeoutMs: STEP_TIMEOUT_MS,
+      what: 'the check',
+    });
+  } catch (thrown) {
+    const error = asAgentError(thrown);
+    const hint = error.code === 'INTERNAL' ? 'Fix this first. It would also prevent a restore.' : error.hint;
+    return step.ids.map((id) => fail(id, `the check failed: ${messageOf(error)}`, hint));
+  }
+}
+
+function inOrder(checks: readonly Check[]): Check[] {
+  return CHECK_IDS.flatMap((id) => {
+    const found = checks.filter((check) => check.id === id);
+    return found.length === 0 ? [skipped(id, 'not checked')] : found;
+  });
+}

@@ -1,0 +1,168 @@
+import { join } from 'node:path';
+import type { Lineage } from '../../backup/catalog/ranking.ts';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
+import {
+  lineageRecord,
+  type Generation,
+  type KnownMember,
+  type LineageRecord,
+  type MemberIdentity,
+} from '../../formats/generation.ts';
+import type { UndoDecision } from '../../formats/restore-plan.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { snapshotRelation } from './ancestry.ts';
+import { mergeGenerations, withoutOperations } from './merge-generations.ts';
+
+/** A generation whose parent cluster is known. */
+export type RevocableGeneration = UndoDecision['undoes'];
+
+/**
+ * The restore history and the last known members of this host's cluster, in
+ * `<stateDir>/lineage.json`.
+ */
+export class HistoryStore {
+  readonly #path: string;
+  readonly #listeners = new Set<() => void>();
+  #record: LineageRecord;
+  #changes: Promise<void> = Promise.resolve();
+
+  private constructor(path: string, record: LineageRecord) {
+    this.#path = path;
+    this.#record = record;
+  }
+
+  /** @throws {AgentError} `STATE_DAMAGED` if the file exists but cannot be read. */
+  static async open(stateDir: string): Promise<HistoryStore> {
+    const path = join(stateDir, 'lineage.json');
+    const text = await readTextIfPresent(path);
+    if (text === undefined) return new HistoryStore(path, { version: 1, generations: [] });
+    try {
+      return new HistoryStore(path, lineageRecord.parse(JSON.parse(text)));
+    } catch (cause) {
+      throw new AgentError('STATE_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  get record(): LineageRecord {
+    return this.#record;
+  }
+
+  /** Returns the relation of a snapshot to this host's cluster. */
+  relationOf(manifest: SnapshotManifest): Lineage {
+    return snapshotRelation(manifest, this.#record.clusterId, this.#record.generations);
+  }
+
+  /** Stores the cluster of the running member, for use when etcd is stopped. */
+  async recordCluster(clusterId: string, members: readonly KnownMember[]): Promise<void> {
+    const seen = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({
+      ...(id === undefined ? {} : { id }),
+      name,
+      peerUrls,
+      clientUrls,
+      ...(isLearner === undefined ? {} : { isLearner }),
+    }));
+    await this.#change((record) => {
+      const isKnown = JSON.stringify(record.members) === JSON.stringify(seen);
+      return record.clusterId === clusterId && isKnown ? record : { ...record, clusterId, members: seen };
+    });
+  }
+
+  /** Stores the member on the host of another agent, for use when that agent is unreachable. */
+  async recordPeer(agent: string, identity: MemberIdentity): Promise<void> {
+    await this.#change((record) => {
+      const known = record.peers?.[agent];
+      const isKnown = known?.clusterId === identity.clusterId && known.memberId === identity.memberId;
+      return isKnown ? record : { ...record, peers: { ...record.peers, [agent]: identity } };
+    });
+  }
+
+  /**
+   * Calls `listener` after each change of the generations. Returns a function that removes the
+   * listener.
+   */
+  onGenerationsChanged(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+    };
+  }
+
+  /**
+   * Adds a finished operation. Keeps a known revocation, because other hosts may have undone the
+   * operation already.
+   */
+  async add(generation: Generation): Promise<void> {
+    await this.#change((record) => {
+      const { operation, clusterId } = generation;
+      const known = record.generations.find((one) => one.operation === operation);
+      const kept =
+        known?.revokedBy === undefined ? generation : { ...generation, revokedBy: known.revokedBy };
+      return { ...record, clusterId, generations: [...others(record, operation), kept] };
+    });
+    this.#notify();
+  }
+
+  /**
+   * Records that the undo `by` returned this host to the parent cluster. Members of the undone
+   * cluster are superseded.
+   */
+  async revoke(generation: RevocableGeneration, by: string): Promise<void> {
+    await this.#change((record) => {
+      const { operation, parentClusterId } = generation;
+      const known = record.generations.find((one) => one.operation === operation) ?? generation;
+      const revoked = { ...known, revokedBy: by };
+      return { ...record, clusterId: parentClusterId, generations: [...others(record, operation), revoked] };
+    });
+    this.#notify();
+  }
+
+  /**
+   * Adds generations from a peer. Of a known operation, only the revocation is added.
+   *
+   * @returns The changed generations, after they are on disk.
+   */
+  async learn(generations: readonly Generation[]): Promise<readonly Generation[]> {
+    let added: readonly Generation[] = [];
+    await this.#change((record) => {
+      const credible = withoutOperations(generations, record.rejected ?? []);
+      const merged = mergeGenerations(record.generations, credible);
+      added = merged.changed;
+      return added.length === 0 ? record : { ...record, generations: merged.generations };
+    });
+    if (added.length > 0) this.#notify();
+    return added;
+  }
+
+  /**
+   * Removes an operation from the history, and ignores later reports about it. For an operation that
+   * never took place.
+   */
+  async reject(operation: string): Promise<void> {
+    await this.#change((record) => {
+      const rejected = [...new Set([...(record.rejected ?? []), operation])];
+      return { ...record, rejected, generations: withoutOperations(record.generations, rejected) };
+    });
+    this.#notify();
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Runs changes one after the other, because a peer can send generations during a write. */
+  async #change(change: (record: LineageRecord) => LineageRecord): Promise<void> {
+    const changed = this.#changes.then(async () => {
+      const record = change(this.#record);
+      if (record === this.#record) return;
+      await writeTextDurably(this.#path, `${JSON.stringify(record, undefined, 2)}\n`);
+      this.#record = record;
+    });
+    this.#changes = changed.catch(() => undefined);
+    await changed;
+  }
+}
+
+function others({ generations }: LineageRecord, operation: string): Generation[] {
+  return generations.filter((one) => one.operation !== operation);
+}

@@ -1,0 +1,79 @@
+import { messageOf } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { HostFacts } from '../../formats/host-facts.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import { urlsOfOtherMembers } from '../assessment/other-members.ts';
+import { withoutOperations } from '../history/merge-generations.ts';
+
+export interface Planner {
+  readonly coordinator: string;
+  /** All configured agents, including this one. */
+  readonly agents: readonly string[];
+  readonly call: CallAgent;
+  readonly clock: Clock;
+  /** Operations that never took place, according to the operator of this host. */
+  readonly rejected: readonly string[];
+}
+
+export interface CollectedFacts {
+  readonly facts: readonly HostFacts[];
+  readonly silent: readonly { readonly agent: string; readonly message: string }[];
+  readonly openUrls: readonly string[];
+}
+
+export const FACTS_TIMEOUT_MS = 30_000;
+
+/** Collects the facts from all agents, sorted by agent name. `silent` lists unreachable agents. */
+export async function collectFacts(
+  { call, rejected }: Pick<Planner, 'call' | 'rejected'>,
+  agents: readonly string[],
+  signal: AbortSignal,
+): Promise<CollectedFacts> {
+  const facts: HostFacts[] = [];
+  const silent: { agent: string; message: string }[] = [];
+  await Promise.all(
+    agents.map(async (agent) => {
+      try {
+        const found = await call(agent, 'host.facts', {}, { timeoutMs: FACTS_TIMEOUT_MS, signal });
+        facts.push({ ...found, generations: withoutOperations(found.generations, rejected) });
+      } catch (error) {
+        signal.throwIfAborted();
+        silent.push({ agent, message: messageOf(error) });
+      }
+    }),
+  );
+  const openUrls = await probeMembers(call, facts, signal);
+  return { facts: facts.sort(byAgent), silent: silent.sort(byAgent), openUrls };
+}
+
+/** Returns the URLs of members without an answering agent that accept connections from any host. */
+async function probeMembers(
+  call: CallAgent,
+  facts: readonly HostFacts[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const urls = urlsOfOtherMembers(facts);
+  if (urls.length === 0) return [];
+  const found = await Promise.all(
+    facts.map(({ agent }) => probeFrom(call, agent, urls, signal).catch(() => [])),
+  );
+  signal.throwIfAborted();
+  return [...new Set(found.flat())];
+}
+
+function byAgent(a: { readonly agent: string }, b: { readonly agent: string }): number {
+  return a.agent < b.agent ? -1 : 1;
+}
+
+/** Asks an agent which URLs accept a TCP connection from its host. */
+export async function probeFrom(
+  call: CallAgent,
+  agent: string,
+  urls: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { answering } = await call(agent, 'host.probe', { urls }, { timeoutMs: CALL_TIMEOUT_MS, signal });
+  return answering;
+}
+
+const CALL_TIMEOUT_MS = 30_000;

@@ -1,0 +1,46 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { readTextIfPresent } from '../../base/files/durable-file.ts';
+import { auditHead, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
+import { auditHeadPath } from './audit-files.ts';
+import { readRawLines } from './audit-line.ts';
+import type { ChainCheck } from './chain-check.ts';
+
+/** Reads the files as one chain, in the given order, and yields each record. Throws the file system's error. */
+export async function* readAudit(files: readonly string[], check: ChainCheck): AsyncGenerator<AuditRecord> {
+  for (const file of files) {
+    check.enter(file);
+    for await (const raw of readRawLines(file)) {
+      const record = check.add(raw);
+      if (record !== undefined) yield record;
+    }
+  }
+}
+
+/**
+ * Returns the sequence number and hash of the last line that the agent wrote.
+ *
+ * @throws {AgentError} `AUDIT_BROKEN` if the file has an invalid format. Also throws the file system's error.
+ */
+export async function readAuditHead(stateDir: string): Promise<AuditHead | undefined> {
+  const path = auditHeadPath(stateDir);
+  const text = await readTextIfPresent(path);
+  if (text === undefined) return undefined;
+  const parsed = auditHead.safeParse(parseJson(text));
+  if (parsed.success) return parsed.data;
+  throw new AgentError(
+    'AUDIT_BROKEN',
+    `${path} is damaged: it does not contain the last line of the audit log`,
+    {
+      details: { path },
+    },
+  );
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    // The schema rejects `undefined`.
+    return undefined;
+  }
+}

@@ -1,0 +1,129 @@
+import { open } from 'node:fs/promises';
+import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import type { OwnIdentity } from '../identity/own-identity.ts';
+import { completeConfig, configSchema, type Config } from './config-schema.ts';
+import { crossProblems, type ValidSections } from './cross-checks.ts';
+import { explainIssue } from './explain-issue.ts';
+import { readUsedIdentity, withIdentity } from './own-identity.ts';
+import type { Problem } from './problem.ts';
+import { readEtcdFile } from './read-etcd-file.ts';
+import { readYaml, type Place } from './yaml-text.ts';
+
+const MAX_FILE_BYTES = 256 * 1024;
+
+/** Inputs for checks that need other layers. */
+export interface ConfigChecks {
+  /** Returns why the scheduler cannot run this expression in this time zone, or `undefined`. */
+  readonly scheduleProblem?: (cron: string, timeZone: string) => string | undefined;
+  /** The content of etcd's `--config-file`, if `supervisor.command` contains that flag. */
+  readonly etcdFile?: unknown;
+  /** The own key of this host and the agents that it knows. Used if `mesh` has neither peers nor a way to authenticate them. */
+  readonly identity?: OwnIdentity;
+}
+
+/**
+ * Reads and checks the configuration file.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE`. `CONFIG_INVALID` with all problems, one per line:
+ *   `file:line:column key: problem`. They are also in `details.problems`.
+ */
+export async function loadConfig(path: string, checks: ConfigChecks = {}): Promise<Config> {
+  const text = await readText(path);
+  const sections = validSections(withEmptySections(readYaml(text).value));
+  const etcdFile = await readEtcdFile(sections.supervisor);
+  const identity = await readUsedIdentity(sections);
+  return parseConfig(text, path, { etcdFile, ...(identity === undefined ? {} : { identity }), ...checks });
+}
+
+/** Like `loadConfig`, for text. Problems start with `fileName`. */
+export function parseConfig(text: string, fileName: string, checks: ConfigChecks = {}): Config {
+  const yaml = readYaml(text);
+  if (yaml.syntaxProblems.length > 0) throw invalid(fileName, yaml.syntaxProblems);
+  const raw = withEmptySections(yaml.value);
+  const parsed = configSchema.safeParse(raw);
+  const issues = parsed.error?.issues ?? [];
+  const sections = validSections(raw);
+  const problems = [
+    ...issues.flatMap((issue) => explainIssue(issue, raw)),
+    ...crossProblems(sections, checks),
+    ...scheduleProblems(sections, checks),
+  ];
+  if (parsed.success && problems.length === 0)
+    return withIdentity(completeConfig(parsed.data), checks.identity);
+  throw invalid(
+    fileName,
+    problems.map((problem) => ({
+      ...yaml.placeOf(problem),
+      message: `${pathOf(problem)}: ${problem.message}`,
+    })),
+  );
+}
+
+/** Finds valid expressions that are never due, for example February 30. */
+function scheduleProblems(sections: ValidSections, { scheduleProblem }: ConfigChecks): Problem[] {
+  return (['snapshots', 'testRestore'] as const).flatMap((section) => {
+    const schedule = sections[section]?.schedule;
+    if (schedule === undefined) return [];
+    const message = scheduleProblem?.(schedule.cron, schedule.timeZone);
+    return message === undefined ? [] : [{ path: [section, 'schedule', 'cron'], message }];
+  });
+}
+
+async function readText(path: string): Promise<string> {
+  try {
+    await using file = await open(path, 'r');
+    const chunks: Buffer[] = [];
+    for await (const chunk of file.createReadStream({ end: MAX_FILE_BYTES })) chunks.push(chunk as Buffer);
+    const bytes = Buffer.concat(chunks);
+    if (bytes.length > MAX_FILE_BYTES) throw new Error(`the file is larger than ${MAX_FILE_BYTES} bytes`);
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch (cause) {
+    const reason = systemCodeOf(cause) ?? messageOf(cause);
+    throw new AgentError('FILE_UNREADABLE', `cannot read ${path}: ${reason}`, {
+      cause,
+      details: { path },
+    });
+  }
+}
+
+/** A section without keys is null in YAML. All its keys have their defaults. */
+function withEmptySections(value: unknown): unknown {
+  if (value === null || value === undefined) return {};
+  if (typeof value !== 'object' || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, section]) => [name, section ?? {}]));
+}
+
+/**
+ * Parses each section separately, so that an invalid section does not hide conflicts between the
+ * others.
+ */
+function validSections(raw: unknown): ValidSections {
+  if (typeof raw !== 'object' || raw === null) return {};
+  const section = (name: string): unknown => (raw as Readonly<Record<string, unknown>>)[name];
+  const { agent, etcd, supervisor, mesh, monitoring, snapshots, testRestore } = configSchema.shape;
+  return {
+    agent: agent.safeParse(section('agent')).data,
+    etcd: etcd.safeParse(section('etcd')).data,
+    supervisor: supervisor.safeParse(section('supervisor')).data,
+    mesh: mesh.safeParse(section('mesh')).data,
+    monitoring: monitoring.safeParse(section('monitoring')).data,
+    snapshots: snapshots.safeParse(section('snapshots')).data,
+    testRestore: testRestore.safeParse(section('testRestore')).data,
+  };
+}
+
+function pathOf(problem: Problem): string {
+  return problem.path.map((part) => (isSafeToShow(part) ? String(part) : '…')).join('.') || '(top level)';
+}
+
+/** An unusual key could be a secret in the wrong place. Do not show it. */
+function isSafeToShow(part: string | number): boolean {
+  return typeof part === 'number' || /^[A-Za-z][A-Za-z_-]{0,29}$/.test(part);
+}
+
+function invalid(fileName: string, problems: readonly (Place & { readonly message: string })[]): AgentError {
+  const lines = problems
+    .toSorted((left, right) => left.line - right.line || left.col - right.col)
+    .map(({ line, col, message }) => `${fileName}:${line}:${col} ${message}`);
+  return new AgentError('CONFIG_INVALID', lines.join('\n'), { details: { file: fileName, problems: lines } });
+}

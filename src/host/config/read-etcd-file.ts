@@ -1,0 +1,23 @@
+import { readFile, stat } from 'node:fs/promises';
+import type { ConfigSections } from './config-schema.ts';
+import { readEtcdCommand } from './etcd-command.ts';
+import { parseEtcdConfigFile } from './etcd-config-file.ts';
+
+const MAX_FILE_BYTES = 1 << 20;
+
+/**
+ * Reads the `--config-file` in `supervisor.command`. Returns `undefined` if there is no such flag
+ * or if the file is not readable: the user who runs `lifeboat` may lack the permission, and etcd
+ * reports an unreadable file itself.
+ */
+export async function readEtcdFile(supervisor: ConfigSections['supervisor'] | undefined): Promise<unknown> {
+  if (supervisor?.kind !== 'process') return undefined;
+  const { configFile } = readEtcdCommand(supervisor.command);
+  if (configFile?.startsWith('/') !== true) return undefined;
+  try {
+    if ((await stat(configFile)).size > MAX_FILE_BYTES) return undefined;
+    return parseEtcdConfigFile(await readFile(configFile, 'utf8'), configFile) ?? {};
+  } catch {
+    return undefined;
+  }
+}

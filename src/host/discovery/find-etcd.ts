@@ -1,0 +1,280 @@
+import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { commandLineOf } from '../procfs/open-files.ts';
+import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
+import { settingsOf, type EtcdSettings } from './etcd-settings.ts';
+import type { EtcdLaunch } from './launch.ts';
+import { readConfigFile } from './read-config-file.ts';
+import { showUnit } from './show-unit.ts';
+import { expandVariables, parseEnvironmentFile, type UnitLaunch } from './unit-launch.ts';
+import { nameOfGroup, nameOfUser } from './user-names.ts';
+
+export interface DiscoveryOptions {
+  /** Parses YAML. Throws an `AgentError` for invalid text. */
+  readonly parseYaml: (text: string, path: string) => unknown;
+  /** The program, by name or path. */
+  readonly systemctl: string;
+  readonly signal: AbortSignal;
+}
+
+/** Selects an etcd. Without a selection, the host must have only one. */
+export interface EtcdTarget {
+  readonly pid?: number;
+  /** With or without `.service`. */
+  readonly unit?: string;
+}
+
+/** An etcd of this host and its settings. */
+export interface FoundEtcd {
+  /** `undefined` when etcd is stopped and only its unit was read. */
+  readonly pid: number | undefined;
+  /** The systemd system unit that runs etcd. */
+  readonly unit: string | undefined;
+  readonly program: string | undefined;
+  /** The names of user and group: `user:group`. */
+  readonly owner: string | undefined;
+  /** The process runs in a container, so its paths and ports are those of the container. */
+  readonly contained: boolean;
+  readonly launch: EtcdLaunch;
+  readonly configFile: string | undefined;
+  readonly settings: EtcdSettings;
+  /** What was found, one sentence each. */
+  readonly found: readonly string[];
+  /** What is unknown and why, one sentence each. */
+  readonly unknown: readonly string[];
+}
+
+/**
+ * Finds the running or stopped etcd of this host and reads its settings. Read-only.
+ *
+ * @throws {AgentError} `ETCD_NOT_FOUND`; `ETCD_AMBIGUOUS` with a list when several run;
+ *   `FILE_UNREADABLE` for the configuration file of etcd; `SUPERVISOR_FAILED` when systemd does not
+ *   report on the given unit; `CANCELLED`.
+ */
+export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): Promise<FoundEtcd> {
+  if (target.pid !== undefined) return await runningEtcd(target.pid, options);
+  if (target.unit !== undefined) return await etcdOfUnit(fullName(target.unit), options);
+  const [only, ...others] = await listEtcds();
+  if (only === undefined) return await packagedUnit(options);
+  if (others.length > 0) throw await ambiguous([only, ...others]);
+  return await runningEtcd(only, options);
+}
+
+/** Reads the settings of a running etcd. @throws {AgentError} as `findEtcd`. */
+export async function runningEtcd(pid: number, options: DiscoveryOptions): Promise<FoundEtcd> {
+  const seen = await requireEtcd(pid);
+  const found = [`process ${pid}: ${seen.argv.join(' ')}`];
+  const unknown: string[] = [];
+  const unit = await unitOfProcess(seen, options, unknown);
+  if (unit !== undefined) found.push(`process ${pid} belongs to ${unit.name}`);
+  const launch = await launchOf(seen, unit?.launch, unknown);
+  if (seen.contained) {
+    unknown.push(
+      `process ${pid} runs in a container: its paths are paths in the container, and the agent cannot start it`,
+    );
+  }
+  const { contained } = seen;
+  const [program, owner] = [programOf(seen, unknown), await ownerOf(seen)];
+  return await complete(
+    { pid, unit: unit?.name, program, owner, contained, launch },
+    { found, unknown },
+    options,
+  );
+}
+
+async function requireEtcd(pid: number): Promise<EtcdProcess> {
+  const seen = await readEtcdProcess(pid);
+  if (seen === undefined) throw new AgentError('ETCD_NOT_FOUND', `process ${pid} does not exist`);
+  const [program = ''] = seen.argv;
+  if (basename(program) === 'etcd') return seen;
+  throw new AgentError('ETCD_NOT_FOUND', `process ${pid} is ${program}, not etcd`);
+}
+
+/** Uses the settings of the unit where this user cannot read those of the process. */
+async function launchOf(
+  seen: EtcdProcess,
+  unit: UnitLaunch | undefined,
+  unknown: string[],
+): Promise<EtcdLaunch> {
+  return {
+    argv: seen.argv,
+    environment: seen.environment ?? (await environmentFromUnit(seen, unit, unknown)),
+    workingDirectory: seen.workingDirectory ?? unit?.workingDirectory,
+  };
+}
+
+/** @throws {AgentError} `ETCD_NOT_FOUND` when the unit does not exist or does not start etcd. */
+async function etcdOfUnit(name: string, options: DiscoveryOptions): Promise<FoundEtcd> {
+  const unit = await showUnit(name, options.systemctl, options.signal);
+  if (unit.loadState !== 'loaded') {
+    throw new AgentError(
+      'ETCD_NOT_FOUND',
+      `systemd reports the load state ${unit.loadState || 'unknown'} for ${name}`,
+    );
+  }
+  if (unit.mainPid > 0 && basename((await commandLineOf(unit.mainPid))[0] ?? '') === 'etcd') {
+    return await runningEtcd(unit.mainPid, options);
+  }
+  const etcd = await startedBy(name, unit, options);
+  const { argv } = etcd.launch;
+  if (basename(argv[0] ?? '') !== 'etcd') {
+    throw new AgentError('ETCD_NOT_FOUND', `${name} is stopped, and it starts ${argv[0] ?? ''}, not etcd`);
+  }
+  return { ...etcd, found: [`${name} is stopped; its command is: ${argv.join(' ')}`, ...etcd.found] };
+}
+
+/**
+ * Reads the settings of the etcd that a unit starts next. They can differ from those of its running
+ * process.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE` for the configuration file of etcd; `SUPERVISOR_FAILED`;
+ *   `CANCELLED`.
+ */
+export async function nextEtcdOfUnit(name: string, options: DiscoveryOptions): Promise<FoundEtcd> {
+  return await startedBy(name, await showUnit(name, options.systemctl, options.signal), options);
+}
+
+async function startedBy(name: string, unit: UnitLaunch, options: DiscoveryOptions): Promise<FoundEtcd> {
+  const unknown: string[] = [];
+  const environment = await environmentOf(unit, unknown);
+  const launch = {
+    argv: expandVariables(unit.argv, environment),
+    environment,
+    workingDirectory: unit.workingDirectory === '' ? '/' : unit.workingDirectory,
+  };
+  const [program] = launch.argv;
+  const etcd = { pid: undefined, unit: name, program, owner: ownerIn(unit), contained: false, launch };
+  return await complete(etcd, { found: [], unknown }, options);
+}
+
+/**
+ * Without `Group=`, systemd uses the primary group of the user, which usually has the user's name.
+ */
+function ownerIn({ user, group }: UnitLaunch): string | undefined {
+  return user === '' ? undefined : `${user}:${group === '' ? user : group}`;
+}
+
+/** Without a running etcd, tries the unit that distribution packages install. */
+async function packagedUnit(options: DiscoveryOptions): Promise<FoundEtcd> {
+  try {
+    return await etcdOfUnit('etcd.service', options);
+  } catch (cause) {
+    const { code, message } = asAgentError(cause);
+    if (code !== 'ETCD_NOT_FOUND' && code !== 'SUPERVISOR_FAILED') throw cause;
+    throw new AgentError('ETCD_NOT_FOUND', `no etcd process was found, and no etcd.service: ${message}`, {
+      cause,
+    });
+  }
+}
+
+async function ambiguous(pids: readonly number[]): Promise<AgentError> {
+  const lines: string[] = [];
+  for (const pid of pids) {
+    const seen = await readEtcdProcess(pid);
+    if (seen === undefined) continue;
+    const unit = seen.unit === undefined ? '' : `, ${seen.unit.name}`;
+    const where = seen.contained ? ', in a container' : '';
+    lines.push(`  process ${pid}${unit}${where}: ${seen.argv.join(' ')}`);
+  }
+  return new AgentError(
+    'ETCD_AMBIGUOUS',
+    `${lines.length} etcd processes run on this host:\n${lines.join('\n')}`,
+    {
+      details: { pids: pids.map(String) },
+    },
+  );
+}
+
+async function unitOfProcess(
+  { pid, unit, contained }: EtcdProcess,
+  { systemctl, signal }: DiscoveryOptions,
+  unknown: string[],
+): Promise<{ name: string; launch: UnitLaunch } | undefined> {
+  if (unit === undefined || contained) return undefined;
+  const isAgent = /^(etcd-)?lifeboat/.test(unit.name);
+  if (isAgent) {
+    unknown.push(`process ${pid} was started by ${unit.name}, which is a lifeboat agent`);
+    return undefined;
+  }
+  try {
+    const launch = await showUnit(unit.name, systemctl, signal);
+    if (launch.mainPid === pid) return { name: unit.name, launch };
+    const main = launch.mainPid === 0 ? 'none' : String(launch.mainPid);
+    const cause = unit.ofUser ? '; the service manager of a user runs it' : '';
+    unknown.push(
+      `process ${pid} is in the control group of ${unit.name}, but the main process of that unit is ${main}${cause}`,
+    );
+  } catch (error) {
+    signal.throwIfAborted();
+    unknown.push(`cannot find out whether ${unit.name} runs process ${pid}: ${messageOf(error)}`);
+  }
+  return undefined;
+}
+
+/**
+ * Reads the environment from the unit, because only root and the process owner can read that of the
+ * process.
+ */
+async function environmentFromUnit(
+  { pid, unread }: EtcdProcess,
+  unit: UnitLaunch | undefined,
+  unknown: string[],
+): Promise<Readonly<Record<string, string>>> {
+  const unreadable = unread.find((entry) => entry.startsWith('environ'));
+  const why = `/proc/${pid}/${unreadable ?? 'environ'} cannot be read by this user`;
+  if (unit === undefined) {
+    unknown.push(`${why}, so settings from the environment of etcd are unknown. Run this command as root`);
+    return {};
+  }
+  unknown.push(`${why}; using the environment from its unit`);
+  return await environmentOf(unit, unknown);
+}
+
+/** Merges `Environment=` and `EnvironmentFile=`. The latter takes precedence. */
+async function environmentOf(unit: UnitLaunch, unknown: string[]): Promise<Readonly<Record<string, string>>> {
+  let variables = unit.environment;
+  for (const { path, optional } of unit.environmentFiles) {
+    try {
+      variables = { ...variables, ...parseEnvironmentFile(await readFile(path, 'utf8')) };
+    } catch (error) {
+      if (!optional || !messageOf(error).includes('ENOENT')) unknown.push(`${path}: ${messageOf(error)}`);
+    }
+  }
+  return variables;
+}
+
+function programOf({ program, argv, pid }: EtcdProcess, unknown: string[]): string | undefined {
+  if (program?.endsWith(' (deleted)') === true) {
+    unknown.push(`the program file of process ${pid} was replaced after the process started`);
+    return program.slice(0, -' (deleted)'.length);
+  }
+  const [named] = argv;
+  return program ?? (named?.startsWith('/') === true ? named : undefined);
+}
+
+async function ownerOf({ uid, gid }: EtcdProcess): Promise<string | undefined> {
+  const [user, group] = [await nameOfUser(uid), await nameOfGroup(gid)];
+  return user === undefined || group === undefined ? undefined : `${user}:${group}`;
+}
+
+type Incomplete = Pick<FoundEtcd, 'pid' | 'unit' | 'program' | 'owner' | 'contained' | 'launch'>;
+
+/** Reads the configuration file of etcd, if it has one, and adds the settings. */
+async function complete(
+  etcd: Incomplete,
+  notes: { readonly found: string[]; readonly unknown: string[] },
+  { parseYaml }: DiscoveryOptions,
+): Promise<FoundEtcd> {
+  const file = await readConfigFile(etcd.launch, parseYaml);
+  if (file === undefined)
+    return { ...etcd, ...notes, configFile: undefined, settings: settingsOf(etcd.launch) };
+  const { path, content } = file;
+  const launch = { ...etcd.launch, configFile: content };
+  notes.found.push(`${path}: the configuration file. etcd ignores all flags and variables`);
+  return { ...etcd, ...notes, launch, configFile: path, settings: settingsOf(launch) };
+}
+
+function fullName(unit: string): string {
+  return unit.endsWith('.service') ? unit : `${unit}.service`;
+}

@@ -1,0 +1,64 @@
+import { stat } from 'node:fs/promises';
+import { AgentError } from '../../base/agent-error.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
+import type { Config } from '../config/config-schema.ts';
+import { showUnit } from '../discovery/show-unit.ts';
+import { nameOfUser } from '../discovery/user-names.ts';
+
+/** The user of etcd, which the agent runs as. */
+export interface AgentAccount {
+  readonly user: string;
+  readonly uid: number;
+  /** The user's primary group. systemd runs the agent with it. */
+  readonly gid: number;
+}
+
+const TIMEOUT_MS = 60_000;
+
+/**
+ * Returns the user of etcd. If systemd runs etcd, this is the user of the unit, else the owner of the data directory. Without
+ * either, it is root.
+ *
+ * @throws {AgentError} `ETCD_NOT_FOUND` if the unit does not exist; `SUPERVISOR_FAILED`; `COMMAND_FAILED` if the user does
+ *   not exist.
+ */
+export async function accountOfEtcd(
+  { supervisor, etcd }: Pick<Config, 'supervisor' | 'etcd'>,
+  signal: AbortSignal,
+): Promise<AgentAccount> {
+  const name =
+    supervisor.kind === 'systemd'
+      ? await userOfUnit(supervisor.unit, signal)
+      : ((await ownerOf(etcd.dataDir)) ?? etcd.owner?.split(':')[0] ?? 'root');
+  return { user: name, uid: await idOf('--user', name, signal), gid: await idOf('--group', name, signal) };
+}
+
+async function ownerOf(path: string): Promise<string | undefined> {
+  return (await pathExists(path)) ? await nameOfUser((await stat(path)).uid) : undefined;
+}
+
+async function userOfUnit(unit: string, signal: AbortSignal): Promise<string> {
+  const { loadState, user } = await showUnit(unit, 'systemctl', signal);
+  if (loadState !== 'loaded')
+    throw new AgentError(
+      'ETCD_NOT_FOUND',
+      `systemd reports the load state ${loadState || 'unknown'} for ${unit}`,
+    );
+  return user === '' ? 'root' : user;
+}
+
+async function idOf(which: '--user' | '--group', name: string, signal: AbortSignal): Promise<number> {
+  const { stdout } = await runCheckedCommand('id', [which, name], { signal, timeoutMs: TIMEOUT_MS });
+  return Number(stdout.trim());
+}
+
+/** Reports whether the user can read a file, or enter and list a directory. False if it does not exist. */
+export async function canRead(
+  path: string,
+  { user }: Pick<AgentAccount, 'user'>,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const args = ['-u', user, '--', 'test', '-r', path, '-a', '(', '!', '-d', path, '-o', '-x', path, ')'];
+  return (await runCommand('runuser', args, { signal, timeoutMs: TIMEOUT_MS })).exitStatus === 0;
+}

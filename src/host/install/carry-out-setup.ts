@@ -1,0 +1,84 @@
+import { constants } from 'node:fs';
+import { chmod, chown, open, stat } from 'node:fs/promises';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import { removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
+import { runCommand } from '../../base/run-command.ts';
+import type { AgentAccount } from './agent-account.ts';
+import { setupChangesAnything, type SetupPlan } from './plan-setup.ts';
+import { runningAgents, systemctl } from './service-manager.ts';
+import { makeDirectory, writeInstallFile } from './write-install-file.ts';
+
+/**
+ * Exists from the first change until the agent runs with all of them. Without it, a run after an interruption would find the
+ * files in place and leave the agent with its old settings. In memory: after a reboot, the agent has the new ones.
+ */
+const UNFINISHED = '/run/lifeboat-init.unfinished';
+const JOURNAL_TIMEOUT_MS = 20_000;
+
+/** The state of the agent afterwards. `kept`: it ran before, and nothing had changed. */
+export type SetupOutcome = 'started' | 'restarted' | 'kept';
+
+/**
+ * Writes the files and starts the agent. After a failure, what was written remains, and another run continues.
+ *
+ * @param beforeStart - Runs when all files are there. Returns whether it changed anything for the agent.
+ * @throws {AgentError} `AGENT_NOT_STARTED` with the reason from the journal; the file system's error; what `beforeStart`
+ *   throws.
+ */
+export async function carryOutSetup(
+  plan: SetupPlan,
+  beforeStart: () => Promise<boolean>,
+  signal: AbortSignal,
+): Promise<SetupOutcome> {
+  const wasInterrupted = await pathExists(UNFINISHED);
+  await writeTextDurably(UNFINISHED, '');
+  await makeDirectory(CONFIG_DIRECTORY);
+  for (const path of plan.missingDirectories) await makeDirectoryOf(path, plan.account);
+  for (const file of plan.files) if (file.change !== 'same') await writeInstallFile(file, signal);
+  for (const path of plan.unreadable) await letRead(path, plan.account);
+  const isPrepared = await beforeStart();
+  const isChange = setupChangesAnything(plan) || wasInterrupted || isPrepared;
+  const outcome = await startAgent(plan.agentUnit, isChange, signal);
+  await removeDurably(UNFINISHED);
+  return outcome;
+}
+
+/** Creates a private directory of the user, as etcd does. Its parent can belong to this user, so no link is followed. */
+export async function makeDirectoryOf(path: string, { uid, gid }: AgentAccount): Promise<void> {
+  await makeDirectory(path);
+  await using directory = await open(path, constants.O_DIRECTORY | constants.O_NOFOLLOW);
+  await directory.chown(uid, gid);
+  await directory.chmod(0o700);
+}
+
+/** Gives a file or directory to the group of the agent. Others lose no right. */
+async function letRead(path: string, { gid }: AgentAccount): Promise<void> {
+  const found = await stat(path);
+  await chown(path, found.uid, gid);
+  await chmod(path, (found.mode & 0o777) | (found.isDirectory() ? 0o050 : 0o040));
+}
+
+async function startAgent(unit: string, isChange: boolean, signal: AbortSignal): Promise<SetupOutcome> {
+  await systemctl(['daemon-reload'], signal);
+  await systemctl(['enable', '--quiet', unit], signal);
+  const isRunning = (await runningAgents(signal)).includes(unit);
+  if (isRunning && !isChange) return 'kept';
+  try {
+    await systemctl([isRunning ? 'restart' : 'start', unit], signal);
+  } catch (cause) {
+    signal.throwIfAborted();
+    const message = `${unit} did not start: ${await lastProblem(unit, messageOf(cause), signal)}`;
+    throw new AgentError('AGENT_NOT_STARTED', message, { cause });
+  }
+  return isRunning ? 'restarted' : 'started';
+}
+
+/** Returns the last error that the agent logged. */
+async function lastProblem(unit: string, otherwise: string, signal: AbortSignal): Promise<string> {
+  const args = ['--unit', unit, '--lines=30', '--output=cat', '--no-pager'];
+  const { stdout } = await runCommand('journalctl', args, { signal, timeoutMs: JOURNAL_TIMEOUT_MS });
+  const errors = stdout.split('\n').filter((line) => /"level":"(error|fatal)"|^error /.test(line));
+  return errors.at(-1) ?? otherwise;
+}

@@ -1,0 +1,97 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { agentUnitText, polkitRuleText } from './adapt-unit.ts';
+import type { InstallInput } from './install-input.ts';
+
+/** One file of an installation. */
+export interface InstallFile {
+  readonly path: string;
+  readonly mode: number;
+  /** Default: root's group. */
+  readonly groupId?: number;
+  readonly content: { readonly text: string } | { readonly source: string };
+}
+
+/** The files of an unpacked distribution. Paths are relative to its root. */
+export interface Distribution {
+  readonly root: string;
+  readonly files: readonly { readonly path: string; readonly mode: number }[];
+  /** The texts of `lib/etcd-lifeboat/systemd/`, by file name. */
+  readonly systemd: ReadonlyMap<string, string>;
+}
+
+/** The path of the installation record. */
+export function recordPath(prefix: string): string {
+  return `${prefix}/lib/etcd-lifeboat/installed.json`;
+}
+
+/**
+ * Returns all files of an installation, in the order to write them. The drop-in for etcd comes before the units of the agent,
+ * because the agent depends on it.
+ */
+export function installLayout(distribution: Distribution, input: InstallInput): InstallFile[] {
+  const { root, files } = distribution;
+  const copied = files
+    .filter(({ path }) => path !== 'bin/lifeboat')
+    .map(({ path, mode }) => ({
+      path: `${input.prefix}/${path}`,
+      mode,
+      content: { source: `${root}/${path}` },
+    }));
+  const systemd = [...distribution.systemd].map(([name, text]) => systemFile(name, text, input));
+  const isUnit = ({ path }: InstallFile): boolean => path.endsWith('.service');
+  return [
+    ...copied,
+    {
+      path: `${input.prefix}/bin/lifeboat`,
+      mode: 0o755,
+      content: { text: wrapperText(`${input.prefix}/lib/etcd-lifeboat`) },
+    },
+    ...systemd.filter((file) => !isUnit(file)),
+    ...systemd.filter(isUnit),
+  ];
+}
+
+function systemFile(name: string, text: string, input: InstallInput): InstallFile {
+  const file = (path: string, content: string): InstallFile => ({
+    path,
+    mode: 0o644,
+    content: { text: content },
+  });
+  if (name === 'etcd-hold.conf')
+    return file(`/etc/systemd/system/${input.unit}.d/50-lifeboat-hold.conf`, text);
+  if (name === 'etcd-hold@.conf')
+    return file('/etc/systemd/system/etcd@.service.d/50-lifeboat-hold.conf', text);
+  if (name.endsWith('.service')) return file(`/etc/systemd/system/${name}`, agentUnitText(text, input));
+  if (name.endsWith('.rules')) return file(`/etc/polkit-1/rules.d/${name}`, polkitRuleText(text, input));
+  throw new AgentError('INTERNAL', `unknown file ${name} in the distribution`);
+}
+
+/** Options of Node for the agent. docs/install.md explains the values. */
+const NODE_FLAGS = ['--max-semi-space-size=2'];
+
+/**
+ * Returns the `lifeboat` shell script of an installed package. The script runs the bundled Node.
+ *
+ * @param libraryDirectory - The absolute path of the directory with `node` and `lifeboat.mjs`.
+ */
+export function wrapperText(libraryDirectory: string): string {
+  return scriptText([`library='${libraryDirectory.replaceAll("'", `'\\''`)}'`]);
+}
+
+/** Returns the script for the tarball. It works in any directory and through a symbolic link. */
+export function relativeWrapperText(): string {
+  return scriptText([
+    'program=$(readlink -f -- "$0") || exit 1',
+    'library=${program%/bin/*}/lib/etcd-lifeboat',
+  ]);
+}
+
+function scriptText(findLibrary: readonly string[]): string {
+  return `#!/bin/sh
+# Runs etcd-lifeboat with its bundled Node.
+${findLibrary.join('\n')}
+# NODE_OPTIONS is meant for other Node programs on this host.
+unset NODE_OPTIONS
+exec "$library/node" ${NODE_FLAGS.join(' ')} "$library/lifeboat.mjs" "$@"
+`;
+}

@@ -1,0 +1,147 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { AgentError } from '../../base/agent-error.ts';
+import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import type { Config } from '../config/config-schema.ts';
+import { accountOfEtcd, canRead, type AgentAccount } from './agent-account.ts';
+import { compareFile, type FileChange } from './compare-file.ts';
+import { hostFiles, isBelow, writableRoots, type UnitTemplates } from './host-files.ts';
+import type { InstallFile } from './install-layout.ts';
+
+/** The directory of the configuration. Only root can write there. */
+
+export interface SetupInput {
+  readonly config: Config;
+  readonly configFile: string;
+  /** The text to write. `undefined` keeps the existing file. */
+  readonly newText: string | undefined;
+  /** The running program. The templates of the units are beside it. */
+  readonly programFile: string;
+}
+
+/** What the agent needs on this host, compared with what is there. */
+export interface SetupPlan {
+  readonly account: AgentAccount;
+  readonly agentUnit: string;
+  readonly files: readonly (InstallFile & { readonly change: FileChange })[];
+  /** Directories of etcd that do not exist yet. */
+  readonly missingDirectories: readonly string[];
+  /** Files and directories of the configuration that the agent cannot read. They get its group. */
+  readonly unreadable: readonly string[];
+}
+
+/**
+ * Plans the files for the agent of this host. Changes nothing.
+ *
+ * @throws {AgentError} `SETUP_REFUSED` if a file is missing, or if the agent could not read a file outside of
+ *   /etc/etcd-lifeboat; as `accountOfEtcd`.
+ */
+export async function planSetup(input: SetupInput, signal: AbortSignal): Promise<SetupPlan> {
+  const { config, configFile, newText, programFile } = input;
+  const { supervisor } = config;
+  const account = await accountOfEtcd(config, signal);
+  const agentUnit = agentUnitOf(configFile);
+  const directories = directoriesOf(config);
+  const etcdUnit = supervisor.kind === 'systemd' ? supervisor.unit : undefined;
+  const needs = { etcdUnit, agentUnit, user: account.user, directories };
+  const wanted = [
+    ...(newText === undefined ? [] : [configFileFor(configFile, newText, account)]),
+    ...hostFiles(needs, await readTemplates(programFile)),
+  ];
+  const files: (InstallFile & { change: FileChange })[] = [];
+  for (const file of wanted) files.push({ ...file, change: await compareFile(file, signal) });
+  const missingDirectories: string[] = [];
+  for (const path of writableRoots(directories)) if (!(await pathExists(path))) missingDirectories.push(path);
+  const read = [...(newText === undefined ? [configFile] : []), ...filesIn(config)];
+  await requireFiles(read);
+  return {
+    ...{ account, agentUnit, files, missingDirectories },
+    unreadable: await findUnreadable(read, account, signal),
+  };
+}
+
+/** Reports whether the plan contains any change. */
+export function setupChangesAnything({ files, missingDirectories, unreadable }: SetupPlan): boolean {
+  return (
+    files.some(({ change }) => change !== 'same') || missingDirectories.length > 0 || unreadable.length > 0
+  );
+}
+
+/** The agent reads it, and only root can write it. It contains no secrets, but names of hosts and files. */
+function configFileFor(path: string, text: string, { gid }: AgentAccount): InstallFile {
+  return { path, mode: 0o640, groupId: gid, content: { text } };
+}
+
+/** `lifeboat.service` reads config.yaml, and `lifeboat@NAME.service` reads NAME.yaml. */
+function agentUnitOf(configFile: string): string {
+  const name = /^\/etc\/etcd-lifeboat\/([^/]+)\.yaml$/.exec(configFile)?.[1];
+  if (name === undefined) {
+    const message = `no unit of the agent reads ${configFile}. Use ${CONFIG_DIRECTORY}/config.yaml`;
+    throw new AgentError('SETUP_REFUSED', message);
+  }
+  return name === 'config' ? 'lifeboat.service' : `lifeboat@${name}.service`;
+}
+
+function directoriesOf({ etcd, snapshots, agent }: Config): string[] {
+  const { dataDir, walDir } = etcd;
+  const isOwn = isBelow(snapshots.directory, agent.stateDir);
+  return [
+    dataDir,
+    ...(walDir === undefined ? [] : [walDir]),
+    ...(isOwn ? [] : [snapshots.directory]),
+    ...(snapshots.offsite?.directory === undefined ? [] : [snapshots.offsite.directory.path]),
+  ];
+}
+
+/** Returns the values of all keys such as `etcd.tls.keyFile` and `mesh.secretFile`. The agent makes its own key. */
+function filesIn(section: object): string[] {
+  if ('isPinned' in section) return [];
+  return Object.entries(section).flatMap(([key, value]: [string, unknown]) => {
+    if (typeof value === 'string') return key.endsWith('File') && key !== 'logFile' ? [value] : [];
+    return typeof value === 'object' && value !== null ? filesIn(value) : [];
+  });
+}
+
+async function requireFiles(paths: readonly string[]): Promise<void> {
+  const missing: string[] = [];
+  for (const path of paths) if (!(await pathExists(path))) missing.push(path);
+  if (missing.length === 0) return;
+  throw new AgentError(
+    'SETUP_REFUSED',
+    `the configuration needs files that do not exist: ${missing.join(', ')}`,
+  );
+}
+
+async function findUnreadable(
+  paths: readonly string[],
+  account: AgentAccount,
+  signal: AbortSignal,
+): Promise<string[]> {
+  if (account.uid === 0) return [];
+  const inside = paths.filter((path) => isBelow(path, CONFIG_DIRECTORY));
+  const [toFix, toRefuse]: [string[], string[]] = [[], []];
+  for (const path of [...new Set([CONFIG_DIRECTORY, ...inside.flatMap(withParents), ...paths])]) {
+    if (await canRead(path, account, signal)) continue;
+    (isBelow(path, CONFIG_DIRECTORY) ? toFix : toRefuse).push(path);
+  }
+  if (toRefuse.length === 0) return toFix;
+  throw new AgentError(
+    'SETUP_REFUSED',
+    `the agent runs as the user ${account.user}, who cannot read ${toRefuse.join(', ')}. Let this user read the file, or copy it to ${CONFIG_DIRECTORY}`,
+  );
+}
+
+/** The directories between /etc/etcd-lifeboat and a file in it, then the file. */
+function withParents(path: string): string[] {
+  return path === CONFIG_DIRECTORY ? [] : [...withParents(dirname(path)), path];
+}
+
+/** The packages have the templates beside the program, a checkout has them beside `dist/`. */
+async function readTemplates(programFile: string): Promise<UnitTemplates> {
+  const beside = join(dirname(programFile), 'systemd');
+  const directory = (await pathExists(beside)) ? beside : join(dirname(dirname(programFile)), 'systemd');
+  const names = await readdir(directory);
+  const texts = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
+  return new Map(names.map((name, index) => [name, texts[index] ?? '']));
+}

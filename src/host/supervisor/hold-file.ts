@@ -1,0 +1,138 @@
+import { dirname } from 'node:path';
+import { systemCodeOf } from '../../base/agent-error.ts';
+import {
+  readTextIfPresent,
+  removeDurably,
+  syncDirectory,
+  writeTextDurably,
+} from '../../base/files/durable-file.ts';
+
+const UNKNOWN_OPERATION = 'unknown';
+
+/** The reason why a member is kept stopped outside of operations. */
+export interface Fence {
+  /** The operation whose cluster superseded the cluster of this member, or the current rejoin. */
+  readonly by: string;
+  /** ISO 8601, UTC. */
+  readonly since: string;
+  /**
+   * The agent stopped a running etcd for this fence. It starts etcd again when the fence is no
+   * longer needed.
+   */
+  readonly stopped?: boolean;
+}
+
+interface HoldContent {
+  readonly operation?: string;
+  readonly since?: string;
+  readonly fence?: Fence;
+}
+
+/**
+ * The file that blocks every start of etcd while it exists. Service managers check only whether the
+ * file exists. The agent and operators read its content.
+ *
+ * The file contains the hold of an operation, a fence, or both. Each is removed separately, and the
+ * file disappears with the last of them. The file also remains while the agent itself starts etcd.
+ * Otherwise a power cut in that moment would leave the host without a hold.
+ */
+export class HoldFile {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /**
+   * Returns the operation that holds etcd, or `unknown` for a file that the agent did not write.
+   * Ignores a fence.
+   */
+  async heldBy(): Promise<string | undefined> {
+    return (await this.#content())?.operation;
+  }
+
+  async fencedBy(): Promise<Fence | undefined> {
+    return (await this.#content())?.fence;
+  }
+
+  /** Returns the operation that blocks the start of etcd, by a hold or by a fence. */
+  async owner(): Promise<string | undefined> {
+    const content = await this.#content();
+    return content?.operation ?? content?.fence?.by;
+  }
+
+  async place(operation: string, since: string): Promise<void> {
+    const fence = await this.fencedBy();
+    await this.#write({ operation, since, ...(fence === undefined ? {} : { fence }) });
+  }
+
+  async remove(): Promise<void> {
+    const fence = await this.fencedBy();
+    await this.#write(fence === undefined ? {} : { fence });
+  }
+
+  async fence(fence: Fence): Promise<void> {
+    await this.#write({ ...(await this.#content()), fence });
+  }
+
+  async liftFence(): Promise<void> {
+    const content = (await this.#content()) ?? {};
+    if (content.fence === undefined) return;
+    const { operation, since } = content;
+    await this.#write({
+      ...(operation === undefined ? {} : { operation }),
+      ...(since === undefined ? {} : { since }),
+    });
+  }
+
+  /** Makes the last change durable, in case the agent crashed before it did so. */
+  async sync(): Promise<void> {
+    try {
+      await syncDirectory(dirname(this.path));
+    } catch (error) {
+      if (systemCodeOf(error) !== 'ENOENT') throw error;
+    }
+  }
+
+  async #content(): Promise<HoldContent | undefined> {
+    const text = await readTextIfPresent(this.path);
+    return text === undefined ? undefined : parseContent(text);
+  }
+
+  /** Removes the file when neither a hold nor a fence remains. */
+  async #write(content: HoldContent): Promise<void> {
+    if (content.operation === undefined && content.fence === undefined) await removeDurably(this.path);
+    else await writeTextDurably(this.path, `${JSON.stringify(content)}\n`);
+  }
+}
+
+/**
+ * Any other content, for example an empty file that an operator created, is a hold by `unknown`.
+ */
+function parseContent(text: string): HoldContent {
+  const { operation, since, fence: fenceValue } = parseJsonObject(text);
+  const fence = parseFence(fenceValue);
+  if (typeof operation !== 'string')
+    return fence === undefined ? { operation: UNKNOWN_OPERATION } : { fence };
+  return {
+    operation,
+    ...(typeof since === 'string' ? { since } : {}),
+    ...(fence === undefined ? {} : { fence }),
+  };
+}
+
+function parseFence(value: unknown): Fence | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  const { by, since, stopped } = value as Readonly<Record<string, unknown>>;
+  if (typeof by !== 'string' || typeof since !== 'string') return undefined;
+  return { by, since, ...(stopped === true ? { stopped } : {}) };
+}
+
+function parseJsonObject(text: string): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,135 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { Fence } from './hold-file.ts';
+
+/** The state of the local etcd as its supervisor reports it. */
+export interface EtcdState {
+  /**
+   * `starting` includes the wait between two restarts. `failed` means that etcd exited by itself
+   * and is not restarted.
+   */
+  readonly state: 'running' | 'starting' | 'stopped' | 'failed';
+  readonly pid?: number;
+  /** The last log lines of etcd, or the state that the service manager reports. */
+  readonly detail?: string;
+  /** ISO 8601, UTC. */
+  readonly startedAt?: string;
+  /**
+   * How many times in a row etcd exited soon after its start. Absent if the supervisor does not
+   * count exits. 0 once etcd has run for a while.
+   */
+  readonly quickExits?: number;
+  /** The last start was refused, for example because the data of etcd is missing. */
+  readonly isStartRefused?: boolean;
+}
+
+/**
+ * Reports whether an etcd process exists. Between two restarts the state is `starting` without a
+ * process.
+ */
+export function hasProcess({ state, pid }: EtcdState): boolean {
+  return state === 'running' || (state === 'starting' && pid !== undefined);
+}
+
+/**
+ * Starts, stops and watches the etcd of this host. Every implementation passes
+ * test/contract/supervisor-contract.ts. Calls on one object run one after the other.
+ */
+export interface Supervisor {
+  readonly kind: 'systemd' | 'process' | 'command';
+
+  /** Returns the state of etcd. Read-only. @throws {AgentError} `SUPERVISOR_FAILED` */
+  state(signal: AbortSignal): Promise<EtcdState>;
+
+  /**
+   * Stops etcd. Resolves when no process has a file in the data or WAL directory open, also when
+   * etcd was stopped before. A supervisor that restarts etcd by itself does not restart it after
+   * this call.
+   *
+   * @throws {AgentError} `ETCD_STILL_RUNNING` with the IDs of the remaining processes;
+   *   `SUPERVISOR_FAILED`.
+   */
+  stop(signal: AbortSignal): Promise<void>;
+
+  /**
+   * Starts etcd. Resolves when its process exists and did not exit at once. Does not wait for
+   * quorum. Does nothing when etcd is running.
+   *
+   * This call starts etcd also under a hold or a fence. Both stay in force, and the exception for
+   * this start ends with the call or with a reboot.
+   *
+   * @throws {AgentError} `ETCD_START_FAILED` with the last log lines of etcd. Without a hold, the
+   *   restart policy of the supervisor still applies. `ETCD_STILL_RUNNING`, `SUPERVISOR_FAILED`.
+   */
+  start(signal: AbortSignal): Promise<void>;
+
+  /**
+   * Blocks every start of etcd except `start`, until `release`. The hold survives crashes and
+   * reboots. A running etcd continues. Replaces the hold of an older operation.
+   *
+   * @throws {AgentError} `HOLD_UNSUPPORTED` when etcd could start despite the hold. No new hold
+   *   remains then, unless an older hold or a fence existed.
+   */
+  hold(operation: string, signal: AbortSignal): Promise<void>;
+
+  /** Removes the hold, if there is one. Does not start etcd. A fence remains. */
+  release(signal: AbortSignal): Promise<void>;
+
+  /**
+   * Returns the operation that holds etcd, or `unknown` for a hold file that the agent did not
+   * write.
+   */
+  heldBy(): Promise<string | undefined>;
+
+  /**
+   * Blocks every start of etcd except `start`, until `liftFence`. A fence keeps a member stopped
+   * outside of operations. Hold and fence are independent of each other. A running etcd continues.
+   *
+   * @throws {AgentError} `HOLD_UNSUPPORTED` when etcd could start despite the fence. No new fence
+   *   remains then.
+   */
+  fence(fence: Fence, signal: AbortSignal): Promise<void>;
+
+  /** Removes the fence, if there is one. Does not start etcd. A hold remains. */
+  liftFence(signal: AbortSignal): Promise<void>;
+
+  fencedBy(): Promise<Fence | undefined>;
+
+  /**
+   * Verifies that the agent can start, stop and hold etcd. Read-only.
+   *
+   * @throws {AgentError} `HOLD_UNSUPPORTED`, `SUPERVISOR_FAILED`, `SUPERVISOR_FORBIDDEN`,
+   *   `PROCESSES_HIDDEN`.
+   */
+  check(signal: AbortSignal): Promise<void>;
+
+  /**
+   * Waits for the current call. The hold remains. etcd continues, unless `onAgentStop` is `stop`.
+   *
+   * @param options - `leaveEtcd`: etcd continues in any case.
+   */
+  close(options?: { readonly leaveEtcd: boolean }): Promise<void>;
+}
+
+/** The services that every implementation needs. */
+export interface SupervisorContext {
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The options that all implementations share. Paths are absolute. */
+export interface CommonSupervisorOptions {
+  /** While this file exists, only the agent can start etcd. */
+  readonly holdFile: string;
+  readonly dataDir: string;
+  readonly walDir?: string;
+  /** `start` fails when etcd exits within this time. */
+  readonly settleMs?: number;
+}
+
+export const DEFAULT_SETTLE_MS = 1000;
+
+/** Returns the directories that no process uses after etcd stopped. */
+export function directoriesOf(options: CommonSupervisorOptions): string[] {
+  return options.walDir === undefined ? [options.dataDir] : [options.dataDir, options.walDir];
+}

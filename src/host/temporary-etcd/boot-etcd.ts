@@ -1,0 +1,81 @@
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import { spawnDetached } from '../../base/spawn-detached.ts';
+import { endsWithin, identifyOrGone, signalEtcd, type DetachedEtcd } from '../supervisor/detached-etcd.ts';
+import { errorLines } from '../supervisor/error-lines.ts';
+import { lastLogLines } from '../supervisor/log-file.ts';
+import { CLIENT_SOCKET, etcdFlags } from './etcd-flags.ts';
+
+interface BootOptions {
+  readonly program: string;
+  readonly launcher: readonly string[];
+  /** Working directory for sockets and log. `bootEtcd` creates it. */
+  readonly directory: string;
+  /** If it does not exist, etcd starts a new cluster. */
+  readonly dataDir: string;
+  readonly clock: Clock;
+}
+
+/** An etcd that only this agent can reach. */
+export interface TemporaryEtcd extends AsyncDisposable {
+  readonly pid: number;
+  readonly endpoint: string;
+  /** Resolves when etcd ends, with its exit status or signal. */
+  readonly ended: Promise<string>;
+  /** Returns the error lines from its log, or the last lines. */
+  errorLines(): Promise<string>;
+  /**
+   * Stops etcd cleanly, so that all data is in its files. Returns false if it still runs after 30
+   * seconds.
+   */
+  stop(signal: AbortSignal): Promise<boolean>;
+}
+
+const STOP_TIMEOUT_MS = 30_000;
+const KILL_TIMEOUT_MS = 10_000;
+
+/**
+ * Starts a temporary etcd. Disposing kills it. The endpoint uses `/proc/PID/cwd`, because a socket
+ * address is limited to 108 bytes.
+ *
+ * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE` if the program cannot be started.
+ */
+export async function bootEtcd(options: BootOptions): Promise<TemporaryEtcd> {
+  const { program, launcher, directory, dataDir, clock } = options;
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const logFile = join(directory, 'etcd.log');
+  const startedAtMs = clock.now();
+  const child = await spawnDetached({
+    command: [...launcher, program, ...etcdFlags(dataDir)],
+    cwd: directory,
+    logFile,
+  });
+  const { pid, ended } = child;
+  const etcd: DetachedEtcd = { identity: await identifyOrGone(pid), startedAtMs, logFromByte: 0, ended };
+  return {
+    pid,
+    endpoint: `unix:///proc/${pid}/cwd/${CLIENT_SOCKET}`,
+    ended,
+    errorLines: async () => errorLines(await lastLogLines(logFile)),
+    stop: async (signal) => {
+      await signalEtcd(etcd, 'SIGTERM');
+      return await endsWithin(etcd, STOP_TIMEOUT_MS, clock, signal);
+    },
+    [Symbol.asyncDispose]: () => kill(etcd, clock),
+  };
+}
+
+async function kill(etcd: DetachedEtcd, clock: Clock): Promise<void> {
+  await signalEtcd(etcd, 'SIGKILL');
+  if (await endsWithin(etcd, KILL_TIMEOUT_MS, clock, new AbortController().signal)) return;
+  const { pid } = etcd.identity;
+  throw new AgentError(
+    'ETCD_STILL_RUNNING',
+    `the temporary etcd (process ${pid}) is still running after SIGKILL`,
+    {
+      details: { pids: [String(pid)] },
+    },
+  );
+}

@@ -1,0 +1,62 @@
+import { AgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import { formatDuration } from '../../base/units.ts';
+import { wasBusy } from './activity.ts';
+import type { TemporaryEtcd } from './boot-etcd.ts';
+import { EtcdEnded } from './etcd-ended.ts';
+import { readActivity } from './read-activity.ts';
+
+interface Watch {
+  readonly etcd: TemporaryEtcd;
+  /** The work fails after this time without CPU or disk activity of etcd. */
+  readonly stallMs: number;
+  readonly clock: Clock;
+}
+
+const CHECK_INTERVAL_MS = 1000;
+
+/**
+ * Runs `work` while etcd is active. There is no fixed time limit, because opening a large database
+ * can take long.
+ *
+ * @throws {EtcdEnded} If etcd ends before `work`.
+ * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE` if etcd is idle for `stallMs`, and the errors of
+ *   `work`.
+ */
+export async function whileEtcdWorks<T>(
+  watch: Watch,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { etcd } = watch;
+  const over = new AbortController();
+  const either = AbortSignal.any([signal, over.signal]);
+  const ended = etcd.ended.then(async (how): Promise<never> => {
+    throw new EtcdEnded(how, await etcd.errorLines());
+  });
+  const idled = untilIdle(watch, either);
+  const working = work(either);
+  // Prevents unhandled rejections. The remaining promises are cancelled below.
+  for (const one of [ended, idled, working]) one.catch(() => undefined);
+  try {
+    return await Promise.race([ended, idled, working]);
+  } finally {
+    over.abort(new AgentError('CANCELLED', 'the work of the temporary etcd has ended'));
+    await Promise.allSettled([idled, working]);
+  }
+}
+
+async function untilIdle({ etcd, stallMs, clock }: Watch, signal: AbortSignal): Promise<never> {
+  const pauseMs = Math.max(1, Math.min(CHECK_INTERVAL_MS, stallMs / 4));
+  let last = await readActivity(etcd.pid);
+  for (let idleMs = 0; idleMs < stallMs;) {
+    await clock.sleep(pauseMs, signal);
+    const now = await readActivity(etcd.pid);
+    idleMs = wasBusy(last, now, pauseMs) ? 0 : idleMs + pauseMs;
+    last = now;
+  }
+  throw new AgentError(
+    'TEST_RESTORE_UNAVAILABLE',
+    `the temporary etcd did not respond and was idle for ${formatDuration(stallMs)}. Its log: ${await etcd.errorLines()}`,
+  );
+}

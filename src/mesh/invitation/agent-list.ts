@@ -1,0 +1,206 @@
+import { AgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { Invitation, NewHostRequest } from '../../formats/new-host.ts';
+import type { AuditLog } from '../../host/audit/audit-log.ts';
+import {
+  fingerprintOf,
+  formatAgents,
+  listProblem,
+  mergeAgents,
+  parseAgents,
+  updateAgent,
+  withoutPeer,
+  type KnownAgent,
+} from '../../host/identity/known-agents.ts';
+import { readIdentity, writeAgents } from '../../host/identity/own-identity.ts';
+import { Invitations } from './invitations.ts';
+import { formatToken } from './token-text.ts';
+
+interface AgentListOptions {
+  readonly self: string;
+  readonly stateDir: string;
+  readonly audit: Pick<AuditLog, 'append'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called after each change of the peers, so that the agent connects to them. */
+  readonly onChange: () => void;
+}
+
+/** A host that asks to join. `certificate` is the PEM of its TLS connection. */
+export interface NewHost extends NewHostRequest {
+  readonly certificate: string;
+}
+
+export interface IssuedToken {
+  readonly token: string;
+  /** `host:port` of this agent. */
+  readonly address: string;
+  readonly expiresAt: string;
+}
+
+const WRONG_TOKEN = 'the token is wrong';
+
+/** The agents that this host knows by their keys, and the invitations for new ones. */
+export class AgentList {
+  readonly #options: AgentListOptions;
+  readonly #invitations: Invitations;
+  readonly #changes = new OneAtATime();
+  #agents: readonly KnownAgent[];
+
+  private constructor(options: AgentListOptions, invitations: Invitations, agents: readonly KnownAgent[]) {
+    this.#options = options;
+    this.#invitations = invitations;
+    this.#agents = agents;
+  }
+
+  /** @throws {AgentError} `STATE_DAMAGED`; `CONFIG_INVALID` if this host has no key of its own. */
+  static async open(options: AgentListOptions): Promise<AgentList> {
+    const { self, stateDir, clock } = options;
+    const identity = await readIdentity(stateDir);
+    if (identity?.agents.some(({ name }) => name === self) !== true)
+      throw new AgentError('CONFIG_INVALID', `this host has no key for the agent ${self}`);
+    return new AgentList(options, await Invitations.open(stateDir, clock), identity.agents);
+  }
+
+  /** The list as text, for peers. */
+  get text(): string {
+    return formatAgents(this.#agents);
+  }
+
+  /**
+   * Issues a token for one new host.
+   *
+   * @throws {AgentError} `PEER_UNKNOWN` if the key to replace belongs to no known agent.
+   */
+  async invite(
+    permission: Pick<Invitation, 'name' | 'replacesKey'>,
+    requestedBy: string,
+  ): Promise<IssuedToken> {
+    const { name, replacesKey } = permission;
+    if (replacesKey && this.#find(name)?.url === undefined)
+      throw new AgentError('PEER_UNKNOWN', `${name ?? ''} is not a known agent, so it has no key to replace`);
+    const event = { event: 'agent-key', action: 'invited', replacesKey, by: requestedBy } as const;
+    await this.#options.audit.append({ ...event, ...(name === undefined ? {} : { agent: name }) });
+    const { secret, expiresAt } = await this.#changes.run(() => this.#invitations.create(permission));
+    const { url = '', certificates } = this.#own();
+    const fingerprint = fingerprintOf(certificates[0]);
+    return { token: formatToken({ secret, fingerprint }), address: url.replace('wss://', ''), expiresAt };
+  }
+
+  /**
+   * Adds a new host that has a valid token.
+   *
+   * @returns The list of all agents, for the new host.
+   * @throws {AgentError} `JOIN_REFUSED` with the reason.
+   */
+  async admit(host: NewHost): Promise<string> {
+    return await this.#changes.run(async () => {
+      const { certificate, name, secret, url } = host;
+      const certificateSha256 = fingerprintOf(certificate);
+      const used = await this.#invitations.use(secret, { name, certificateSha256 }, (invitation) =>
+        this.#problemOf(host, invitation),
+      );
+      if (used === undefined) throw new AgentError('JOIN_REFUSED', WRONG_TOKEN);
+      const event = { event: 'agent-key', agent: name, certificateSha256 } as const;
+      if ('refused' in used) {
+        await this.#options.audit.append({ ...event, action: 'refused', reason: used.refused });
+        throw new AgentError('JOIN_REFUSED', used.refused);
+      }
+      await this.#options.audit.append({ ...event, action: 'joined', replacesKey: used.replacesKey });
+      await this.#replace(updateAgent(this.#agents, { name, url, certificate }));
+      return this.text;
+    });
+  }
+
+  /**
+   * Removes an agent whose host left the cluster. The other agents learn of it. With a token, a host can join under this
+   * name again.
+   *
+   * @throws {AgentError} `PEER_UNKNOWN`
+   */
+  async forget(name: string, requestedBy: string): Promise<void> {
+    await this.#changes.run(async () => {
+      if (name === this.#options.self || this.#find(name)?.url === undefined)
+        throw new AgentError('PEER_UNKNOWN', `${name} is not a peer of this agent`);
+      const event = { event: 'agent-key', action: 'forgotten', agent: name, by: requestedBy } as const;
+      await this.#options.audit.append(event);
+      await this.#replace(withoutPeer(this.#agents, name));
+    });
+  }
+
+  /** Merges the list of an authenticated peer into the own one. @throws {AgentError} `FRAME_INVALID` */
+  async learn(peer: string, text: string): Promise<void> {
+    if (text === this.text) return;
+    let offered: KnownAgent[];
+    try {
+      offered = parseAgents(text);
+    } catch (cause) {
+      throw new AgentError('FRAME_INVALID', `the list of agents from ${peer} is invalid`, { cause });
+    }
+    await this.#changes.run(async () => {
+      const { audit, log, self } = this.#options;
+      const { agents, isChanged, refused } = mergeAgents(this.#agents, offered, self);
+      if (refused.length > 0)
+        log.error({ peer, refused }, 'a peer knows other keys for these agents; the known keys stay');
+      if (!isChanged) return;
+      const problem = listProblem(agents);
+      if (problem !== undefined)
+        throw new AgentError('FRAME_INVALID', `cannot use the list of agents from ${peer}: ${problem}`);
+      for (const { name, certificates } of agents) {
+        const [certificate] = certificates;
+        if (this.#find(name)?.certificates[0] === certificate) continue;
+        const certificateSha256 = fingerprintOf(certificate);
+        await audit.append({
+          event: 'agent-key',
+          action: 'learned',
+          agent: name,
+          certificateSha256,
+          by: peer,
+        });
+      }
+      await this.#replace(agents);
+    });
+  }
+
+  async close(): Promise<void> {
+    await this.#changes.idle();
+  }
+
+  #problemOf({ name, url, certificate }: NewHost, { replacesKey, usedBy }: Invitation): string | undefined {
+    const known = this.#find(name);
+    if (name === this.#options.self) return `${name} is the name of the host that you ask`;
+    if (usedBy !== undefined && isRevoked(known, certificate))
+      return 'the token was used, and the host was removed or replaced afterwards';
+    if (known?.url !== undefined && known.certificates[0] !== certificate && !replacesKey) {
+      return `another host has joined as ${name}. If it was replaced, run \`lifeboat invite ${name} --replace-key\``;
+    }
+    const sameUrl = this.#agents.find((agent) => agent.url === url && agent.name !== name);
+    if (sameUrl !== undefined) return `${sameUrl.name} already has the address ${url}`;
+    return listProblem(updateAgent(this.#agents, { name, url, certificate }));
+  }
+
+  #find(name: string | undefined): KnownAgent | undefined {
+    return this.#agents.find((agent) => agent.name === name);
+  }
+
+  #own(): KnownAgent {
+    const own = this.#find(this.#options.self);
+    if (own === undefined) throw new Error('the list lacks this host, although `open` found it');
+    return own;
+  }
+
+  async #replace(agents: readonly KnownAgent[]): Promise<void> {
+    if (agents === this.#agents) return;
+    await writeAgents(this.#options.stateDir, agents);
+    this.#agents = agents;
+    this.#options.onChange();
+  }
+}
+
+/** Whether an operator removed the host with this certificate, or replaced its key. */
+function isRevoked(known: KnownAgent | undefined, certificate: string): boolean {
+  if (known?.certificates.includes(certificate) !== true) return false;
+  return known.url === undefined || known.certificates[0] !== certificate;
+}

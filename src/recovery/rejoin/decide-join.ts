@@ -1,0 +1,278 @@
+import { AgentError } from '../../base/agent-error.ts';
+import type { MemberIdentity } from '../../formats/generation.ts';
+import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
+import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { HistoryStatus } from '../../health/history/history-status.ts';
+import type { EtcdRun } from './assess-etcd.ts';
+import { requireQuorumWithout } from './remaining-quorum.ts';
+
+export type JoinInput = (
+  { readonly kind: 'rejoin' } | { readonly kind: 'replace'; readonly name: string }
+) & {
+  /** The operator allows to stop an etcd that has a process but does not respond. */
+  readonly stopEtcd?: boolean;
+};
+
+export interface JoinCircumstances {
+  readonly memberName: string;
+  readonly peerUrls: readonly string[];
+  /** The identity of the data on this host, if any. */
+  readonly identity: MemberIdentity | undefined;
+  readonly status: HistoryStatus | undefined;
+  /** Whether the data or WAL directory has data, even if its identity cannot be read. */
+  readonly hasData: boolean;
+  /** The revision of the stopped member on this host. Missing if it cannot be read. */
+  readonly committedRevision?: number | undefined;
+  /** Whether etcd runs on this host. */
+  readonly localEtcd: EtcdRun;
+  /** The facts from all reachable agents except this one. */
+  readonly peers: readonly MemberFacts[];
+}
+
+type Member = NonNullable<MemberFacts['etcd']>['members'][number];
+type Serving = MemberFacts & { readonly etcd: NonNullable<MemberFacts['etcd']> };
+
+/**
+ * Decides how this host becomes a member, from the operator's request and the collected facts.
+ * Pure.
+ *
+ * @throws {AgentError} `MEMBER_CURRENT`, `MEMBER_ALIVE`, `MEMBER_UNKNOWN`, `MEMBER_NO_QUORUM`,
+ *   `MEMBER_NO_ROOM`, `MEMBER_FORK`, `MEMBER_AHEAD`.
+ */
+export function decideJoin(input: JoinInput, found: JoinCircumstances): JoinDecision {
+  const stopsEtcd = input.stopEtcd === true && found.localEtcd.runs === 'unknown';
+  const seen = stopsEtcd ? withFailedEtcd(found) : found;
+  const serving = servingPeers(input, seen);
+  const [first] = serving;
+  const { clusterId, members } = first.etcd;
+  const current = currentMember(seen, clusterId, members);
+  refuseIfRunning(seen, clusterId, current);
+  refuseIfAhead(seen, serving);
+  const lost = lostMembers(input, members, current, seen);
+  const { remove, reuse } = conflictingEntries(members, lost, seen);
+  requireQuorumWithout(remove, members, { clusterId, peers: seen.peers });
+  const left = members.filter(({ id }) => !remove.some((gone) => gone.id === id) && id !== reuse?.id);
+  const asLearner =
+    reuse === undefined ? canAddLearner(left, healthyVoters(left, serving)) : reuse.isLearner === true;
+  return {
+    kind: input.kind,
+    clusterId,
+    memberName: seen.memberName,
+    peerUrls: [...seen.peerUrls],
+    remove,
+    ...(reuse === undefined ? {} : { reuse: reuse.id }),
+    asLearner,
+    voters: left.filter(({ isLearner }) => isLearner !== true).length + 1,
+    through: serving.map(({ agent }) => agent).sort(),
+    ...(seen.identity === undefined ? {} : { replaces: seen.identity }),
+    ...whyDown(seen, current),
+    ...(stopsEtcd ? { stopsEtcd } : {}),
+  };
+}
+
+function withFailedEtcd(seen: JoinCircumstances): JoinCircumstances {
+  const { evidence } = seen.localEtcd;
+  return { ...seen, localEtcd: { runs: 'no', cause: 'failed', evidence } };
+}
+
+/** Set if the data on this host may still be good, because no newer cluster replaced it. */
+function whyDown(
+  { hasData, identity, localEtcd }: JoinCircumstances,
+  current: Member | undefined,
+): Pick<JoinDecision, 'etcdIs'> {
+  const mayBeGood = current !== undefined || (hasData && identity === undefined);
+  return mayBeGood && localEtcd.runs === 'no' ? { etcdIs: localEtcd.cause } : {};
+}
+
+/** Returns the peers whose members serve the target cluster with quorum. */
+function servingPeers(input: JoinInput, seen: JoinCircumstances): [Serving, ...Serving[]] {
+  const { status: standing, peers } = seen;
+  if (standing?.kind === 'fork') {
+    const operations = standing.generations.map(({ operation }) => operation).join(' and ');
+    throw new AgentError(
+      'MEMBER_FORK',
+      `restores ${operations} replaced the same cluster, so the agent cannot choose which one to join`,
+    );
+  }
+  const serving = peers.filter(
+    (peer): peer is Serving => quorumOfMember(peer.etcd) === 'yes' && peer.etcd?.isLearner === false,
+  );
+  const wanted = standing?.kind === 'superseded' ? standing.newest.clusterId : undefined;
+  const clusters = [...new Set(serving.map(({ etcd }) => etcd.clusterId))];
+  const clusterId = wanted ?? (clusters.length === 1 ? clusters[0] : undefined);
+  const [first, ...others] = serving.filter(({ etcd }) => etcd.clusterId === clusterId);
+  if (first !== undefined) return [first, ...others];
+  const found =
+    clusters.length === 0
+      ? 'no connected peer serves a cluster with quorum'
+      : `peers serve ${clusters.join(' and ')}`;
+  const needed = wanted === undefined ? `one cluster to ${input.kind}` : `cluster ${wanted}`;
+  throw new AgentError('MEMBER_NO_QUORUM', `this host needs ${needed}, but ${found}`);
+}
+
+/**
+ * Returns the listed member to which the data on this host belongs. A copy of the data of a member
+ * that runs on another host does not count.
+ */
+function currentMember(
+  { identity, peers }: JoinCircumstances,
+  clusterId: string,
+  members: readonly Member[],
+): Member | undefined {
+  if (identity?.clusterId !== clusterId) return undefined;
+  const isCopy = peers.some(
+    ({ etcd }) => etcd?.clusterId === clusterId && etcd.memberId === identity.memberId,
+  );
+  return isCopy ? undefined : members.find(({ id }) => id === identity.memberId);
+}
+
+/**
+ * @throws {AgentError} `MEMBER_CURRENT` or `MEMBER_ALIVE` if etcd runs or may run on this host, or if
+ *   its data belongs to an unrelated cluster.
+ */
+function refuseIfRunning(
+  { identity, localEtcd, status: standing }: JoinCircumstances,
+  clusterId: string,
+  current: Member | undefined,
+): void {
+  if (standing?.kind === 'superseded') return;
+  if (current !== undefined && localEtcd.runs === 'yes') {
+    throw new AgentError(
+      'MEMBER_CURRENT',
+      `this host already has the data of member ${current.id} of cluster ${clusterId}, and ${localEtcd.evidence}`,
+    );
+  }
+  if (localEtcd.runs === 'yes') throw new AgentError('MEMBER_ALIVE', localEtcd.evidence);
+  if (localEtcd.runs === 'unknown') {
+    throw new AgentError(
+      'MEMBER_ALIVE',
+      `${localEtcd.evidence}. If etcd hangs, add \`--stop-etcd\` to this command`,
+    );
+  }
+  if (identity === undefined || identity.clusterId === clusterId) return;
+  throw new AgentError(
+    'MEMBER_CURRENT',
+    `the data on this host belongs to cluster ${identity.clusterId}, and no known restore replaced it with cluster ${clusterId}`,
+  );
+}
+
+/**
+ * Refuses if the cluster has lost data that this host still has: for example, wiped hosts formed an empty cluster with the
+ * old ID.
+ */
+function refuseIfAhead(
+  { identity, committedRevision = 0 }: JoinCircumstances,
+  serving: readonly [Serving, ...Serving[]],
+): void {
+  const { clusterId } = serving[0].etcd;
+  const revisions = serving.flatMap(({ etcd: { revision } }) => (revision === undefined ? [] : [revision]));
+  if (identity?.clusterId !== clusterId || revisions.length === 0) return;
+  const newest = Math.max(...revisions);
+  if (committedRevision <= newest) return;
+  throw new AgentError(
+    'MEMBER_AHEAD',
+    `the data on this host has revision ${committedRevision} of cluster ${clusterId}, but the running members have only ${newest}. The cluster has lost data`,
+  );
+}
+
+interface LostMember {
+  readonly member: Member;
+  readonly why: string;
+}
+
+/** Returns the member that the operator named, or the one whose data etcd refuses on this host. */
+function lostMembers(
+  input: JoinInput,
+  members: readonly Member[],
+  current: Member | undefined,
+  seen: JoinCircumstances,
+): LostMember[] {
+  const why = 'its etcd does not run, and its data is set aside';
+  const own = current === undefined ? [] : [{ member: current, why }];
+  if (input.kind === 'rejoin') return own;
+  const member = requireDead(input.name, members, seen);
+  if (current !== undefined && member !== current) {
+    throw new AgentError(
+      'MEMBER_CURRENT',
+      `this host has the data of member ${current.name || current.id}, so it cannot replace ${input.name}. Start etcd here, or run \`${REJOIN_COMMAND}\``,
+    );
+  }
+  return current === undefined ? [{ member, why: 'it is lost and replaced by this host' }] : own;
+}
+
+function requireDead(name: string, members: readonly Member[], { peers }: JoinCircumstances): Member {
+  const named = members.find((member) => member.name === name) ?? members.find(({ id }) => id === name);
+  if (named === undefined) {
+    const names = members.map((member) => member.name || member.id).join(', ');
+    throw new AgentError('MEMBER_UNKNOWN', `the cluster has no member ${name}. Its members are ${names}`);
+  }
+  const alive = peers.find(({ etcd }) => etcd?.memberId === named.id);
+  if (alive === undefined) return named;
+  throw new AgentError('MEMBER_ALIVE', `member ${name} (${named.id}) is running on ${alive.agent}`);
+}
+
+/**
+ * Finds the member entries to remove, and an unused entry of this host. No other entry may have its
+ * peer URLs.
+ *
+ * @throws {AgentError} `MEMBER_ALIVE` if an entry with these peer URLs belongs to another host.
+ */
+function conflictingEntries(
+  members: readonly Member[],
+  lost: readonly LostMember[],
+  { peerUrls, peers, hasData, identity }: JoinCircumstances,
+): { readonly remove: JoinDecision['remove']; readonly reuse: Member | undefined } {
+  const own = members.filter(
+    (member) =>
+      !lost.some((one) => one.member === member) && member.peerUrls.some((url) => peerUrls.includes(url)),
+  );
+  // A member without a name never started, so it never voted.
+  const reuse = own.find((member) => member.name === '' && sameUrls(member.peerUrls, peerUrls));
+  const stale = own.filter((member) => member !== reuse);
+  for (const { id, name } of stale) {
+    const owner = peers.find((peer) => [peer.etcd?.memberId, peer.identity?.memberId].includes(id));
+    if (owner === undefined) continue;
+    throw new AgentError(
+      'MEMBER_ALIVE',
+      `member ${name || id} has the peer URL of this host, but its data is on ${owner.agent}. Check \`etcd.peerUrls\` on both hosts`,
+    );
+  }
+  const data = hasData && identity === undefined ? 'the data on this host cannot be read' : undefined;
+  return {
+    remove: [
+      ...lost.map(({ member: { id, name }, why }) => ({ id, name, why })),
+      ...stale.map(({ id, name }) => ({
+        id,
+        name,
+        why: `it has the peer URL of this host, but ${data ?? 'its data is not on this host'}`,
+      })),
+    ],
+    reuse,
+  };
+}
+
+/**
+ * @throws {AgentError} `MEMBER_NO_ROOM` if a learner exists and another voting member could cost
+ *   the quorum.
+ */
+function canAddLearner(left: readonly Member[], healthy: number): boolean {
+  const learner = left.find(({ isLearner }) => isLearner === true);
+  if (learner === undefined) return true;
+  const voters = left.filter(({ isLearner }) => isLearner !== true).length;
+  const needed = Math.floor((voters + 1) / 2) + 1;
+  if (healthy >= needed) return false;
+  throw new AgentError(
+    'MEMBER_NO_ROOM',
+    `the cluster already has the learner ${learner.name || learner.id}, and a new voting member needs ${needed} healthy voting members, but only ${healthy} of ${voters} are healthy`,
+  );
+}
+
+function healthyVoters(left: readonly Member[], serving: readonly Serving[]): number {
+  const healthy = new Set(serving.map(({ etcd }) => etcd.memberId));
+  return left.filter(({ id, isLearner }) => isLearner !== true && healthy.has(id)).length;
+}
+
+function sameUrls(some: readonly string[], others: readonly string[]): boolean {
+  return [...some].sort().join(' ') === [...others].sort().join(' ');
+}

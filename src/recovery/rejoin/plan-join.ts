@@ -1,0 +1,79 @@
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { EtcdRun } from './assess-etcd.ts';
+import { decideJoin, type JoinCircumstances, type JoinInput } from './decide-join.ts';
+
+interface Looking {
+  /** All configured agents except this one. */
+  readonly peers: readonly string[];
+  /** Returns the facts about this host. */
+  readonly own: (signal: AbortSignal) => Promise<Omit<JoinCircumstances, 'peers'>>;
+  readonly call: CallAgent;
+  readonly log: Log;
+}
+
+/** The decision, and the facts about the local etcd on which it is based. */
+export interface PlannedJoin {
+  readonly decided: JoinDecision;
+  readonly localEtcd: EtcdRun;
+}
+
+const FACTS_TIMEOUT_MS = 15_000;
+
+/**
+ * Collects facts from all peers and decides how this host joins. Also checks that a member to be
+ * replaced is unreachable. Changes nothing.
+ *
+ * @throws {AgentError} The errors of `decideJoin`. `MEMBER_ALIVE` if a peer can reach the member to
+ *   be replaced.
+ */
+export async function planJoin(
+  looking: Looking,
+  input: JoinInput,
+  signal: AbortSignal,
+): Promise<PlannedJoin> {
+  // The facts of this host can take a while. The facts of the peers must not be older.
+  const own = await looking.own(signal);
+  const peers = await factsOfPeers(looking, signal);
+  const decided = decideJoin(input, { ...own, peers });
+  const planned = { decided, localEtcd: own.localEtcd };
+  const urls = urlsOf(decided, peers);
+  // The URLs of this host are probed once its etcd is stopped.
+  if (input.kind === 'rejoin' || decided.etcdIs !== undefined || urls.length === 0) return planned;
+  await Promise.all(
+    decided.through.map(async (agent) => {
+      const options = { timeoutMs: FACTS_TIMEOUT_MS, signal };
+      const { answering } = await looking.call(agent, 'host.probe', { urls }, options);
+      if (answering.length > 0)
+        throw new AgentError(
+          'MEMBER_ALIVE',
+          `${agent} can still reach ${input.name} at ${answering.join(', ')}`,
+        );
+    }),
+  );
+  return planned;
+}
+
+async function factsOfPeers({ peers, call, log }: Looking, signal: AbortSignal): Promise<MemberFacts[]> {
+  const found = await Promise.all(
+    peers.map(async (peer) => {
+      try {
+        return await call(peer, 'member.facts', {}, { timeoutMs: FACTS_TIMEOUT_MS, signal });
+      } catch (error) {
+        signal.throwIfAborted();
+        log.debug({ peer, error: messageOf(error) }, 'cannot read the member facts of a peer');
+        return [];
+      }
+    }),
+  );
+  return found.flat();
+}
+
+/** Returns the URLs of the members that the join removes. */
+function urlsOf({ remove }: JoinDecision, peers: readonly MemberFacts[]): string[] {
+  const gone = new Set(remove.map(({ id }) => id));
+  const members = peers.flatMap(({ etcd }) => etcd?.members ?? []).filter(({ id }) => gone.has(id));
+  return [...new Set(members.flatMap(({ peerUrls, clientUrls }) => [...peerUrls, ...clientUrls]))];
+}

@@ -1,0 +1,95 @@
+import { AgentError } from '../../base/agent-error.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import { readMembers } from '../../etcd/client/cluster-reads.ts';
+import { readQuorum } from '../../etcd/client/read-quorum.ts';
+import type { MemberIdentity } from '../../formats/generation.ts';
+import type { MemberFacts } from '../../formats/membership.ts';
+import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+
+interface ServedMember {
+  readonly agent: string;
+  readonly etcd: Pick<
+    EtcdClient,
+    'status' | 'members' | 'range' | 'addMember' | 'removeMember' | 'promoteMember'
+  >;
+  readonly identity: (signal: AbortSignal) => Promise<MemberIdentity | undefined>;
+}
+
+/** The mesh methods that a peer calls on this host to join the cluster. */
+export function memberMethods(
+  served: ServedMember,
+): Pick<PeerHandlers, 'member.facts' | 'member.add' | 'member.remove' | 'member.promote'> {
+  const { etcd } = served;
+  return {
+    'member.facts': async (_peer, _params, signal) => await factsOfMember(served, signal),
+    'member.add': async (_peer, { clusterId, peerUrls, isLearner }, signal) => {
+      await requireQuorum(served, clusterId, signal);
+      const { id, members } = await etcd.addMember({ peerUrls, isLearner }, signal);
+      return { memberId: id, members };
+    },
+    'member.remove': async (_peer, { clusterId, memberId }, signal) => {
+      const { etcd: own } = await requireQuorum(served, clusterId, signal);
+      if (own.memberId === memberId)
+        throw new AgentError('MEMBER_ALIVE', `member ${memberId} is running on ${served.agent}`);
+      await etcd.removeMember(memberId, signal);
+      return {};
+    },
+    'member.promote': async (_peer, { clusterId, memberId }, signal) => {
+      await requireQuorum(served, clusterId, signal);
+      await etcd.promoteMember(memberId, signal);
+      return {};
+    },
+  };
+}
+
+/**
+ * Returns the status of the local etcd and the identity of its data. Leaves out what cannot be
+ * read.
+ */
+export async function factsOfMember(
+  { agent, etcd, identity }: ServedMember,
+  signal: AbortSignal,
+): Promise<MemberFacts> {
+  const own = await identity(signal);
+  const status = await readMemberStatus(etcd, signal);
+  return {
+    agent,
+    ...(own === undefined ? {} : { identity: own }),
+    ...(status === undefined ? {} : { etcd: status }),
+  };
+}
+
+async function readMemberStatus(
+  etcd: ServedMember['etcd'],
+  signal: AbortSignal,
+): Promise<MemberFacts['etcd']> {
+  try {
+    const status = await etcd.status(signal);
+    const { clusterId, memberId, version, isLearner, revision } = status;
+    const { problem: _, ...quorum } = await readQuorum(etcd, status, signal);
+    const { members } = await readMembers(etcd, signal);
+    return { clusterId, memberId, version, isLearner, revision, members, ...quorum };
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof AgentError)) throw error;
+    return undefined;
+  }
+}
+
+async function requireQuorum(
+  served: ServedMember,
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<{ readonly etcd: NonNullable<MemberFacts['etcd']> }> {
+  const { etcd } = await factsOfMember(served, signal);
+  if (etcd?.clusterId === clusterId && quorumOfMember(etcd) === 'yes') return { etcd };
+  const found =
+    etcd === undefined
+      ? 'is unreachable'
+      : `is in cluster ${etcd.clusterId}, quorum: ${quorumOfMember(etcd)}`;
+  throw new AgentError(
+    'MEMBER_NO_QUORUM',
+    `the member on ${served.agent} ${found}; expected cluster ${clusterId} with quorum`,
+  );
+}

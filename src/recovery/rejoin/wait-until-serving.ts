@@ -1,0 +1,67 @@
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { MemberIdentity } from '../../formats/generation.ts';
+
+interface Waiting {
+  readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
+  readonly clock: Clock;
+  readonly expected: MemberIdentity;
+  /** Also wait until the member is a voting member and linearizable reads succeed. */
+  readonly asVoter?: boolean;
+  readonly report: (words: string) => void;
+}
+
+const RETRY_MS = 250;
+/** Time without any change of the member's state. A growing log counts as a change. */
+const STALL_MS = 180_000;
+
+/**
+ * Waits until the etcd of this host serves as the expected member and has a leader.
+ *
+ * @throws {AgentError} `JOIN_FAILED` at once if another member responds, or after three minutes
+ *   without any change.
+ */
+export async function waitUntilServing(waiting: Waiting, signal: AbortSignal): Promise<void> {
+  const { clock, report: say } = waiting;
+  let last = '';
+  let changedAtMs = clock.now();
+  for (;;) {
+    const missing = await whatIsMissing(waiting, signal);
+    if (missing === undefined) return;
+    if (missing !== last) {
+      last = missing;
+      changedAtMs = clock.now();
+      say(missing);
+    }
+    if (clock.now() - changedAtMs >= STALL_MS)
+      throw new AgentError('JOIN_FAILED', `no progress for ${STALL_MS / 1000} s: ${missing}`);
+    await clock.sleep(RETRY_MS, signal);
+  }
+}
+
+async function whatIsMissing(
+  { etcd, expected, asVoter }: Waiting,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    const { clusterId, memberId, leaderId, isLearner, raftIndex } = await etcd.status(signal);
+    if (clusterId !== expected.clusterId || memberId !== expected.memberId) {
+      const found = `etcd on this host serves as member ${memberId} of cluster ${clusterId}`;
+      throw new AgentError(
+        'JOIN_FAILED',
+        `${found}, expected member ${expected.memberId} of cluster ${expected.clusterId}`,
+      );
+    }
+    if (leaderId === undefined) return `the member has no leader yet, log index ${raftIndex}`;
+    if (asVoter !== true) return undefined;
+    if (isLearner) return `the member is still a learner, log index ${raftIndex}`;
+    await etcd.range({ key: 'lifeboat', countOnly: true, serializable: false }, signal);
+    return undefined;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof AgentError) || error.code === 'JOIN_FAILED') throw error;
+    if (error.details['grpcStatus'] === 'PERMISSION_DENIED') return undefined;
+    return `the member is not reachable yet: ${messageOf(error)}`;
+  }
+}

@@ -1,0 +1,266 @@
+import { join } from 'node:path';
+import type { Catalog } from '../../backup/catalog/catalog.ts';
+import type { Verifier } from '../../backup/catalog/verifier.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { lookAt } from '../../base/directory-access.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import { isAnswer, readMembers } from '../../etcd/client/cluster-reads.ts';
+import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { readQuorum } from '../../etcd/client/read-quorum.ts';
+import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-probe.ts';
+import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
+import type { Failure } from '../../formats/identifiers.ts';
+import type { FoundState } from '../../formats/restore-plan.ts';
+import type { HistoryStore } from '../../health/history/history-store.ts';
+import { readMemberData } from '../../health/member-data/read-member-data.ts';
+import { etcdToRun, type EtcdLaunch, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
+import type { MemberResponse } from '../../host/discovery/find-differences.ts';
+import { findBootCommand } from '../../host/discovery/start-at-boot.ts';
+import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
+import { clusterOfHost, type ClusterOfHost, findRemarks } from './host-remarks.ts';
+import { memberPathsOf } from './layout.ts';
+
+/** The configured identity of this host and its etcd. */
+export interface HostIdentity extends EtcdLaunch {
+  readonly agent: string;
+  readonly journalId: string;
+  readonly release: string;
+  readonly memberName: string;
+  readonly peerUrls: readonly string[];
+  readonly dataDir: string;
+  readonly walDir?: string;
+}
+
+interface Inspection {
+  readonly host: HostIdentity;
+  readonly supervisor: Supervisor;
+  readonly etcd: EtcdClient;
+  readonly catalog: Catalog;
+  readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
+  readonly history: HistoryStore;
+  readonly activeOperation: string | undefined;
+  readonly findDifferences: FindDifferences;
+}
+
+/**
+ * Compares the configuration with the running etcd. Returns all differences in one sentence, or
+ * `undefined`.
+ */
+export type FindDifferences = (member: MemberResponse, signal: AbortSignal) => Promise<string | undefined>;
+
+/** Collects the facts about this host for a plan. Creates and removes a probe directory only. */
+export async function inspectHost(inspection: Inspection, signal: AbortSignal): Promise<HostFacts> {
+  const { host, supervisor, catalog, history, activeOperation } = inspection;
+  const [{ answers, status, ...member }, space, snapshots] = await Promise.all([
+    readMember(inspection, signal),
+    spaceOf(host),
+    inspectSnapshots(catalog, host.dataDir),
+  ]);
+  const willRun = await etcdToRun(host, member.etcd?.version, signal);
+  const { remark, ...identity } = await clusterOf(inspection, member.etcd, signal);
+  const [remarks, data] = await Promise.all([
+    findRemarks({ ...host, etcd: inspection.etcd, version: member.etcd?.version }, signal),
+    readData(inspection, { status, members: member.etcd?.members }, signal),
+  ]);
+  return {
+    agent: host.agent,
+    journalId: host.journalId,
+    release: host.release,
+    memberName: host.memberName,
+    peerUrls: [...host.peerUrls],
+    dataDir: host.dataDir,
+    ...(host.walDir === undefined ? {} : { walDir: host.walDir }),
+    found: await foundState({ supervisor, dataDir: host.dataDir, answers }, signal),
+    ...member,
+    ...etcdFacts(willRun),
+    ...space,
+    ...snapshots,
+    problems: await problemsOf(inspection, { answers, ...member.etcd }, signal),
+    remarks: remark === undefined ? remarks : [...remarks, remark],
+    ...(await bootFacts(host, signal)),
+    ...(activeOperation === undefined ? {} : { activeOperation }),
+    ...identity,
+    ...data,
+    knownMembers: [...(history.record.members ?? [])],
+    peerMembers: Object.entries(history.record.peers ?? {}).map(([agent, member]) => ({ agent, ...member })),
+    generations: [...history.record.generations],
+  };
+}
+
+async function bootFacts(
+  { unit }: HostIdentity,
+  signal: AbortSignal,
+): Promise<Pick<HostFacts, 'unitNotEnabled'>> {
+  if (unit === undefined) return {};
+  try {
+    const command = await findBootCommand(unit.name, unit.systemctl, signal);
+    return command === undefined ? {} : { unitNotEnabled: unit.name };
+  } catch {
+    signal.throwIfAborted();
+    // The check of the supervisor reports a systemd that does not respond.
+    return {};
+  }
+}
+
+async function clusterOf(
+  { host, history }: Inspection,
+  answered: HostFacts['etcd'],
+  signal: AbortSignal,
+): Promise<ClusterOfHost> {
+  if (answered !== undefined) return { clusterId: answered.clusterId, memberId: answered.memberId };
+  return await clusterOfHost({ ...host, lastSeen: history.record.clusterId }, signal);
+}
+
+/** Reads the state of the local member. Most of it is available without quorum. */
+async function readMember(
+  { etcd }: Inspection,
+  signal: AbortSignal,
+): Promise<Pick<HostFacts, 'etcd' | 'etcdProblem'> & { answers: boolean; status?: MemberStatus }> {
+  let answers = false;
+  try {
+    const status = await etcd.status(signal);
+    answers = true;
+    const { members } = await readMembers(etcd, signal);
+    const { problem, ...quorum } = await readQuorum(etcd, status, signal);
+    return {
+      answers,
+      status,
+      etcd: {
+        clusterId: status.clusterId,
+        memberId: status.memberId,
+        revision: status.revision,
+        version: status.version,
+        ...(status.isLearner ? { isLearner: true } : {}),
+        members,
+        ...quorum,
+      },
+      ...(problem === undefined ? {} : { etcdProblem: problem }),
+    };
+  } catch (error) {
+    return { answers: answers || isAnswer(error), etcdProblem: messageOf(error) };
+  }
+}
+
+/** Reads the data files of the member. A member that responds also reports what it has applied. */
+async function readData(
+  { host, verifier, etcd }: Inspection,
+  {
+    status,
+    members,
+  }: { readonly status?: MemberStatus | undefined; readonly members?: MemberSeen[] | undefined },
+  signal: AbortSignal,
+): Promise<Pick<HostFacts, 'data' | 'dataProblem'>> {
+  const files = memberPathsOf(host);
+  const running = status && members && { etcd, status, members: members.map(toMemberId) };
+  return await readMemberData({ files, verifier, running }, signal);
+}
+
+function toMemberId({ id, isLearner }: MemberSeen): Pick<MemberSeen, 'id' | 'isLearner'> {
+  return isLearner === true ? { id, isLearner } : { id };
+}
+
+function etcdFacts({ version, path }: EtcdToRun): Pick<HostFacts, 'etcdVersion' | 'etcdPath'> {
+  return {
+    ...(version === undefined ? {} : { etcdVersion: version }),
+    ...(path === undefined ? {} : { etcdPath: path }),
+  };
+}
+
+async function spaceOf({
+  dataDir,
+  walDir,
+}: HostIdentity): Promise<Pick<HostFacts, 'dataFreeBytes' | 'walFreeBytes'>> {
+  return {
+    dataFreeBytes: await freeSpaceBytes(dataDir),
+    ...(walDir === undefined ? {} : { walFreeBytes: await freeSpaceBytes(walDir) }),
+  };
+}
+
+/** Returns the reasons why a restore could not hold, stop, replace or start etcd on this host. */
+async function problemsOf(
+  { supervisor, host, history, findDifferences }: Inspection,
+  member: MemberResponse,
+  signal: AbortSignal,
+): Promise<Failure[]> {
+  const problems: Failure[] = [];
+  const requireSameSettings = async (): Promise<void> => {
+    const { members: knownMembers = [] } = history.record;
+    const differences = await findDifferences({ ...member, knownMembers }, signal);
+    if (differences !== undefined) throw new AgentError('GUARD_SETTINGS', differences);
+  };
+  const checks = [
+    requireSameSettings,
+    () => supervisor.check(signal),
+    () => requireRenamable(host.dataDir, 'data'),
+    ...(host.walDir === undefined ? [] : [() => requireRenamable(host.walDir ?? '', 'wal')]),
+  ];
+  for (const check of checks) {
+    try {
+      await check();
+    } catch (error) {
+      const { code, message } = asAgentError(error, 'GUARD_LAYOUT');
+      problems.push({ code, message });
+    }
+  }
+  return problems;
+}
+
+/** Throws if the restore cannot rename `member`, or the entries of a separate WAL directory. */
+async function requireRenamable(directory: string, kind: 'data' | 'wal'): Promise<void> {
+  if (!(await lookAt(directory, () => pathExists(directory)))) return;
+  const member = join(directory, 'member');
+  if (kind === 'data' && (await isMountPoint(member)))
+    throw new Error(`${member} is a mount point and cannot be renamed`);
+  await probeRename(directory);
+}
+
+interface Found {
+  readonly supervisor: Supervisor;
+  readonly dataDir: string;
+  /** Whether etcd responded to a status request. */
+  readonly answers: boolean;
+}
+
+/**
+ * Returns the state of this host's etcd. An etcd that exits again and again sometimes has a process,
+ * but never responds: it counts as `restarting`.
+ */
+export async function foundState(
+  { supervisor, dataDir, answers }: Found,
+  signal: AbortSignal,
+): Promise<FoundState> {
+  const state = await supervisor.state(signal);
+  if (hasProcess(state)) return answers ? 'running' : 'restarting';
+  if (!(await pathExists(join(dataDir, 'member')))) return 'absent';
+  return state.state === 'starting' ? 'restarting' : 'stopped';
+}
+
+type SnapshotFacts = Pick<
+  HostFacts,
+  'snapshots' | 'snapshotsProblem' | 'snapshotFreeBytes' | 'sharedFileSystem'
+>;
+
+/** Only the newest snapshots are sent to the coordinator, because the size of a message is limited. */
+const MOST_SNAPSHOTS = 256;
+
+/**
+ * Returns the snapshots of this host. If their directory cannot be used, a restore downloads the
+ * snapshot to the data directory, so its space requirements add up there.
+ */
+async function inspectSnapshots(
+  catalog: Pick<Catalog, 'directory' | 'list'>,
+  dataDir: string,
+): Promise<SnapshotFacts> {
+  try {
+    return {
+      snapshots: (await catalog.list()).slice(0, MOST_SNAPSHOTS),
+      snapshotFreeBytes: await freeSpaceBytes(catalog.directory),
+      sharedFileSystem: await isSameFileSystem(dataDir, catalog.directory),
+    };
+  } catch (error) {
+    const snapshotsProblem = asAgentError(error).message;
+    return { snapshots: [], snapshotsProblem, snapshotFreeBytes: 0, sharedFileSystem: true };
+  }
+}

@@ -1,0 +1,111 @@
+import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { asAgentError, systemCodeOf } from '../../../base/agent-error.ts';
+import { readTextIfPresent, removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
+import { releaseRecord, type ReleaseRecord } from '../../../formats/host-release.ts';
+import { operationId } from '../../../formats/identifiers.ts';
+import type { JournalEntry } from '../../../formats/restore-journal.ts';
+import { parseOpening } from './journal-lines.ts';
+import { Journal } from './journal.ts';
+import { ReleasedOperation } from './released-operation.ts';
+import { foldJournal, type FoldedJournal } from './replay-journal.ts';
+import { UnreadableOperation } from './unreadable-operation.ts';
+
+interface StoredOperation {
+  readonly journal: Journal;
+  readonly folded: FoldedJournal;
+  readonly entries: readonly JournalEntry[];
+}
+
+/** Returns the directory that contains one directory per operation. */
+function operationsRoot(stateDir: string): string {
+  return join(stateDir, 'operations');
+}
+
+export function journalPath(stateDir: string, operation: string): string {
+  return join(operationsRoot(stateDir), operation, 'journal');
+}
+
+/**
+ * Returns every operation that this host took part in, oldest first. Removes operations that never
+ * started, because the first line of the journal was not written completely. Ignores directories
+ * whose name is not an operation ID, for example those that the operator set aside.
+ */
+export async function readStoredOperations(
+  stateDir: string,
+  graceMs: number,
+): Promise<(StoredOperation | UnreadableOperation | ReleasedOperation)[]> {
+  const root = operationsRoot(stateDir);
+  await mkdir(root, { recursive: true, mode: 0o700 });
+  const found: (StoredOperation | UnreadableOperation | ReleasedOperation)[] = [];
+  for (const name of (await readdir(root)).sort()) {
+    if (!operationId.safeParse(name).success) continue;
+    const stored =
+      (await readRelease(releasePath(stateDir, name))) ??
+      (await readOperation(name, journalPath(stateDir, name), graceMs));
+    if (stored !== undefined) found.push(stored);
+  }
+  return found;
+}
+
+function releasePath(stateDir: string, operation: string): string {
+  return join(operationsRoot(stateDir), operation, 'release.json');
+}
+
+/** Records the release of this host. From then on, no start of the agent reads the journal again. */
+export async function storeRelease(stateDir: string, record: ReleaseRecord): Promise<void> {
+  const path = releasePath(stateDir, record.operation);
+  await writeTextDurably(path, `${JSON.stringify(record, undefined, 2)}\n`);
+}
+
+/** Ignores a damaged record: the journal counts then, and the operator can release the host again. */
+async function readRelease(path: string): Promise<ReleasedOperation | undefined> {
+  const text = await readTextIfPresent(path);
+  if (text === undefined) return undefined;
+  try {
+    return new ReleasedOperation(releaseRecord.parse(JSON.parse(text)));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Removes the journal of an ended operation. Keeps the set-aside data. */
+export async function removeStoredOperation(stateDir: string, operation: string): Promise<void> {
+  await removeDurably(dirname(journalPath(stateDir, operation)));
+}
+
+async function readOperation(
+  id: string,
+  path: string,
+  graceMs: number,
+): Promise<StoredOperation | UnreadableOperation | undefined> {
+  let journal: Journal | undefined;
+  try {
+    const opened = await Journal.open(path);
+    journal = opened.journal;
+    const { entries } = opened;
+    if (entries.length > 0) return { journal, folded: foldJournal(entries, graceMs), entries };
+  } catch (error) {
+    await journal?.close();
+    if (systemCodeOf(error) !== 'ENOENT') {
+      return new UnreadableOperation(
+        id,
+        path,
+        asAgentError(error, 'JOURNAL_DAMAGED'),
+        await readOpening(path),
+      );
+    }
+  }
+  await journal?.close();
+  await removeDurably(dirname(path));
+  return undefined;
+}
+
+async function readOpening(path: string): Promise<ReturnType<typeof parseOpening>> {
+  try {
+    return parseOpening(await readFile(path));
+  } catch {
+    // The caller already reports why the file is unreadable.
+    return undefined;
+  }
+}

@@ -1,0 +1,188 @@
+import { randomBytes } from 'node:crypto';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { compactTime } from '../../base/units.ts';
+import type { SetAsideFacts } from '../../formats/host-facts.ts';
+import type { LostKeys } from '../../formats/lost-keys.ts';
+import {
+  type OperationPlan,
+  type Proposal,
+  type RestorePlan,
+  type UndoPlan,
+  isUndo,
+} from '../../formats/restore-plan.ts';
+import { recommendActions } from '../../health/assessment/recommend-actions.ts';
+import {
+  collectFacts,
+  FACTS_TIMEOUT_MS,
+  type Planner,
+  probeFrom,
+} from '../../health/survey/collect-facts.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import { checkProposals } from './check-proposals.ts';
+import { requireReachablePeers } from './gate/probe-urls.ts';
+import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
+import { assessSeen, decidePlan } from './plan/plan-restore.ts';
+import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
+import { firstRevisionOf } from './plan/undo-measurement.ts';
+
+/**
+ * Makes a restore plan from the facts of all hosts. Read-only.
+ *
+ * @throws {AgentError} a guard's code, with the possible repairs in `details.proposals`.
+ */
+export async function planOperation(
+  planner: Planner,
+  input: PlanInput,
+  signal: AbortSignal,
+): Promise<RestorePlan> {
+  const seen: PlanCircumstances = {
+    ...(await collectCircumstances(planner, signal)),
+    clusterToken: `lifeboat-${randomBytes(12).toString('hex')}`,
+  };
+  const plan = await addLostKeys(
+    planner.call,
+    await decideOrPropose(planner, { input, seen }, signal),
+    signal,
+  );
+  await requireDeadHosts(planner.call, plan, signal);
+  await requireReachablePeers(planner.call, plan, seen.facts, signal);
+  const proposals = await checkProposals(planner.call, proposalsFor(input, seen, plan), signal);
+  return { ...plan, measured: { ...plan.measured, proposals } };
+}
+
+/** Makes a plan that undoes a finished operation. Read-only. @throws {AgentError} a guard's code. */
+export async function planUndo(planner: Planner, input: UndoInput, signal: AbortSignal): Promise<UndoPlan> {
+  const seen = await collectCircumstances(planner, signal);
+  const agents = seen.facts.map(({ agent }) => agent);
+  const setAside = await Promise.all(
+    agents.map((agent) => askSetAside(planner.call, agent, input.operation, signal)),
+  );
+  const plan = await addLostKeys(planner.call, decideUndo(input, { ...seen, setAside }), signal);
+  await requireDeadHosts(planner.call, plan, signal);
+  await requireReachablePeers(planner.call, plan, seen.facts, signal);
+  return plan;
+}
+
+async function collectCircumstances(
+  planner: Planner,
+  signal: AbortSignal,
+): Promise<Omit<PlanCircumstances, 'clusterToken'>> {
+  const { coordinator, agents, clock } = planner;
+  const nowMs = clock.now();
+  const operation = `${compactTime(nowMs)}-${randomBytes(3).toString('hex')}`;
+  return { coordinator, operation, nowMs, agents, ...(await collectFacts(planner, agents, signal)) };
+}
+
+/**
+ * Asks a host for the data that an operation set aside there.
+ *
+ * @throws {AgentError} `GUARD_HOSTS_MISSING`. A host that only responds slowly must not be planned
+ *   without its data.
+ */
+async function askSetAside(
+  call: CallAgent,
+  agent: string,
+  operation: string,
+  signal: AbortSignal,
+): Promise<SetAsideFacts> {
+  try {
+    const options = { timeoutMs: FACTS_TIMEOUT_MS, signal };
+    return await call(agent, 'host.set-aside', { operation }, options);
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw new AgentError(
+      'GUARD_HOSTS_MISSING',
+      `cannot get the set-aside data of ${agent}: ${messageOf(cause)}`,
+      { cause, details: { hosts: [agent] } },
+    );
+  }
+}
+
+/** Adds the possible repairs to the error of a refused plan, the least destructive first. */
+async function decideOrPropose(
+  { call }: Planner,
+  { input, seen }: { readonly input: PlanInput; readonly seen: PlanCircumstances },
+  signal: AbortSignal,
+): Promise<RestorePlan> {
+  try {
+    return decidePlan(input, seen);
+  } catch (cause) {
+    const { code, message, details } = asAgentError(cause);
+    const found = await checkProposals(call, proposalsFor(input, seen, undefined), signal);
+    const proposals = found.map(proposalText);
+    throw new AgentError(code, message, { cause, details: { ...details, proposals } });
+  }
+}
+
+function proposalsFor(
+  { without }: PlanInput,
+  seen: PlanCircumstances,
+  plan: RestorePlan | undefined,
+): Proposal[] {
+  const evidence = { hosts: seen.facts, silent: seen.silent, declaredDead: without };
+  return recommendActions(evidence, assessSeen(seen, without), plan);
+}
+
+/** For example `start etcd on h2. Loses nothing. systemctl start etcd`. */
+export function proposalText({ what, loss, command }: Proposal): string {
+  return `${what}. Loses ${loss}.${command === undefined ? '' : ` ${command}`}`;
+}
+
+/**
+ * Checks from all participants that no member runs on a host that the operator declared dead. An
+ * undo also checks the members that it would leave running.
+ *
+ * @throws {AgentError} `GUARD_HOST_ALIVE` with the reachable URLs.
+ */
+export async function requireDeadHosts(
+  call: CallAgent,
+  plan: OperationPlan,
+  signal: AbortSignal,
+): Promise<void> {
+  const { decided } = plan;
+  const otherUrls = 'undoes' in decided ? decided.strangerUrls : [];
+  const urls = [...new Set([...decided.without.flatMap((host) => host.urls), ...otherUrls])];
+  if (urls.length === 0) return;
+  await Promise.all(
+    decided.hosts.map(async ({ agent }) => {
+      const answering = await probeFrom(call, agent, urls, signal);
+      if (answering.length === 0) return;
+      const why = otherUrls.some((url) => answering.includes(url))
+        ? 'the plan has no host for it'
+        : 'you declared its host dead (--without)';
+      throw new AgentError('GUARD_HOST_ALIVE', `${agent} still reaches ${answering.join(', ')}, but ${why}`);
+    }),
+  );
+}
+
+const TIMEOUT_MS = 20_000;
+
+/**
+ * Adds the keys that the operation loses to a plan. Asks the agent with the newest data. Does nothing if no revision is
+ * lost, or if their number is unknown.
+ */
+async function addLostKeys<P extends OperationPlan>(
+  call: CallAgent,
+  plan: P,
+  signal: AbortSignal,
+): Promise<P> {
+  const { newest, lostRevisions = 0, lostAtMost = 0 } = plan.measured;
+  if (newest === undefined || Math.max(lostRevisions, lostAtMost) === 0) return plan;
+  const afterRevision = isUndo(plan) ? firstRevisionOf(plan.decided.undoes) : plan.decided.snapshot.revision;
+  const lost = await askForChanges(call, { agent: newest.agent, afterRevision }, signal);
+  return { ...plan, measured: { ...plan.measured, lostKeys: lost } };
+}
+
+async function askForChanges(
+  call: CallAgent,
+  { agent, afterRevision }: { readonly agent: string; readonly afterRevision: number },
+  signal: AbortSignal,
+): Promise<LostKeys> {
+  try {
+    const options = { timeoutMs: TIMEOUT_MS, signal };
+    return await call(agent, 'host.changes', { afterRevision }, options);
+  } catch (error) {
+    signal.throwIfAborted();
+    return { unknown: `${agent}: ${messageOf(error)}`.slice(0, 8192) };
+  }
+}

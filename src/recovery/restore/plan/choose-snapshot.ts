@@ -1,0 +1,167 @@
+import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
+import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
+import { AgentError } from '../../../base/agent-error.ts';
+import type { HostFacts } from '../../../formats/host-facts.ts';
+import type { RestorePlan } from '../../../formats/restore-plan.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
+import { snapshotRelation } from '../../../health/history/ancestry.ts';
+import type { PlanInput } from './plan-request.ts';
+
+/** A snapshot and the agents that hold it. */
+export interface Candidate {
+  readonly manifest: SnapshotManifest;
+  readonly holders: readonly string[];
+}
+
+/** @throws {AgentError} `SNAPSHOT_UNKNOWN`, `NO_SNAPSHOT`, `GUARD_FOREIGN_SNAPSHOT`. */
+export function chooseSnapshot(
+  input: PlanInput,
+  facts: readonly HostFacts[],
+  { clusterId, generations }: Pick<ClusterAssessment, 'clusterId' | 'generations'>,
+): Candidate {
+  const lineage = (manifest: SnapshotManifest): Lineage => snapshotRelation(manifest, clusterId, generations);
+  const candidates = candidatesOf(facts);
+  if (input.snapshot === 'latest')
+    return chooseLatest(input, rankCandidates(candidates, lineage), { lineage, facts });
+  const { id } = input.snapshot;
+  const chosen = candidates.find(({ manifest }) => manifest.id === id);
+  if (chosen === undefined)
+    throw new AgentError(
+      'SNAPSHOT_UNKNOWN',
+      [`no agent has the snapshot ${id}`, ...snapshotsProblems(facts)].join('. '),
+    );
+  if (lineage(chosen.manifest) === 'foreign' && !input.allowForeign) {
+    throw new AgentError(
+      'GUARD_FOREIGN_SNAPSHOT',
+      `snapshot ${id} belongs to cluster ${chosen.manifest.clusterId ?? 'unknown'}, but the hosts belong to cluster ${clusterId ?? 'unknown'}`,
+    );
+  }
+  return chosen;
+}
+
+function chooseLatest(
+  input: PlanInput,
+  ranked: readonly Candidate[],
+  {
+    lineage,
+    facts,
+  }: {
+    readonly lineage: (manifest: SnapshotManifest) => Lineage;
+    readonly facts: readonly HostFacts[];
+  },
+): Candidate {
+  const offered = ranked.filter(({ manifest }) => {
+    const relation = lineage(manifest);
+    if (relation === 'discarded') return false;
+    return (relation !== 'foreign' || input.allowForeign) && (isVerified(manifest) || input.skipHashCheck);
+  });
+  const best = offered[0];
+  if (best !== undefined) return best;
+  const found =
+    ranked.length === 0
+      ? 'no agent has a snapshot'
+      : `none of the ${ranked.length} snapshots is verified and belongs to this cluster. To see why one is refused, name it with --snapshot`;
+  throw new AgentError('NO_SNAPSHOT', [found, ...snapshotsProblems(facts)].join('. '));
+}
+
+/** Returns a sentence for each host whose snapshots are unknown. A newer one may be among them. */
+export function snapshotsProblems(facts: readonly HostFacts[]): string[] {
+  return facts.flatMap(({ agent, snapshotsProblem: problem }) =>
+    problem === undefined ? [] : [`${agent}: the snapshots on this host cannot be used: ${problem}.`],
+  );
+}
+
+/**
+ * Groups the snapshots of all hosts by ID and SHA-256. If a copy is damaged, the plan does not use
+ * that copy. If the bytes are right but the content is wrong, the plan uses no copy from any host.
+ */
+function candidatesOf(facts: readonly HostFacts[]): Candidate[] {
+  const found = new Map<string, { manifest: SnapshotManifest; holders: string[] }>();
+  const rejected = new Set(rejectedSnapshots(facts).map(({ manifest }) => contentKey(manifest)));
+  for (const host of facts) {
+    for (const manifest of host.snapshots) {
+      const isFailed = manifest.grade === 'failed';
+      if (!isFailed && rejected.has(contentKey(manifest))) continue;
+      const key = `${contentKey(manifest)} ${isFailed ? 'failed' : ''}`;
+      const known = found.get(key);
+      if (known === undefined) {
+        found.set(key, { manifest, holders: [host.agent] });
+        continue;
+      }
+      known.holders.push(host.agent);
+      // The bytes are the same, so the best verification on any host holds for all copies.
+      if (compareGrade(manifest.grade, known.manifest.grade) < 0) known.manifest = manifest;
+    }
+  }
+  return [...found.values()].sort(
+    (a, b) => Number(a.manifest.grade === 'failed') - Number(b.manifest.grade === 'failed'),
+  );
+}
+
+interface RejectedSnapshot {
+  readonly agent: string;
+  readonly manifest: SnapshotManifest;
+  readonly reason: string;
+}
+
+/** Returns the snapshots whose bytes are right but whose content failed verification on a host. */
+function rejectedSnapshots(facts: readonly HostFacts[]): RejectedSnapshot[] {
+  return facts.flatMap(({ agent, snapshots }) =>
+    snapshots.flatMap((manifest) => {
+      if (manifest.grade !== 'failed') return [];
+      const verification = manifest.verifications.find(
+        ({ grade, ofContent }) => grade === 'failed' && ofContent === true,
+      );
+      return verification === undefined
+        ? []
+        : [{ agent, manifest, reason: verification.by ?? 'the reason was not recorded' }];
+    }),
+  );
+}
+
+/** Returns one warning for each rejected snapshot that is newer than the chosen one. */
+export function rejectedSnapshotWarnings(facts: readonly HostFacts[], { manifest }: Candidate): string[] {
+  return rejectedSnapshots(facts)
+    .filter((other) => other.manifest.revision > manifest.revision)
+    .map(
+      ({ agent, manifest: { id, revision }, reason }) =>
+        `Snapshot ${id} is newer (revision ${revision}) but cannot be used. Its verification failed on ${agent}: ${reason.replaceAll('\n', ' ')}.`,
+    );
+}
+
+function contentKey({ id, sha256 }: SnapshotManifest): string {
+  return `${id} ${sha256}`;
+}
+
+/**
+ * @throws {AgentError} `SNAPSHOT_HASH_MISMATCH` if a verification failed. `SNAPSHOT_UNVERIFIED` if
+ *   there was none, unless the operator skips the hash check and gives a reason.
+ */
+export function refuseUnverifiedSnapshot(input: PlanInput, manifest: SnapshotManifest): void {
+  if (manifest.grade === 'failed') {
+    const verification = manifest.verifications.find(({ grade }) => grade === 'failed');
+    throw new AgentError(
+      'SNAPSHOT_HASH_MISMATCH',
+      `the verification of snapshot ${manifest.id} failed: ${verification?.by ?? 'the reason was not recorded'}`,
+    );
+  }
+  if (isVerified(manifest) || (input.skipHashCheck && input.reason !== undefined)) return;
+  throw new AgentError(
+    'SNAPSHOT_UNVERIFIED',
+    `snapshot ${manifest.id} was copied from a data directory and has no checksum to verify`,
+  );
+}
+
+type Known = Pick<SnapshotManifest, 'sha256' | 'grade'>;
+
+/**
+ * Whether a stored file is the plan's snapshot: its SHA-256 matches and its verification did not
+ * fail.
+ */
+export function isPlannedFile(
+  manifest: Known | undefined,
+  { sha256 }: Pick<RestorePlan['decided']['snapshot'], 'sha256'>,
+): boolean {
+  return manifest?.sha256 === sha256 && manifest.grade !== 'failed';
+}

@@ -1,0 +1,135 @@
+import { majorityOf } from '../../../base/majority.ts';
+import type { HostFacts } from '../../../formats/host-facts.ts';
+import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-plan.ts';
+import { type ClusterAssessment, lossOf } from '../../../health/assessment/assess-cluster.ts';
+import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
+import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
+import { versionWarnings } from '../plan-versions.ts';
+import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
+import type { HostNeed } from './guards.ts';
+import type { PlanCircumstances } from './plan-request.ts';
+import { revisionWarnings } from './revisions.ts';
+import { testRestoreWarnings } from './test-restore.ts';
+
+interface Measuring {
+  readonly seen: PlanCircumstances;
+  readonly facts: readonly HostFacts[];
+  readonly chosen: Candidate;
+  readonly needs: readonly HostNeed[];
+  readonly assessment: ClusterAssessment;
+  readonly decided: PlanDecision;
+}
+
+/**
+ * Returns the measured part of a restore plan: the numbers and warnings that the operator reads.
+ */
+export function measure({ seen, facts, chosen, needs, assessment, decided }: Measuring): PlanMeasurement {
+  return {
+    at: new Date(seen.nowMs).toISOString(),
+    quorum: quorumText(assessment.quorum, facts),
+    ...newestMember(assessment),
+    ...measuredLoss(lossOf(assessment, chosen.manifest)),
+    faultTolerance: facts.length - majorityOf(facts.length),
+    warnings: [
+      ...assessment.contradictions,
+      ...warningsOf(facts, decided),
+      ...testRestoreWarnings(decided, facts, chosen),
+      ...rejectedSnapshotWarnings(facts, chosen),
+    ],
+    hosts: needs.map(({ host, needed }) => ({
+      agent: host.agent,
+      freeBytes: host.dataFreeBytes,
+      neededBytes: needed.data + (host.sharedFileSystem ? needed.snapshots : 0),
+      holdsSnapshot: chosen.holders.includes(host.agent),
+      ...revisionOf(host),
+      ...ofHost(host),
+    })),
+  };
+}
+
+/** The facts about a host that the measurements of restores and undos have in common. */
+export function ofHost({ clusterId, unitNotEnabled }: HostFacts): Partial<PlanMeasurement['hosts'][number]> {
+  return {
+    ...(clusterId === undefined ? {} : { clusterId }),
+    ...(unitNotEnabled === undefined ? {} : { unitNotEnabled }),
+  };
+}
+
+/** The member with the newest data, for a plan. Missing if only a snapshot has this revision. */
+export function newestMember({ newest }: ClusterAssessment): Pick<PlanMeasurement, 'newest'> {
+  return newest?.agent === undefined ? {} : { newest: { agent: newest.agent, revision: newest.revision } };
+}
+
+/** The revision of the running member, or else of the data on disk. */
+export function revisionOf({ etcd, data }: HostFacts): { revision?: number } {
+  const revision = etcd?.revision ?? data?.revision;
+  return revision === undefined ? {} : { revision };
+}
+
+function warningsOf(facts: readonly HostFacts[], decided: PlanDecision): string[] {
+  const warnings: string[] = [];
+  const { snapshot } = decided;
+  if (!snapshot.hasTrailer)
+    warnings.push('The snapshot contains no checksum. Only the stored copy was verified, not the original.');
+  if (decided.alarms.action === 'tolerate') {
+    const names = decided.alarms.carried.map(({ alarm }) => alarm).join(', ');
+    warnings.push(
+      `The snapshot contains the alarm ${names}. etcd refuses writes until the alarm is disarmed (--disarm-alarms).`,
+    );
+  }
+  if (facts.length % 2 === 0)
+    warnings.push(
+      `A cluster of ${facts.length} members tolerates no more failures than a cluster of ${facts.length - 1}. Use an odd number of members.`,
+    );
+  warnings.push(...revisionWarnings(decided, facts));
+  warnings.push(...hostWarnings(facts, decided));
+  warnings.push(...versionWarnings(decided, facts));
+  const otherUrls = urlsOfOtherMembers(facts);
+  if (otherUrls.length > 0 && decided.without.length === 0) {
+    warnings.push(
+      `Some members of the old cluster have no agent. Stop them yourself: ${otherUrls.join(', ')}.`,
+    );
+  }
+  return warnings;
+}
+
+export function quorumText(
+  quorum: ClusterAssessment['quorum'],
+  facts: readonly Pick<HostFacts, 'found'>[],
+): PlanMeasurement['quorum'] {
+  if ('unknown' in quorum) return 'unknown';
+  if (quorum.value) return 'alive';
+  return facts.some(({ found }) => found !== 'absent') ? 'lost' : 'none';
+}
+
+/**
+ * Returns warnings about learners, about remarks of the hosts, and about dead hosts that cannot be
+ * checked.
+ */
+export function hostWarnings(facts: readonly HostFacts[], { without }: PlanDecision): string[] {
+  const unprobed = without.filter(({ urls }) => urls.length === 0).map(({ agent }) => agent);
+  return [
+    ...learnersAmong(facts).map(
+      (agent) =>
+        `${agent} was a learner and becomes a voting member, because a restored cluster has no learners.`,
+    ),
+    ...facts.flatMap(({ agent, remarks }) => (remarks ?? []).map((remark) => `${agent}: ${remark}.`)),
+    ...snapshotsProblems(facts),
+    ...(unprobed.length === 0
+      ? []
+      : [
+          `The URLs of the other members are unknown, so the agents cannot check whether ${unprobed.join(', ')} is dead.`,
+        ]),
+  ];
+}
+
+/** Reads the member lists of all hosts, because a learner itself returns no list. */
+function learnersAmong(facts: readonly HostFacts[]): string[] {
+  const members = facts.flatMap((host) => host.etcd?.members ?? host.knownMembers);
+  const urls = new Set(
+    members.filter(({ isLearner }) => isLearner === true).flatMap(({ peerUrls }) => peerUrls),
+  );
+  return facts
+    .filter(({ etcd, peerUrls }) => etcd?.isLearner === true || peerUrls.some((url) => urls.has(url)))
+    .map(({ agent }) => agent);
+}

@@ -1,0 +1,57 @@
+import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import { findChangedKeys } from '../../health/member-data/changed-keys.ts';
+import { probeGate } from './gate/probe-gate.ts';
+import { probeUrls } from './gate/probe-urls.ts';
+import { inspectHost } from './inspect-host.ts';
+import { inspectSetAside } from './inspect-set-aside.ts';
+import { memberPathsOf } from './layout.ts';
+import type { OperationsOptions } from './operations-options.ts';
+import type { Operations } from './operations.ts';
+
+type RestoreMethod = Exclude<
+  Extract<keyof PeerHandlers, `${'host' | 'restore' | 'snapshot'}.${string}`>,
+  'host.clock' | 'host.doctor' | 'host.fingerprint' | 'host.operation' | 'host.summary' | 'snapshot.newest'
+>;
+
+/** Returns the mesh methods that peers call to plan and run restores. */
+export function restoreMethods(
+  operations: Operations,
+  options: OperationsOptions,
+): Pick<PeerHandlers, RestoreMethod> {
+  const { host, supervisor, etcd, catalog, history, clock, verifier, findDifferences } = options;
+  return {
+    'host.facts': async (_peer, _params, signal) =>
+      await inspectHost(
+        {
+          ...{ host, supervisor, etcd, catalog, verifier, history, findDifferences },
+          activeOperation: operations.boundBy,
+        },
+        signal,
+      ),
+    'host.set-aside': async (_peer, { operation }, signal) =>
+      await inspectSetAside({ host, verifier, operation }, signal),
+    'host.changes': async (_peer, { afterRevision }, signal) =>
+      await findChangedKeys({ files: memberPathsOf(host), verifier, afterRevision }, signal),
+    'snapshot.manifest': async (_peer, { id }) => await catalog.get(id),
+    'snapshot.verify': async (_peer, { id }, signal) => await catalog.verify(id, signal),
+    'host.probe': async (_peer, { urls }, signal) => ({
+      answering: await probeUrls(urls, signal),
+    }),
+    'restore.advance': async (peer, request, signal) => await operations.advance(peer, request, signal),
+    'restore.outcome': (_peer, { operation }) => Promise.resolve(operations.outcomeOf(operation)),
+    'restore.gate': async (_peer, request, signal) => {
+      const { plan, participant } = operations.get(request.operation);
+      participant.requireEpoch(request.epoch);
+      // After a restart of the agent, etcd may still be stopped. That does not mean that the
+      // restored data is bad.
+      if (participant.state.resumed || participant.state.working)
+        return { agent: host.agent, process: 'starting' };
+      return await probeGate({ agent: host.agent, plan, supervisor, etcd, clock }, request, signal);
+    },
+    'restore.promise': async (peer, request) => await operations.promise(peer, request),
+    'restore.request': async (_peer, request) => {
+      await operations.request(request);
+      return {};
+    },
+  };
+}

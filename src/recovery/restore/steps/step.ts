@@ -1,0 +1,10 @@
+import type { RepeatableStep } from '../../../base/repeatable-step.ts';
+
+/** One step of a restore phase on this host. */
+export interface Step extends RepeatableStep {
+  /**
+   * Every run of the phase calls `isDone` again, even if the journal says that the step is done.
+   * For states that can change afterwards, such as a stopped etcd.
+   */
+  readonly alwaysRecheck?: boolean;
+}

@@ -1,0 +1,136 @@
+import { rm, writeFile, lstat, readlink, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { systemCodeOf } from '../../base/agent-error.ts';
+import {
+  readTextIfPresent,
+  writeTextDurably,
+  removeDurably,
+  renameDurably,
+} from '../../base/files/durable-file.ts';
+import type { DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { memberIdentity, type MemberIdentity } from '../../formats/generation.ts';
+
+interface MarkDirectories {
+  readonly stateDir: string;
+  /** A second directory, in case the state directory is lost together with the data of etcd. */
+  readonly cacheDir?: string | undefined;
+  /** The agent's own directory in memory. Only set if systemd runs etcd. */
+  readonly runtimeDir?: string | undefined;
+}
+
+/**
+ * Files that let the drop-in of etcd's systemd unit prevent a start without data, also while the
+ * agent is not running:
+ *
+ * - `guard-start` exists once this host had data, or must not start without data. It contains the
+ *   last member.
+ * - `wal` leads to the write-ahead log.
+ * - `empty-start-permit` allows a start without data. It is in memory, so a reboot removes it.
+ *
+ * Without `guard-start`, the drop-in allows every start. So it never blocks an etcd whose data the
+ * agent has not seen, for example because of a wrong path in the configuration. The first two files
+ * also exist in the cache directory, in case the state directory is lost.
+ */
+export class StartMarks {
+  readonly #data: DataDirectories;
+  readonly #directories: readonly string[];
+  readonly #permit: string | undefined;
+
+  constructor(data: DataDirectories, { stateDir, cacheDir, runtimeDir }: MarkDirectories) {
+    this.#data = data;
+    this.#directories = cacheDir === undefined ? [stateDir] : [stateDir, cacheDir];
+    this.#permit = runtimeDir === undefined ? undefined : join(runtimeDir, 'empty-start-permit');
+  }
+
+  /**
+   * Records that this host has data.
+   *
+   * @returns Whether the drop-in could have blocked a start on this data before.
+   */
+  async recordData(member: MemberIdentity): Promise<boolean> {
+    const isNews = await this.#write(`${JSON.stringify(member)}\n`);
+    await this.permitEmptyStart(false);
+    return isNews;
+  }
+
+  /** Blocks starts without data. Keeps the record of the last member. */
+  async guardStart(): Promise<void> {
+    await this.#write(`${JSON.stringify((await this.lastMember()) ?? {})}\n`);
+  }
+
+  async permitEmptyStart(isPermitted: boolean): Promise<void> {
+    if (this.#permit === undefined) return;
+    if (isPermitted) await writeFile(this.#permit, '');
+    else await rm(this.#permit, { force: true });
+  }
+
+  /** Returns the last member whose data the agent saw on this host. */
+  async lastMember(): Promise<MemberIdentity | undefined> {
+    for (const directory of this.#directories) {
+      const member = parseMember(await readTextIfPresent(join(directory, 'guard-start')));
+      if (member !== undefined) return member;
+    }
+    return undefined;
+  }
+
+  /** Writes the link first, so that the drop-in never blocks existing data. */
+  async #write(text: string): Promise<boolean> {
+    let isNewLink = false;
+    for (const directory of this.#directories) {
+      if (await updateWalLink(directory, this.#data)) isNewLink = true;
+    }
+    for (const directory of this.#directories) {
+      const path = join(directory, 'guard-start');
+      if ((await readTextIfPresent(path)) !== text) await writeTextDurably(path, text);
+    }
+    return isNewLink;
+  }
+}
+
+function parseMember(text = ''): MemberIdentity | undefined {
+  try {
+    return memberIdentity.safeParse(JSON.parse(text)).data;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Leads to the root directory from any path, because the parent of `/` is `/`. */
+const TO_THE_ROOT = '../'.repeat(32);
+
+/** The drop-in of etcd's systemd unit starts etcd if this link leads to a log. */
+export function walLinkPath(stateDir: string): string {
+  return join(stateDir, 'wal');
+}
+
+async function hasWalLink(stateDir: string): Promise<boolean> {
+  try {
+    return (await lstat(walLinkPath(stateDir))).isSymbolicLink();
+  } catch (error) {
+    if (systemCodeOf(error) === 'ENOENT') return false;
+    throw error;
+  }
+}
+
+/**
+ * Points the link to the write-ahead log and syncs it to disk. The log need not exist.
+ *
+ * @returns Whether the link was missing or led to another place.
+ */
+export async function updateWalLink(stateDir: string, places: DataDirectories): Promise<boolean> {
+  const [link, target] = [walLinkPath(stateDir), targetOf(places)];
+  if ((await hasWalLink(stateDir)) && (await readlink(link)) === target) return false;
+  const partial = `${link}.partial`;
+  await removeDurably(partial);
+  await symlink(target, partial);
+  await renameDurably(partial, link);
+  return true;
+}
+
+/**
+ * The path to the log passes through `snap`, so the kernel resolves it only if `snap` exists too.
+ */
+function targetOf({ dataDir, walDir }: DataDirectories): string {
+  const snap = join(dataDir, 'member', 'snap');
+  return walDir === undefined ? `${snap}/../wal` : `${snap}/${TO_THE_ROOT}${walDir.replace(/^\/+/, '')}`;
+}

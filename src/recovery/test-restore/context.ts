@@ -1,0 +1,27 @@
+import type { Catalog } from '../../backup/catalog/catalog.ts';
+import type { Verifier } from '../../backup/catalog/verifier.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { LoginSettings } from '../../etcd/client/read-login.ts';
+import type { BuildMember } from '../../etcd/data-directory/member-builder.ts';
+import type { Progress } from '../../formats/control.ts';
+import type { EtcdLaunch } from '../../host/discovery/etcd-to-run.ts';
+
+export interface TestRestoreContext {
+  readonly catalog: Catalog;
+  readonly verifier: Pick<Verifier, 'verifyKeyspace' | 'checkLogin'>;
+  readonly buildMember: BuildMember;
+  readonly agent: string;
+  /** How etcd is started on this host. */
+  readonly launch: EtcdLaunch;
+  /** How the agent logs in to etcd. */
+  readonly login: LoginSettings;
+  /** Returns the version of the running member, or `undefined` if it does not respond. */
+  readonly runningVersion: (signal: AbortSignal) => Promise<string | undefined>;
+  /** The test restore fails after this time without activity. Its total time has no limit. */
+  readonly stallMs: number;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export type OnTestRestoreProgress = (progress: Pick<Progress, 'phase' | 'bytes' | 'totalBytes'>) => void;
