@@ -117,7 +117,7 @@ export default defineConfig(
     rules: { complexity: ['error', { max: 16, variant: 'modified' }] },
   },
   {
-    files: ['test/**/*.ts'],
+    files: ['{test,tools}/**/*.ts'],
     extends: [vitest.configs.recommended],
     rules: {
       'max-lines-per-function': 'off',

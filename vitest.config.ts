@@ -39,7 +39,7 @@ export default defineConfig({
       {
         test: {
           name: 'unit',
-          include: ['test/unit/**/*.test.ts'],
+          include: ['test/{unit,docs}/**/*.test.ts'],
           ...SHARED,
           // Some go through every byte of a file.
           testTimeout: 30_000,
@@ -68,7 +68,7 @@ export default defineConfig({
       {
         test: {
           name: 'integration',
-          include: ['test/integration/**/*.test.ts'],
+          include: ['test/{integration,tools}/**/*.test.ts'],
           globalSetup: PREPARED,
           ...SLOW,
           maxWorkers: CORES + 1,

@@ -1,7 +1,7 @@
 import { access, rm, writeFile } from 'node:fs/promises';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { etcdBinary } from '../support/etcd-binaries.ts';
+import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 
 interface Place {
   readonly directory: string;

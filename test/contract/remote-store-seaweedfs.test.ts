@@ -3,7 +3,7 @@ import { afterAll } from 'vitest';
 import { S3Store } from '../../src/backup/stores/s3-store.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
-import { startSeaweedfs, whyNoSeaweedfs } from '../support/seaweedfs.ts';
+import { startSeaweedfs, whyNoSeaweedfs } from '../support/stores/seaweedfs.ts';
 import { describeRemoteStore } from './remote-store-contract.ts';
 
 const skipped = RUNS_ALL ? whyNoSeaweedfs() : 'only with LIFEBOAT_ALL_CASES';

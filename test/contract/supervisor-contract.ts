@@ -8,7 +8,7 @@ import {
   NEVER,
   type OpenFixture,
   type SupervisorFixture,
-} from '../support/supervisor-fixtures.ts';
+} from '../support/host/supervisor-fixtures.ts';
 
 const PATIENT = { timeout: 20_000, interval: 50 };
 

@@ -2,8 +2,8 @@ import {
   openCommandFixture,
   openProcessFixture,
   openSystemdFixture,
-} from '../support/supervisor-fixtures.ts';
-import { whyNoSystemdUser } from '../support/systemd-user.ts';
+} from '../support/host/supervisor-fixtures.ts';
+import { whyNoSystemdUser } from '../support/host/systemd-user.ts';
 import { describeSupervisor } from './supervisor-contract.ts';
 
 describeSupervisor({

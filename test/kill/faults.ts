@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LabHost } from '../support/lab-cluster.ts';
 import type { LaneScene } from './kill-lane.ts';
-import { fill, makeRoom } from '../support/small-disk.ts';
+import { fill, makeRoom } from '../support/host/small-disk.ts';
 import type { TcpProxy } from '../support/tcp-proxy.ts';
 import { until } from '../support/until.ts';
 

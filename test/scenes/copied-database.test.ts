@@ -16,7 +16,7 @@ import {
   untilQuorumIsLost,
   type Scene,
 } from '../cluster/restore-scene.ts';
-import { freeze } from '../support/freeze-process.ts';
+import { freeze } from '../support/host/freeze-process.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 
 const KEYS = 5000;

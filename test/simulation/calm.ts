@@ -6,8 +6,8 @@ import { request, resume, rollBack, takeOver } from './operator-acts.ts';
 import { breachAtEnd } from './restore-invariants.ts';
 import type { RestoreWorld } from './restore-world.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import type { SimulatedAgent } from './simulated-agent.ts';
-import type { SimulatedHost } from './simulated-host.ts';
+import type { SimulatedAgent } from './host/simulated-agent.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
 
 const ROUND_MS = 2000;
 /** The operator acts after this many rounds without a change. */

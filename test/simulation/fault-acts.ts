@@ -1,11 +1,11 @@
 import type { FaultKind } from './fault-kinds.ts';
 import { operatorActs } from './operator-acts.ts';
-import { newClusterServes } from './coordinator-tasks.ts';
+import { newClusterServes } from './host/coordinator-tasks.ts';
 import type { RestoreWorld } from './restore-world.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import type { SimulatedHost } from './simulated-host.ts';
-import { OF_ANOTHER_MEMBER, ROTTEN, type SimulatedSnapshots } from './simulated-snapshots.ts';
-import type { AppendAccident } from './simulated-journal.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
+import { OF_ANOTHER_MEMBER, ROTTEN, type SimulatedSnapshots } from './host/simulated-snapshots.ts';
+import type { AppendAccident } from './host/simulated-journal.ts';
 
 /** @returns Whether the fault happened. Some faults are not possible in every state. */
 export type FaultAct = (world: RestoreWorld, random: SeededRandom) => boolean;

@@ -5,7 +5,7 @@ import { CallFailed } from './accidents.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import type { RestoreWorld } from './restore-world.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import type { SimulatedHost } from './simulated-host.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
 
 type OperatorFault = Exclude<Extract<FaultKind, `operator ${string}`>, 'operator releases'>;
 

@@ -3,17 +3,17 @@ import type { FoundState, RestorePlan } from '../../src/formats/restore-plan.ts'
 import { compareEpochs } from '../../src/recovery/restore/epochs.ts';
 import type { CoordinatorState } from '../../src/recovery/restore/protocol/coordinator-state.ts';
 import { Breach, CallFailed } from './accidents.ts';
-import { runTask } from './coordinator-tasks.ts';
+import { runTask } from './host/coordinator-tasks.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import type { Message, Request } from './messages.ts';
 import { SimulatedNetwork } from './network.ts';
 import { breachNow, breachOfPlan } from './restore-invariants.ts';
 import type { Rules } from './rules.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import type { SimulatedAgent } from './simulated-agent.ts';
-import { SimulatedHost, type Forced } from './simulated-host.ts';
-import { SimulatedSnapshots } from './simulated-snapshots.ts';
-import type { Shelves } from './snapshot-shelves.ts';
+import type { SimulatedAgent } from './host/simulated-agent.ts';
+import { SimulatedHost, type Forced } from './host/simulated-host.ts';
+import { SimulatedSnapshots } from './host/simulated-snapshots.ts';
+import type { Shelves } from './host/snapshot-shelves.ts';
 
 const GRACE_MS = 30_000;
 export const GATE_TIMEOUT_MS = 40_000;

@@ -7,8 +7,8 @@ import { foundOf, RestoreWorld, type FaultSeen } from './restore-world.ts';
 import { REAL_RULES, type Rules } from './rules.ts';
 import type { Schedule } from './schedule.ts';
 import { SeededRandom } from './seeded-random.ts';
-import type { SimulatedHost } from './simulated-host.ts';
-import { chooseFrom, stockShelves } from './snapshot-shelves.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
+import { chooseFrom, stockShelves } from './host/snapshot-shelves.ts';
 
 export interface RunResult {
   /** The broken invariant. Starts with its name. */

@@ -9,11 +9,11 @@ import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
 import { commandLineOf } from '../../src/host/procfs/open-files.ts';
 import type { CertificateFiles } from './certificates.ts';
-import { etcdBinary } from './etcd-binaries.ts';
-import { etcdctl } from './etcd-process.ts';
+import { etcdBinary } from './etcd/etcd-binaries.ts';
+import { etcdctl } from './etcd/etcd-process.ts';
 import { freePorts } from './free-port.ts';
 
-/** The program under test, built by test/support/prepare.mjs. */
+/** The program under test, built by tools/prepare.mjs. */
 export const LIFEBOAT = fileURLToPath(new URL('../../dist/main.js', import.meta.url));
 
 const ASK_TIMEOUT_MS = 60_000;

@@ -6,5 +6,8 @@ import { fileURLToPath } from 'node:url';
  * program.
  */
 export async function setup(): Promise<void> {
-  await execa(process.execPath, [fileURLToPath(new URL('prepare.mjs', import.meta.url)), '--quiet']);
+  await execa(process.execPath, [
+    fileURLToPath(new URL('../../tools/prepare.mjs', import.meta.url)),
+    '--quiet',
+  ]);
 }

@@ -2,7 +2,7 @@ import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { isThreadBlocked, lookAt } from '../../../src/base/directory-access.ts';
-import { hangingFile } from '../../support/hanging-file.ts';
+import { hangingFile } from '../../support/host/hanging-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 /** More than Node has threads for file system calls. */

@@ -5,8 +5,8 @@ import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { hashFile } from '../../../src/base/hash-file.ts';
 import { typed } from '../../support/command-line.ts';
-import { etcdGateway } from '../../support/etcd-gateway.ts';
-import { startEtcd } from '../../support/etcd-process.ts';
+import { etcdGateway } from '../../support/etcd/etcd-gateway.ts';
+import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const NEVER = new AbortController().signal;

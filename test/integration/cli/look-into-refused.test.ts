@@ -4,10 +4,10 @@ import { PassThrough } from 'node:stream';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { typed } from '../../support/command-line.ts';
-import { startEtcd } from '../../support/etcd-process.ts';
+import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import { LIFEBOAT } from '../../support/lab-cluster.ts';
-import { putInTransactions } from '../../support/put-many.ts';
-import { runAsNobody } from '../../support/run-as-nobody.ts';
+import { putInTransactions } from '../../support/etcd/put-many.ts';
+import { runAsNobody } from '../../support/host/run-as-nobody.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 test('what is no file is refused before it is opened', async () => {

@@ -9,8 +9,8 @@ import { SnapshotDirectory } from '../../../src/backup/catalog/snapshot-director
 import { systemClock } from '../../../src/base/clock.ts';
 import { hashFile } from '../../../src/base/hash-file.ts';
 import { typed, type Finished } from '../../support/command-line.ts';
-import { etcdGateway } from '../../support/etcd-gateway.ts';
-import { startEtcd, type RunningEtcd } from '../../support/etcd-process.ts';
+import { etcdGateway } from '../../support/etcd/etcd-gateway.ts';
+import { startEtcd, type RunningEtcd } from '../../support/etcd/etcd-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { testVerifier } from '../../support/thread-programs.ts';
 

@@ -9,7 +9,7 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
-import { whyNoS3Server } from '../../support/s3-server.ts';
+import { whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
@@ -19,7 +19,7 @@ import {
   openCalls,
   openTestStore,
   storeFourCopies,
-} from '../offsite/signed-copies.ts';
+} from '../backup/offsite/signed-copies.ts';
 
 const noServer = whyNoS3Server();
 

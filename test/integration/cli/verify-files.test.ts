@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { formatManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
-import { damageBranch, damageValue, sha256Of, unpackFixture } from '../../support/damage.ts';
+import { damageBranch, damageValue, sha256Of, unpackFixture } from '../../support/etcd/damage.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

@@ -6,7 +6,7 @@ import { openOperationDisplay, changesOf } from '../../../src/cli/restore/operat
 import { operationText } from '../../../src/cli/restore/operation-text.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
 import { finishedView, OPERATION, sampleStatus, sampleView } from '../../support/control-samples.ts';
-import { readWritten } from '../../support/read-written.ts';
+import { readWritten } from '../../support/etcd/read-written.ts';
 
 const NOW = Date.parse('2026-11-23T15:02:00Z');
 

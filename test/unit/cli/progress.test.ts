@@ -7,7 +7,7 @@ import { LiveBlock } from '../../../src/cli/terminal/live-block.ts';
 import { progressLine } from '../../../src/cli/terminal/progress-line.ts';
 import { openProgressDisplay } from '../../../src/cli/terminal/progress.ts';
 import { formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';
-import { readWritten } from '../../support/read-written.ts';
+import { readWritten } from '../../support/etcd/read-written.ts';
 
 const MIB = 2 ** 20;
 

@@ -1,0 +1,220 @@
+import { randomBytes } from 'node:crypto';
+import { cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { expect, onTestFinished, test } from 'vitest';
+import { withNewerCopy } from '../../../../src/agent/control/propose-copy.ts';
+import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/copy-names.ts';
+import { fetchCopy } from '../../../../src/backup/offsite/fetch-copy.ts';
+import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
+import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
+import { pushCopy } from '../../../../src/backup/offsite/push-copy.ts';
+import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
+import { systemClock } from '../../../../src/base/clock.ts';
+import {
+  formatCopyManifest,
+  textToSign,
+  type CopyManifest,
+} from '../../../../src/formats/offsite/copy-manifest.ts';
+import { signText } from '../../../../src/mesh/agent-signature.ts';
+import { samplePlan } from '../../../support/control-samples.ts';
+import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
+import { openTestCatalog } from '../../../support/open-catalog.ts';
+import { temporaryDirectory } from '../../../support/temporary-directory.ts';
+import { bundleRemoteThread } from '../../../support/thread-programs.ts';
+
+const FIXTURE = new URL('../../../fixtures/etcd-3.4.23/streamed.db.gz', import.meta.url).pathname;
+const remoteThread = await bundleRemoteThread();
+const options = { signal: new AbortController().signal, onProgress: () => undefined };
+
+/** A store, and a function that opens an empty host beside it. */
+async function openStore() {
+  const directory = await temporaryDirectory(MOUNTED);
+  onTestFinished(() => directory[Symbol.asyncDispose]());
+  const path = join(directory.path, 'copies');
+  const secretFile = join(directory.path, 'secret');
+  await writeFile(secretFile, randomBytes(32).toString('hex'), { mode: 0o600 });
+  const identity = await generateX25519Identity();
+  const recipients = [await identityToRecipient(identity)];
+  const openHost = async (self: string, changes: Partial<OffsiteContext['identity']> = {}) => {
+    const opened = await openTestCatalog();
+    onTestFinished(() => opened[Symbol.asyncDispose]());
+    const peers = ['h1', 'h2'].filter((name) => name !== self).map((name) => ({ name, url: 'ws://[::1]:1' }));
+    return {
+      store: new RemoteCalls(remoteThread, { directory: { path } }),
+      catalog: opened.catalog,
+      identity: { self, peers, secretFile, ...changes },
+      lineage: () => 'unknown',
+      threadProgram: remoteThread,
+      recipients,
+      clock: systemClock,
+    } satisfies OffsiteContext;
+  };
+  return { path, openHost, identities: [identity] };
+}
+
+/** A store with one copy of a snapshot of h1. */
+async function openStoreWithCopy() {
+  const store = await openStore();
+  const h1 = await store.openHost('h1');
+  const snapshot = await h1.catalog.importFile(FIXTURE, {}, options.signal);
+  const { manifest: copy } = await pushCopy(h1, 'latest', options);
+  return { ...store, h1, snapshot, copy };
+}
+
+test('an empty host fetches the copy of another one, with the key', async () => {
+  const { openHost, identities, h1, snapshot } = await openStoreWithCopy();
+  const h2 = await openHost('h2');
+  await expect(fetchCopy(h2, { which: 'latest', identities: [] }, options)).rejects.toMatchObject({
+    code: 'IDENTITY_REJECTED',
+  });
+  const { manifest: fetched } = await fetchCopy(h2, { which: 'latest', identities }, options);
+  expect(fetched).toMatchObject({ id: snapshot.id, sha256: snapshot.sha256, receivedFrom: 'h1' });
+  const [original, copy] = [h1, h2].map(({ catalog }) => readFile(catalog.pathOf(snapshot.id)));
+  expect(Buffer.compare((await original) ?? Buffer.of(), (await copy) ?? Buffer.of(1))).toBe(0);
+  expect(await readdir(join(h2.catalog.directory, 'incoming'))).toEqual([]);
+  expect(await fetchCopy(h2, { which: snapshot.id, identities: [] }, options)).toEqual({
+    manifest: fetched,
+  });
+  expect(await pushCopy(h2, 'latest', options)).toMatchObject({
+    isNew: false,
+    manifest: { stored: { by: 'h1' } },
+  });
+});
+
+test('a copy of somebody without the key of a host is listed, and never fetched', async () => {
+  const { path, openHost, identities, copy } = await openStoreWithCopy();
+  const h2 = await openHost('h2');
+  // Whoever can write to the store, but has no key of a host, wants to be the newest copy.
+  const newer = { ...copy, revision: copy.revision + 1000 };
+  const { signature: _, ...unsigned } = newer;
+  const stranger = await openHost('h1', { secretFile: join(path, '..', 'other-secret') });
+  await writeFile(stranger.identity.secretFile, 'another secret of 32 characters.', { mode: 0o600 });
+  const signature = await signText(textToSign(newer), stranger.identity);
+  const forgeries = [newer, unsigned, { ...unsigned, ...(signature === undefined ? {} : { signature }) }];
+  const ids = forgeries.map((_forgery, index) => copy.id.replace(/.{6}$/, `00000${index}`));
+  for (const [index, forgery] of forgeries.entries()) {
+    const id = ids[index] ?? '';
+    await cp(join(path, 'snapshots', copy.id), join(path, 'snapshots', id), { recursive: true });
+    await writeFile(join(path, manifestNameOf(id)), formatCopyManifest({ ...forgery, id }));
+  }
+  const { copies } = await listCopies(h2, options.signal);
+  expect(copies).toHaveLength(4);
+  for (const id of ids) {
+    expect(copies.find(({ manifest }) => manifest.id === id)?.signatureProblem).toBeDefined();
+    await expect(fetchCopy(h2, { which: id, identities }, options)).rejects.toMatchObject({
+      code: 'COPY_UNSIGNED',
+    });
+  }
+  expect(await fetchCopy(h2, { which: 'latest', identities }, options)).toMatchObject({
+    manifest: { id: copy.id },
+  });
+});
+
+test('a changed byte in a copy is found, and the next call downloads it again', async () => {
+  const { path, openHost, identities, copy } = await openStoreWithCopy();
+  const h2 = await openHost('h2');
+  const directory = join(path, 'snapshots', copy.id);
+  const name = (await readdir(directory)).find((file) => file !== 'manifest.json') ?? '';
+  const bytes = await readFile(join(directory, name));
+  const changed = Buffer.from(bytes);
+  changed[2000] = (changed[2000] ?? 0) ^ 1;
+  await writeFile(join(directory, name), changed);
+  const fetch = () => fetchCopy(h2, { which: 'latest', identities }, options);
+  await expect(fetch()).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
+  await writeFile(join(directory, name), bytes);
+  expect(await fetch()).toMatchObject({ manifest: { id: copy.id } });
+  await writeFile(join(directory, name), bytes.subarray(1));
+  const { copies, damaged } = await listCopies(h2, options.signal);
+  expect([copies, damaged]).toMatchObject([[], [{ id: copy.id }]]);
+});
+
+test('if the newest copy is damaged, the operator learns which one to fetch instead', async () => {
+  const { path, openHost, identities, h1, copy: newer } = await openStoreWithCopy();
+  const file = join(path, '..', 'older.db.gz');
+  await cp(FIXTURE.replace('3.4.23', '3.6.16'), file);
+  await utimes(file, 1_600_000_000, 1_600_000_000);
+  const { id: olderId } = await h1.catalog.importFile(file, {}, options.signal);
+  await pushCopy(h1, olderId, options);
+  const h2 = await openHost('h2');
+  const fetch = () => fetchCopy(h2, { which: 'latest', identities }, options);
+
+  await writeFile(join(path, dataNameOf(newer)), randomBytes(newer.stored.sizeBytes));
+  const command = `lifeboat snapshot fetch ${olderId} --identity-file PATH`;
+  await expect(fetch()).rejects.toMatchObject({
+    code: 'SNAPSHOT_DAMAGED',
+    details: { proposals: [expect.stringContaining(command)] },
+  });
+  await writeFile(join(path, manifestNameOf(newer.id)), 'no manifest');
+  expect(await fetch()).toMatchObject({ manifest: { id: olderId }, unusableId: newer.id });
+});
+
+test('a copy can be listed alone, whatever else is in the store', async () => {
+  const { path, h1, copy } = await openStoreWithCopy();
+  await mkdir(join(path, 'snapshots', 'other'));
+  await writeFile(join(path, manifestNameOf('other')), 'no manifest');
+  expect((await listCopies(h1, options.signal)).damaged).toHaveLength(1);
+  const { copies, damaged } = await listCopies(h1, options.signal, copy.id);
+  expect([copies, damaged]).toMatchObject([[{ manifest: { id: copy.id } }], []]);
+});
+
+/** Uploads a copy while the store cannot take it. The encrypted file stays on the host. */
+async function interruptPush(storePath: string, host: OffsiteContext, id: string): Promise<void> {
+  const obstacle = join(storePath, 'snapshots', id);
+  await mkdir(join(storePath, 'snapshots'), { recursive: true });
+  await writeFile(obstacle, 'a file in the place of the directory');
+  await expect(pushCopy(host, id, options)).rejects.toMatchObject({ name: 'AgentError' });
+  await rm(obstacle);
+}
+
+test('after a failed upload, the next call continues with the same bytes', async () => {
+  const { path, openHost } = await openStore();
+  const h1 = await openHost('h1');
+  const { id } = await h1.catalog.importFile(FIXTURE, {}, options.signal);
+  await interruptPush(path, h1, id);
+  const incoming = join(h1.catalog.directory, 'incoming');
+  const record = (await readdir(incoming)).find((name) => name.endsWith('.json')) ?? '';
+  const prepared = JSON.parse(await readFile(join(incoming, record), 'utf8')) as CopyManifest;
+  expect(await pushCopy(h1, id, options)).toEqual({ manifest: prepared, isNew: true });
+  expect(await readdir(incoming)).toEqual([]);
+});
+
+test('a file that a power failure damaged before its upload is encrypted again', async () => {
+  const { path, openHost, identities } = await openStore();
+  const h1 = await openHost('h1');
+  const { id } = await h1.catalog.importFile(FIXTURE, {}, options.signal);
+  await interruptPush(path, h1, id);
+  const incoming = join(h1.catalog.directory, 'incoming');
+  const prepared = join(incoming, (await readdir(incoming)).find((name) => name.endsWith('.upload')) ?? '');
+  await writeFile(prepared, Buffer.alloc((await readFile(prepared)).length));
+  expect(await pushCopy(h1, id, options)).toMatchObject({ isNew: true });
+  const h2 = await openHost('h2');
+  expect(await fetchCopy(h2, { which: id, identities }, options)).toMatchObject({ manifest: { id } });
+});
+
+test('two uploads and two downloads of one copy at the same time are harmless', async () => {
+  const { openHost, identities } = await openStore();
+  const [h1, h2] = [await openHost('h1'), await openHost('h2')];
+  const { id } = await h1.catalog.importFile(FIXTURE, {}, options.signal);
+  const pushed = await Promise.all([1, 2].map(() => pushCopy(h1, id, options)));
+  expect(pushed.map(({ isNew }) => isNew)).toEqual([true, false]);
+  const fetched = await Promise.all([1, 2].map(() => fetchCopy(h2, { which: id, identities }, options)));
+  expect(fetched.map(({ manifest }) => manifest.id)).toEqual([id, id]);
+});
+
+test('a restore plan names a copy that is newer than all snapshots on the hosts', async () => {
+  const { path, h1: context, copy } = await openStoreWithCopy();
+  const planWith = async (revision: number) => {
+    const { decided, ...plan } = samplePlan();
+    const made = { ...plan, decided: { ...decided, snapshot: { ...decided.snapshot, revision } } };
+    return (await withNewerCopy({ offsite: { context } }, () => Promise.resolve(made), options.signal))
+      .measured;
+  };
+  const command = `lifeboat snapshot fetch ${copy.id} --identity-file PATH`;
+  const proposed = expect.objectContaining({ command }) as object;
+  expect((await planWith(copy.revision - 1)).proposals).toContainEqual(proposed);
+  expect((await planWith(copy.revision)).proposals ?? []).not.toContainEqual(proposed);
+  await rm(path, { recursive: true });
+  await writeFile(path, 'no directory');
+  expect((await planWith(1)).warnings.at(-1)).toContain('could not be listed');
+});

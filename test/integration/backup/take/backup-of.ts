@@ -1,0 +1,71 @@
+import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
+import { createBackup, type Backup, type BackupOptions } from '../../../../src/backup/take/take-snapshot.ts';
+import { systemClock } from '../../../../src/base/clock.ts';
+import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
+import { memberBuilder, membershipKeeper } from '../../../../src/etcd/data-directory/member-builder.ts';
+import { logApplier } from '../../../../src/host/temporary-etcd/apply-log.ts';
+import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
+import type { RunningEtcd } from '../../../support/etcd/etcd-process.ts';
+import { openTestCatalog } from '../../../support/open-catalog.ts';
+import { silentLog } from '../../../support/silent-log.ts';
+import { bundledThread, testVerifier } from '../../../support/thread-programs.ts';
+
+export interface TestBackup extends AsyncDisposable {
+  readonly backup: Backup;
+  readonly catalog: Catalog;
+  readonly etcd: EtcdClient;
+  readonly options: BackupOptions;
+  readonly scratch: string;
+}
+
+/** A backup of one member into an empty catalog. */
+export async function backupOf(
+  member: Pick<RunningEtcd, 'endpoint' | 'name' | 'dataDir'>,
+  {
+    keep = 10,
+    ...changes
+  }: Partial<Omit<BackupOptions, 'settings'>> & {
+    settings?: Partial<BackupOptions['settings']>;
+    /** Number of snapshots to keep. */
+    keep?: number;
+  } = {},
+): Promise<TestBackup> {
+  const place = await openTestCatalog({ keep });
+  const etcd = connectEtcd({ endpoint: member.endpoint, requestTimeoutMs: 3000 });
+  const options: BackupOptions = {
+    catalog: place.catalog,
+    etcd,
+    verifier: testVerifier,
+    applyLog: logApplier({
+      launch: { etcdPath: etcdBinary('etcd'), searchPath: process.env['PATH'] ?? '' },
+      buildMember: memberBuilder(bundledThread),
+      keepMembership: membershipKeeper(bundledThread),
+      stallMs: 30_000,
+      clock: systemClock,
+    }),
+    threadProgram: bundledThread,
+    isMemberRunning: () => Promise.resolve(true),
+    clock: systemClock,
+    log: silentLog,
+    ...changes,
+    settings: {
+      agent: 'host-a',
+      memberName: member.name,
+      dataDir: member.dataDir,
+      stallMs: 20_000,
+      compareHashUpToBytes: 1 << 30,
+      ...changes.settings,
+    },
+  };
+  return {
+    backup: createBackup(options),
+    catalog: place.catalog,
+    etcd,
+    options,
+    scratch: place.scratch,
+    [Symbol.asyncDispose]: async () => {
+      etcd.close();
+      await place[Symbol.asyncDispose]();
+    },
+  };
+}

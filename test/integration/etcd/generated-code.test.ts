@@ -1,6 +1,0 @@
-import { expect, test } from 'vitest';
-import { staleGeneratedFiles } from '../../support/generate-proto.ts';
-
-test('the generated code matches proto/', async () => {
-  expect(await staleGeneratedFiles()).toEqual([]);
-});

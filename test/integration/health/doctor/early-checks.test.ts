@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { connectEtcd } from '../../../../src/etcd/client/client.ts';
+import { findEarlyProblems } from '../../../../src/health/doctor/early-checks.ts';
+import { startEtcd } from '../../../support/etcd/etcd-process.ts';
+
+const never = new AbortController().signal;
+
+async function problemsOf(
+  endpoint: string,
+  otherSnapshotUsers: readonly string[] = [],
+): Promise<Record<string, string>> {
+  const etcd = connectEtcd({ endpoint, requestTimeoutMs: 5000 });
+  const config = {
+    etcd: {
+      ...{ memberName: 'm1', endpoint, peerUrls: ['http://127.0.0.1:2380'] },
+      ...{ dataDir: '/var/lib/etcd', requestTimeoutSeconds: 5 },
+    },
+    supervisor: {
+      ...{ kind: 'command' as const, start: ['/a'], stop: ['/b'], status: ['/c'] },
+      ...{ timeoutSeconds: 5, stopTimeoutSeconds: 5, startTimeoutSeconds: 5 },
+    },
+    snapshots: {
+      directory: '/srv/snapshots',
+      keep: { last: 3 },
+      copies: 2,
+      stallSeconds: 60,
+      compareHashUpToMiB: 1,
+    },
+  };
+  const host = { config, etcd, otherSnapshotUsers: () => Promise.resolve(otherSnapshotUsers) };
+  const found = await findEarlyProblems(host, never);
+  etcd.close();
+  return Object.fromEntries(found.map(({ id, status, hint = '' }) => [id, `${status} ${hint}`]));
+}
+
+test('finds nothing on a sound etcd, and nothing on one that does not respond', async () => {
+  const etcd = await startEtcd();
+  expect(await problemsOf(etcd.endpoint)).toEqual({});
+  await etcd[Symbol.asyncDispose]();
+  expect(await problemsOf(etcd.endpoint)).toEqual({});
+});
+
+test('finds a quota smaller than the database, with a command that works', async () => {
+  await using etcd = await startEtcd({ flags: ['--quota-backend-bytes=4096'] });
+  const found = await problemsOf(etcd.endpoint);
+  expect(Object.keys(found)).toEqual(['etcd.quota']);
+  expect(found['etcd.quota']).toContain(
+    `fail Free space in the database: \`etcdctl --endpoints ${etcd.endpoint} defrag`,
+  );
+  await etcd.ctl('defrag');
+});
+
+test('finds other agents in the snapshot directory', async () => {
+  await using etcd = await startEtcd();
+  expect(await problemsOf(etcd.endpoint, ['process 7 on h2'])).toEqual({
+    'snapshots.shared': expect.stringMatching(/^fail Set `snapshots.directory`/) as string,
+  });
+});

@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import {
+  chooseCopy,
+  findHigherRevision,
+  findNewerUnusable,
+} from '../../../../src/backup/offsite/choose-copy.ts';
+import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
+
+const STORED: CopyManifest['stored'] = {
+  sizeBytes: 10,
+  sha256: 'a'.repeat(64),
+  encoding: ['zstd', 'age'],
+  by: 'h1',
+  at: '2026-12-01T10:00:00.000Z',
+};
+
+function copyOf(changes: Parameters<typeof sampleManifest>[0], signatureProblem?: string) {
+  const manifest = { ...sampleManifest(changes), stored: STORED };
+  return { manifest, storedAtMs: 0, ...(signatureProblem === undefined ? {} : { signatureProblem }) };
+}
+
+test('the latest copy is verified and signed', () => {
+  const copies = [
+    copyOf({ id: 'a', grade: 'raw' }),
+    copyOf({ id: 'b' }, 'it is not signed'),
+    copyOf({ id: 'c' }),
+  ];
+  expect(chooseCopy({ copies, damaged: [] }, 'latest').id).toBe('c');
+  expect(() => chooseCopy({ copies: copies.slice(0, 2), damaged: [] }, 'latest')).toThrow(
+    'none of the 2 copies',
+  );
+  expect(() => chooseCopy({ copies, damaged: [{ id: 'd', problem: 'the file is missing' }] }, 'd')).toThrow(
+    'the file is missing',
+  );
+});
+
+test('after the loss of all hosts, the copy of the lost cluster is named', () => {
+  const empty = copyOf({ id: 'empty', revision: 3 });
+  const lost = copyOf({ id: 'lost', revision: 9000 });
+  const forged = copyOf({ id: 'forged', revision: 10_000 }, 'it is not signed');
+  const listed = { copies: [empty, forged, lost], damaged: [] };
+  expect(findHigherRevision(listed, chooseCopy(listed, 'latest'))).toBe('lost');
+  expect(findHigherRevision(listed, lost.manifest)).toBeUndefined();
+});
+
+test('a newer copy that is damaged or not signed is named, and names that are no ID are ignored', () => {
+  const idOf = (day: number): string => `202611${day}T143000Z-h1-r42-0a1b2c`;
+  const latest = copyOf({ id: idOf(20) });
+  const copies = [latest, copyOf({ id: idOf(21) }, 'it is not signed')];
+  const damagedOf = (id: string) => ({ id, problem: 'the file is missing' });
+  expect(findNewerUnusable({ copies, damaged: [damagedOf('z')] }, latest.manifest)).toBe(idOf(21));
+  expect(findNewerUnusable({ copies, damaged: [damagedOf(idOf(22))] }, latest.manifest)).toBe(idOf(22));
+  expect(
+    findNewerUnusable({ copies: [latest], damaged: [damagedOf(idOf(19))] }, latest.manifest),
+  ).toBeUndefined();
+});

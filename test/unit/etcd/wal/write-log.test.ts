@@ -1,0 +1,74 @@
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import type { FirstMember } from '../../../../src/etcd/wal/new-log.ts';
+import { encodeRaftSnapshot, raftSnapshotName } from '../../../../src/etcd/wal/raft-snapshot.ts';
+import { followWal } from '../../../../src/etcd/wal/read-wal.ts';
+import type { RaftEntry } from '../../../../src/etcd/wal/record-data.ts';
+import { readNewestConfiguration } from '../../../../src/etcd/wal/snapshot-files.ts';
+import { writeLog } from '../../../../src/etcd/wal/write-log.ts';
+import { temporaryDirectory } from '../../../support/temporary-directory.ts';
+
+const NEVER = new AbortController().signal;
+const IDENTITY = { memberId: 'fedcba9876543210', clusterId: '00000000000000ff' };
+const MEMBERS: FirstMember[] = [
+  { id: '00bef978487c1983', name: 'a "quoted" name', peerUrls: ['http://10.0.0.1:2380'] },
+  { id: 'fedcba9876543210', name: 'b', peerUrls: ['http://10.0.0.2:2380', 'http://10.0.1.2:2380'] },
+];
+
+/** Returns the facts about a log, and its entries as text. */
+async function readLog(directory: string) {
+  const found: string[] = [];
+  const open = () => ({
+    entry: ({ index, term, changesMembers, payload }: RaftEntry) => {
+      const text = changesMembers ? 'members' : payload.bytes.toString('latin1', 0, 10);
+      found.push(`${index} ${term} ${text}`);
+    },
+    commit: () => undefined,
+    snapshot: () => undefined,
+  });
+  const { facts } = await followWal(directory, { afterIndex: -1, open }, NEVER);
+  return { facts, entries: found };
+}
+
+test('a new log contains the members, and commits them', async () => {
+  await using directory = await temporaryDirectory();
+  await writeLog(directory.path, { ...IDENTITY, members: MEMBERS });
+  expect(await readLog(directory.path)).toEqual({
+    facts: { ...IDENTITY, lastIndex: 2, lastTerm: 1, commitIndex: 2, snapshotIndex: 2, segments: 1 },
+    entries: ['1 1 members', '2 1 members'],
+  });
+});
+
+test('requests follow the members, and are committed as well', async () => {
+  await using directory = await temporaryDirectory();
+  await writeLog(directory.path, { ...IDENTITY, members: MEMBERS }, (add) => {
+    add({ position: 1, payload: undefined });
+    for (let position = 2; position <= 3001; position += 1)
+      add({ position, payload: Buffer.from(`request ${position}`.padEnd(1000)) });
+    return Promise.resolve();
+  });
+  const { facts, entries } = await readLog(directory.path);
+  expect(facts).toMatchObject({ lastIndex: 3003, commitIndex: 3003, snapshotIndex: 2 });
+  expect(entries.slice(2, 5)).toEqual(['3 1 ', '4 1 request 2 ', '5 1 request 3 ']);
+  expect(entries).toHaveLength(3003);
+});
+
+test('a log replaces what an interrupted write left', async () => {
+  await using directory = await temporaryDirectory();
+  await writeFile(join(directory.path, `${'0'.repeat(16)}-${'0'.repeat(16)}.wal.partial`), 'x'.repeat(9999));
+  await writeLog(directory.path, { ...IDENTITY, members: MEMBERS });
+  await writeLog(directory.path, { ...IDENTITY, members: MEMBERS.slice(1) });
+  expect((await readLog(directory.path)).facts.lastIndex).toBe(1);
+});
+
+test('the raft snapshot contains the members', async () => {
+  await using directory = await temporaryDirectory();
+  const snapDir = join(directory.path, 'snap');
+  await mkdir(snapDir);
+  await writeFile(join(snapDir, raftSnapshotName(MEMBERS)), encodeRaftSnapshot(MEMBERS));
+  expect(await readNewestConfiguration(snapDir)).toEqual({
+    index: 2,
+    members: MEMBERS.map(({ id }) => ({ id, isLearner: false })),
+  });
+});

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest';
+import type { HostFacts } from '../../../../src/formats/host-facts.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import {
+  chooseSnapshot,
+  rejectedSnapshotWarnings,
+} from '../../../../src/recovery/restore/plan/choose-snapshot.ts';
+import type { PlanInput } from '../../../../src/recovery/restore/plan/plan-request.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
+
+const at = '2026-11-23T15:00:00.000Z';
+const older = sampleManifest();
+const newer = sampleManifest({
+  id: '20261123T150000Z-host-a-r50-0a1b2d',
+  revision: 50,
+  sha256: 'cd'.repeat(32),
+});
+
+function failed(manifest: SnapshotManifest, extent: { ofContent?: true }): SnapshotManifest {
+  const verification = { grade: 'failed', at, by: 'etcd did not serve it', ...extent } as const;
+  return { ...manifest, grade: 'failed', verifications: [...manifest.verifications, verification] };
+}
+
+function hosts(...snapshots: SnapshotManifest[][]): HostFacts[] {
+  return snapshots.map(
+    (held, index) => ({ agent: `h${index + 1}`, generations: [], snapshots: held }) as unknown as HostFacts,
+  );
+}
+
+const cluster = { clusterId: older.clusterId, generations: [] };
+
+const input: PlanInput = {
+  snapshot: 'latest',
+  ...{ skipHashCheck: false, discardCurrent: false, allowForeign: false, disarmAlarms: false },
+  without: [],
+};
+
+test('a snapshot whose content failed verification on one host is used from no host, and the plan warns about it', () => {
+  const facts = hosts([newer, older], [failed(newer, { ofContent: true })], [newer]);
+  const chosen = chooseSnapshot(input, facts, cluster);
+  expect(chosen.manifest.id).toBe(older.id);
+  expect(rejectedSnapshotWarnings(facts, chosen)).toEqual([
+    `Snapshot ${newer.id} is newer (revision 50) but cannot be used. Its verification failed on h2: etcd did not serve it.`,
+  ]);
+  const named = chooseSnapshot({ ...input, snapshot: { id: newer.id } }, facts, cluster);
+  expect(named.manifest.grade).toBe('failed');
+});
+
+test('if one copy is damaged, the copies on other hosts are used', () => {
+  const facts = hosts([newer, older], [failed(newer, {})], [newer]);
+  const chosen = chooseSnapshot(input, facts, cluster);
+  expect([chosen.manifest.id, chosen.holders]).toEqual([newer.id, ['h1', 'h3']]);
+  expect(rejectedSnapshotWarnings(facts, chosen)).toEqual([]);
+});
+
+test('the best verification of a snapshot holds for all copies with the same bytes', () => {
+  const booted = { ...newer, grade: 'booted' } as const;
+  const { manifest, holders } = chooseSnapshot(input, hosts([newer], [booted], [newer]), cluster);
+  expect([manifest.grade, holders]).toEqual(['booted', ['h1', 'h2', 'h3']]);
+});
