@@ -13,6 +13,7 @@ import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
 import { memberBuilder, membershipKeeper } from '../etcd/data-directory/member-builder.ts';
+import { directoriesOf } from '../etcd/data-directory/paths.ts';
 import { HistoryStore } from '../health/history/history-store.ts';
 import { AuditLog } from '../host/audit/audit-log.ts';
 import type { Config } from '../host/config/config-schema.ts';
@@ -130,7 +131,7 @@ async function openJoinStore(config: Config, clock: Clock, signal: AbortSignal):
   const store = await JoinStore.open(config.agent.stateDir);
   const { unfinished } = store;
   if (unfinished !== undefined)
-    await stopLeftoverEtcd(unfinished.plan.id, directoriesOf(config), clock, signal);
+    await stopLeftoverEtcd(unfinished.plan.id, directoriesOf(config.etcd), clock, signal);
   return store;
 }
 
@@ -161,10 +162,6 @@ function etcdOnDisk({ etcd: { dataDir, walDir } }: Config, etcd: Pick<EtcdClient
     ...(walDir === undefined ? {} : { walDir }),
     quotaBytes: () => etcd.quotaBytes(AbortSignal.timeout(QUOTA_TIMEOUT_MS)),
   };
-}
-
-function directoriesOf({ etcd: { dataDir, walDir } }: Config): string[] {
-  return walDir === undefined ? [dataDir] : [dataDir, walDir];
 }
 
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;

@@ -1,15 +1,9 @@
-import { join } from 'node:path';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
 import type { EtcdMember } from '../etcd/client/cluster.ts';
-import {
-  directoriesOf,
-  hasEtcdData,
-  localIdentity,
-  walDirOf,
-  type DataDirectories,
-} from '../etcd/data-directory/local-identity.ts';
+import { hasEtcdData, localIdentity } from '../etcd/data-directory/local-identity.ts';
+import { directoriesOf, memberPathsOf, type DataDirectories } from '../etcd/data-directory/paths.ts';
 import type { KnownMember } from '../formats/generation.ts';
 import type { MemberFacts } from '../formats/membership.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';
@@ -192,7 +186,7 @@ async function revisionOfStopped(
   { verifier, ...directories }: DataDirectories & Pick<LocalParts, 'verifier'>,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const files = { member: join(directories.dataDir, 'member'), wal: walDirOf(directories) };
+  const files = memberPathsOf(directories);
   const { data } = await readMemberData({ files, verifier }, signal);
   return data?.committedRevision;
 }

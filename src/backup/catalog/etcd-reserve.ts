@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { systemCodeOf } from '../../base/agent-error.ts';
 import { isSameFileSystem } from '../../base/free-space.ts';
+import { databaseOf, memberDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 
 /** The size that etcd preallocates for a segment of its log (etcd: server/storage/wal, SegmentSizeBytes). */
 const WAL_SEGMENT_BYTES = 64 * 1024 * 1024;
@@ -25,11 +25,10 @@ export async function etcdReserveBytes(
   { dataDir, walDir, quotaBytes }: EtcdOnDisk,
   snapshotDirectory: string,
 ): Promise<number> {
-  const member = join(dataDir, 'member');
-  const holdsLog = await isSameFileSystem(walDir ?? join(member, 'wal'), snapshotDirectory);
+  const holdsLog = await isSameFileSystem(walDirOf({ dataDir, walDir }), snapshotDirectory);
   const logBytes = holdsLog ? 2 * WAL_SEGMENT_BYTES : 0;
-  if (!(await isSameFileSystem(member, snapshotDirectory))) return logBytes;
-  const databaseBytes = await sizeOf(join(member, 'snap', 'db'));
+  if (!(await isSameFileSystem(memberDirOf(dataDir), snapshotDirectory))) return logBytes;
+  const databaseBytes = await sizeOf(databaseOf(dataDir));
   // If etcd does not respond, its quota is unknown, and the database can double.
   return logBytes + growthBytes(databaseBytes, await quotaBytes().catch(() => undefined));
 }

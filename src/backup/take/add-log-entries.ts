@@ -1,11 +1,11 @@
 import { rm } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 import type { BackupContext, OnBackupProgress } from './backup-context.ts';
-import { databasePath } from './copy-database.ts';
 import type { WalBeside } from './wal-beside.ts';
 
 interface CopyToComplete {
@@ -65,7 +65,7 @@ async function applyEntries(
   onProgress({ phase: 'applying the log', bytes: 0 });
   const toApply = {
     database: path,
-    memberDatabase: databasePath(settings.dataDir),
+    memberDatabase: databaseOf(settings.dataDir),
     etcdVersion: status?.version,
     log: { directory: wal.directory, afterIndex },
     scratchRoot: scratchRoot(catalog.directory),

@@ -1,17 +1,12 @@
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import { copyFileDurably, type FileCopy } from '../../base/files/copy-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { readMetaPages, sameMeta } from '../../etcd/bbolt/meta-pages.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { BackupContext } from './backup-context.ts';
 import type { CopiedDatabase } from './copied-database.ts';
-
-/** Returns the path of etcd's database (etcd-io/etcd: server/storage/datadir). */
-export function databasePath(dataDir: string): string {
-  return join(dataDir, 'member', 'snap', 'db');
-}
 
 interface CopyDatabaseOptions {
   readonly signal: AbortSignal;
@@ -33,7 +28,7 @@ export async function copyDatabase(
   { signal, onBytes, streamError }: CopyDatabaseOptions,
 ): Promise<CopiedDatabase> {
   const wasRunning = await isMemberRunning();
-  const copy = await copyUnchanged({ from: databasePath(settings.dataDir), to }, { signal, onBytes });
+  const copy = await copyUnchanged({ from: databaseOf(settings.dataDir), to }, { signal, onBytes });
   const reflinked = copy.method === 'reflink';
   if (wasRunning) {
     if (streamError === undefined) return { method: 'plain-copy', reflinked };

@@ -2,6 +2,7 @@ import { stat } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { requireSound } from '../catalog/check-structure.ts';
 import { verifiedFacts } from '../catalog/database-facts.ts';
@@ -9,7 +10,7 @@ import { addLogEntries } from './add-log-entries.ts';
 import type { BackupContext, SnapshotRequest } from './backup-context.ts';
 import { composeManifest } from './compose-manifest.ts';
 import type { CopiedDatabase } from './copied-database.ts';
-import { copyDatabase, databasePath } from './copy-database.ts';
+import { copyDatabase } from './copy-database.ts';
 import { describeWal } from './describe-wal.ts';
 import { makeRoom } from './save-snapshot.ts';
 import { verifyTaken } from './verify-taken.ts';
@@ -32,7 +33,7 @@ export async function copySnapshot(
   const startedMs = clock.now();
   onProgress({ phase: 'connecting', bytes: 0 });
   const status = await statusIfAvailable(context, signal);
-  const totalBytes = await sizeOf(databasePath(settings.dataDir));
+  const totalBytes = await sizeOf(databaseOf(settings.dataDir));
   await makeRoom(context, totalBytes, trigger);
   const draft = await catalog.createDraft();
   try {

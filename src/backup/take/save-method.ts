@@ -2,7 +2,7 @@ import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatBytes } from '../../base/units.ts';
-import { databasePath } from './copy-database.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import { MIN_PINNED_BYTES } from './pinned-copy.ts';
 
 /** How a snapshot of a running member is taken. */
@@ -34,7 +34,7 @@ export async function chooseSaveMethod(member: RunningMember): Promise<SaveMetho
     const reason = `the database is smaller than ${formatBytes(MIN_PINNED_BYTES)}`;
     return { method: 'stream', reason, isAvoidable: false };
   }
-  const path = databasePath(dataDir);
+  const path = databaseOf(dataDir);
   try {
     await access(path, constants.R_OK);
     if (await isMemberRunning()) return { method: 'pinned-copy' };

@@ -1,11 +1,11 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { KeptState } from '../../etcd/bbolt/page-file.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot-manifest.ts';
 import { TRAILER_BYTES } from '../catalog/trailer-hash.ts';
 import type { BackupContext, OnBackupProgress, SnapshotRequest } from './backup-context.ts';
-import { databasePath } from './copy-database.ts';
 import { copyPinned } from './pinned-copy.ts';
 import { keepDraft, orDiscard, publishSnapshot, type WrittenFile } from './publish-snapshot.ts';
 import { chooseSaveMethod } from './save-method.ts';
@@ -66,7 +66,7 @@ type WriteFile = (
 
 const copied: WriteFile = async (context, path, { signal, report, isUrgent }) => {
   const { etcd, settings, clock, threadProgram } = context;
-  const files = { from: databasePath(settings.dataDir), to: path, isReadNext: isUrgent };
+  const files = { from: databaseOf(settings.dataDir), to: path, isReadNext: isUrgent };
   const onBytes = (bytes: number): void => {
     report({ phase: 'copying', bytes });
   };

@@ -1,5 +1,5 @@
-import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
+import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import { readWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
@@ -25,7 +25,7 @@ export async function readWalBeside(
   { dataDir, walDir }: Pick<BackupSettings, 'dataDir' | 'walDir'>,
   signal: AbortSignal,
 ): Promise<WalBeside> {
-  const directory = walDir ?? join(dataDir, 'member', 'wal');
+  const directory = walDirOf({ dataDir, walDir });
   const facts = await orError(readWal(directory, signal));
   if (!(facts instanceof AgentError)) {
     const { memberId, clusterId } = facts;

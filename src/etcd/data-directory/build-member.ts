@@ -12,6 +12,7 @@ import type { LogPosition } from '../wal/record-data.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase } from './change-database.ts';
 import { keepMembership, type MembershipToKeep } from './keep-membership.ts';
+import { databaseOf, memberDirOf, snapDirOf, walDirOf } from './paths.ts';
 import { identifyCluster, type NewCluster } from './restored-cluster.ts';
 
 export interface MemberToBuild {
@@ -45,7 +46,7 @@ export interface BuiltMember extends KeyspaceFacts {
  */
 async function buildMember({
   dataDir,
-  walDir = join(dataDir, 'member', 'wal'),
+  walDir = walDirOf({ dataDir }),
   name,
   cluster,
   raiseRevisionTo,
@@ -55,8 +56,8 @@ async function buildMember({
   const memberId = members.find((member) => member.name === name)?.id;
   if (memberId === undefined)
     throw new AgentError('PLAN_MISMATCH', `the restored cluster has no member ${name}`);
-  const snapDir = join(dataDir, 'member', 'snap');
-  const database = join(snapDir, 'db');
+  const snapDir = snapDirOf(dataDir);
+  const database = databaseOf(dataDir);
   changeFile(database, { members, raiseRevisionTo });
   await writeDurably(join(snapDir, raftSnapshotName(members)), (file) =>
     file.writeFile(encodeRaftSnapshot(members)),
@@ -67,7 +68,7 @@ async function buildMember({
     // An abort ends the thread.
     if (log !== undefined) logEnd = await copyRequests(log, add, new AbortController().signal);
   });
-  for (const directory of [join(dataDir, 'member'), dataDir]) await syncDirectory(directory);
+  for (const directory of [memberDirOf(dataDir), dataDir]) await syncDirectory(directory);
   using restored = openPageFile(database);
   return { ...readKeyspaceFacts(restored), ...(logEnd === undefined ? {} : { logEnd }) };
 }

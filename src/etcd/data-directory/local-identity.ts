@@ -1,29 +1,13 @@
-import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import { readLogIdentity } from '../wal/read-identity.ts';
 import { hasWalEntries } from '../wal/wal-entries.ts';
-
-/** The directories in which etcd stores its data on this host. */
-export interface DataDirectories {
-  readonly dataDir: string;
-  readonly walDir?: string;
-}
-
-/** Returns the directory of the write-ahead log. */
-export function walDirOf({ dataDir, walDir }: DataDirectories): string {
-  return walDir ?? join(dataDir, 'member', 'wal');
-}
-
-/** Returns the directories in which no process may have files open while etcd is stopped. */
-export function directoriesOf({ dataDir, walDir }: DataDirectories): string[] {
-  return walDir === undefined ? [dataDir] : [dataDir, walDir];
-}
+import { memberDirOf, walDirOf, type DataDirectories } from './paths.ts';
 
 /** Whether this host has data of an etcd member, readable or not. */
 export async function hasEtcdData({ dataDir, walDir }: DataDirectories): Promise<boolean> {
-  if (await pathExists(join(dataDir, 'member'))) return true;
+  if (await pathExists(memberDirOf(dataDir))) return true;
   return walDir !== undefined && (await hasWalEntries(walDir));
 }
 

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { systemCodeOf } from '../../base/agent-error.ts';
 import { changeIn } from '../../base/directory-access.ts';
 import { removeTree } from '../../base/files/private-directory.ts';
+import { memberDirOf } from './paths.ts';
 
 /** The names of probe directories. Each probe has its own, so that probes can run at the same time. */
 export const PROBE_NAME = /^member[.]probe(-|$)/;
@@ -32,7 +33,7 @@ async function probeNow(
   inspect: ((probe: string) => Promise<void>) | undefined,
 ): Promise<void> {
   const parent = join(directory, `member.probe-${randomBytes(6).toString('hex')}`);
-  const [probe, target] = [join(parent, 'member'), `${parent}-renamed`];
+  const [probe, target] = [memberDirOf(parent), `${parent}-renamed`];
   try {
     // With `recursive`, Node reports a read-only file system as a missing path.
     for (const path of [parent, probe]) await mkdir(path, { mode: 0o700 });

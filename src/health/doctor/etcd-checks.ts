@@ -1,10 +1,9 @@
 import { stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { etcdReserveBytes } from '../../backup/catalog/etcd-reserve.ts';
-import { databasePath } from '../../backup/take/copy-database.ts';
 import { chooseSaveMethod } from '../../backup/take/save-method.ts';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
+import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
@@ -108,7 +107,7 @@ async function identityFromWal(
   signal: AbortSignal,
 ): Promise<LogIdentity | undefined> {
   try {
-    return await readLogIdentity(walDir ?? join(dataDir, 'member', 'wal'), signal);
+    return await readLogIdentity(walDirOf({ dataDir, walDir }), signal);
   } catch {
     signal.throwIfAborted();
     return undefined;
@@ -166,7 +165,7 @@ async function spaceFacts(context: DoctorContext, { member }: EtcdFacts): Promis
   const { dataDir, walDir } = context.config.etcd;
   const snapshotDirectory = context.config.snapshots.directory;
   const newest = (await context.snapshots())[0]?.sizeBytes ?? 0;
-  const database = member.dbSizeBytes ?? (await sizeOf(join(dataDir, 'member', 'snap', 'db')));
+  const database = member.dbSizeBytes ?? (await sizeOf(databaseOf(dataDir)));
   return {
     dataDir,
     snapshotDirectory,
@@ -185,7 +184,7 @@ async function methodCheck(
   if (dbSizeBytes === undefined) return skipped('snapshots.method', 'etcd does not respond');
   const isMemberRunning = (): Promise<boolean> => Promise.resolve(pid !== undefined);
   const chosen = await chooseSaveMethod({ dataDir: etcd.dataDir, dbSizeBytes, isMemberRunning });
-  return checkMethod(databasePath(etcd.dataDir), chosen.method === 'stream' ? chosen : undefined);
+  return checkMethod(databaseOf(etcd.dataDir), chosen.method === 'stream' ? chosen : undefined);
 }
 
 async function retentionCheck(context: DoctorContext, facts: EtcdFacts, signal: AbortSignal): Promise<Check> {

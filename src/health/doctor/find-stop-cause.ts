@@ -1,5 +1,5 @@
-import { join } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
+import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import type { EtcdState, Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
@@ -29,7 +29,7 @@ export async function stopCauseText(...found: Parameters<typeof findStopCause>):
 }
 
 async function missingPathIn(dataDir: string): Promise<string | undefined> {
-  for (const path of [dataDir, join(dataDir, 'member')]) {
+  for (const path of [dataDir, memberDirOf(dataDir)]) {
     // A path that this user cannot read may exist.
     if (!(await pathExists(path).catch(() => true))) return path;
   }

@@ -3,6 +3,7 @@ import { copyFile, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
+import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-probe.ts';
 import { nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
 import { realPathOf } from '../../host/procfs/files-below.ts';
@@ -64,7 +65,7 @@ export async function probeDirectory(
 }
 
 async function probeIn(directory: string, kind: 'data' | 'wal'): Promise<DirectoryProbe> {
-  const memberIsMount = kind === 'data' && (await isMountPoint(join(directory, 'member')));
+  const memberIsMount = kind === 'data' && (await isMountPoint(memberDirOf(directory)));
   let reflink: DirectoryProbe['reflink'];
   try {
     await probeRename(directory, async (probe) => {

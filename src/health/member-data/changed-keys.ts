@@ -1,13 +1,12 @@
-import { join } from 'node:path';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
 import { messageOf } from '../../base/agent-error.ts';
+import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import { PutKeys } from '../../etcd/wal/put-keys.ts';
 import { followWal } from '../../etcd/wal/read-wal.ts';
 import type { LostKeys } from '../../formats/lost-keys.ts';
-import type { MemberFiles } from './read-member-data.ts';
 
 interface Source {
-  readonly files: MemberFiles;
+  readonly files: MemberPaths;
   readonly verifier: Pick<Verifier, 'readFacts' | 'countChangedKeys'>;
   readonly afterRevision: number;
 }
@@ -26,7 +25,7 @@ export async function findChangedKeys(source: Source, signal: AbortSignal): Prom
 }
 
 async function countKeys({ files, verifier, afterRevision }: Source, signal: AbortSignal): Promise<LostKeys> {
-  const database = join(files.member, 'snap', 'db');
+  const database = databaseIn(files.member);
   const facts = await verifier.readFacts(database, signal);
   const { revision, consistentIndex: appliedIndex = 0, authEnabled, alarms } = facts;
   const open = (): PutKeys =>

@@ -1,9 +1,9 @@
-import { join } from 'node:path';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { databaseIn, snapDirIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import { LogTail, type TailStart } from '../../etcd/wal/log-tail.ts';
@@ -14,13 +14,6 @@ import { lastMembers } from './last-members.ts';
 
 type MemberData = NonNullable<HostFacts['data']>;
 
-/** The files of a member. */
-export interface MemberFiles {
-  /** `member` in the data directory, or the directory to which an operation renamed it. */
-  readonly member: string;
-  readonly wal: string;
-}
-
 interface RunningMember {
   readonly etcd: Pick<EtcdClient, 'status'>;
   /** A status from before this call. */
@@ -29,7 +22,7 @@ interface RunningMember {
 }
 
 interface Source {
-  readonly files: MemberFiles;
+  readonly files: MemberPaths;
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   /** Missing if etcd is stopped or does not respond. */
   readonly running?: RunningMember | undefined;
@@ -54,7 +47,7 @@ export async function readMemberData(
 }
 
 async function readRunning(
-  { wal }: MemberFiles,
+  { wal }: MemberPaths,
   { etcd, status, members }: RunningMember,
   signal: AbortSignal,
 ): Promise<MemberData> {
@@ -90,13 +83,13 @@ type MemberRecord = Membership['members'][number];
  * @throws {AgentError} The errors of `readWal` and `Verifier.readFactsAndMembers`.
  */
 export async function readStoppedMember(
-  { member, wal }: MemberFiles,
+  { member, wal }: MemberPaths,
   verifier: Source['verifier'],
   signal: AbortSignal,
 ): Promise<StoppedMember> {
   const [{ facts: database, membership }, configuration] = await Promise.all([
-    verifier.readFactsAndMembers(join(member, 'snap', 'db'), signal),
-    readNewestConfiguration(join(member, 'snap')),
+    verifier.readFactsAndMembers(databaseIn(member), signal),
+    readNewestConfiguration(snapDirIn(member)),
   ]);
   const { consistentIndex: appliedIndex = 0, authEnabled, alarms } = database;
   const acceptsPuts = !authEnabled && alarms.length === 0;

@@ -1,4 +1,4 @@
-import { posix } from 'node:path';
+import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import { commandProblems } from './command-checks.ts';
 import type { ConfigSections } from './config-schema.ts';
 import { meshProblems } from './mesh-checks.ts';
@@ -83,9 +83,7 @@ function snapshotDirectoryProblems({ agent, etcd, snapshots }: ValidSections): P
 }
 
 function overlapsData(dataDir: string, walDir: string): boolean {
-  return (
-    dataDir === walDir || isAtOrBelow(walDir, posix.join(dataDir, 'member')) || isAtOrBelow(dataDir, walDir)
-  );
+  return dataDir === walDir || isAtOrBelow(walDir, memberDirOf(dataDir)) || isAtOrBelow(dataDir, walDir);
 }
 
 function isInEtcdDirectory(path: string | undefined, etcd: ValidSections['etcd']): boolean {

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import type { FoundEtcd } from './find-etcd.ts';
 
 /** The settings of etcd that the agent's configuration contains. */
@@ -72,7 +73,7 @@ function readableSettings(process: RunningFacts['process']): Partial<Settings> {
 }
 
 function walDirIn(dataDir: string): string {
-  return posix.join(dataDir, 'member', 'wal');
+  return walDirOf({ dataDir });
 }
 
 function dataDirDifference(

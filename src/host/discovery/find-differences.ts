@@ -1,5 +1,6 @@
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
+import { databaseIn, memberDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { KnownMember } from '../../formats/generation.ts';
 import { describeUsers, openPathsOf, processesUsing, type FileUser } from '../procfs/open-files.ts';
@@ -48,7 +49,7 @@ export async function findDifferences(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const state = await check.supervisor.state(signal);
-  const writers = await writersIn(join(check.configured.dataDir, 'member'));
+  const writers = await writersIn(memberDirOf(check.configured.dataDir));
   const memberId = await memberIdInWal(check.configured, signal);
   const seen: Seen = { state, writers, member, memberId };
   if (!hasProcess(state)) {
@@ -117,10 +118,6 @@ async function writersIn(directory: string): Promise<FileUser[] | undefined> {
   }
 }
 
-function walDirOf({ dataDir, walDir }: ConfiguredEtcd): string {
-  return walDir ?? join(dataDir, 'member', 'wal');
-}
-
 async function memberIdInWal(configured: ConfiguredEtcd, signal: AbortSignal): Promise<string | undefined> {
   try {
     return (await readLogIdentity(walDirOf(configured), signal)).memberId;
@@ -141,7 +138,7 @@ async function findOtherEtcd(
     // An etcd that is just starting or stopping looks the same for a moment.
     const remaining = hasProcess(await supervisor.state(signal))
       ? undefined
-      : await writersIn(join(configured.dataDir, 'member'));
+      : await writersIn(memberDirOf(configured.dataDir));
     return remaining === undefined || remaining.length === 0
       ? undefined
       : `${reported} ${describeUsers(remaining)}`;
@@ -166,7 +163,7 @@ export async function findControlledEtcd(
   state: EtcdState,
   signal: AbortSignal,
 ): Promise<FoundEtcd | undefined> {
-  const pid = await pidOfEtcd(state, (await writersIn(join(check.configured.dataDir, 'member'))) ?? []);
+  const pid = await pidOfEtcd(state, (await writersIn(memberDirOf(check.configured.dataDir))) ?? []);
   return pid === undefined ? undefined : await readProcess(check, pid, signal);
 }
 
@@ -204,7 +201,7 @@ async function runningFacts(
   const { configured } = check;
   const process = pid === undefined ? undefined : await readProcess(check, pid, signal);
   const paths = pid === undefined ? [] : (openPathsOf(pid) ?? []);
-  const hasDatabase = paths.some((path) => path.endsWith('/snap/db'));
+  const hasDatabase = paths.some((path) => path.endsWith(databaseIn('/')));
   const hasWal = paths.some((path) => path.endsWith('.wal'));
   const usesDataDir = isUsed(writers, pid, hasDatabase || (pid === undefined && member.answers));
   const usesWalDir = isUsed(await writersIn(walDirOf(configured)), pid, hasWal);

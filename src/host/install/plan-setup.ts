@@ -42,7 +42,7 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const { supervisor } = config;
   const account = await accountOfEtcd(config, signal);
   const agentUnit = agentUnitOf(configFile);
-  const directories = directoriesOf(config);
+  const directories = writtenDirectoriesOf(config);
   const etcdUnit = supervisor.kind === 'systemd' ? supervisor.unit : undefined;
   const needs = { etcdUnit, agentUnit, user: account.user, directories };
   const wanted = [
@@ -83,7 +83,7 @@ function agentUnitOf(configFile: string): string {
   return name === 'config' ? 'lifeboat.service' : `lifeboat@${name}.service`;
 }
 
-function directoriesOf({ etcd, snapshots, agent }: Config): string[] {
+function writtenDirectoriesOf({ etcd, snapshots, agent }: Config): string[] {
   const { dataDir, walDir } = etcd;
   const isOwn = isBelow(snapshots.directory, agent.stateDir);
   return [

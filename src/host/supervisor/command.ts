@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { lastLines, runCheckedCommand, runCommand, type CommandOptions } from '../../base/run-command.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { waitUntilUnused } from './directory-use.ts';
 import { HoldFile } from './hold-file.ts';
 import { lastLogLines, logSizeBytes, rotateLog } from './log-file.ts';
@@ -8,7 +9,6 @@ import { requireProgram } from './require-program.ts';
 import { SupervisorWithHold } from './supervisor-with-hold.ts';
 import {
   DEFAULT_SETTLE_MS,
-  directoriesOf,
   type CommonSupervisorOptions,
   type EtcdState,
   type Supervisor,

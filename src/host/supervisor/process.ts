@@ -1,6 +1,7 @@
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { spawnDetached } from '../../base/spawn-detached.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { isAlive, startTimeOf } from '../procfs/process-identity.ts';
 import {
   endsWithin,
@@ -19,7 +20,6 @@ import { requireProgram, requireTriedCommand } from './require-program.ts';
 import { SupervisorWithHold } from './supervisor-with-hold.ts';
 import {
   DEFAULT_SETTLE_MS,
-  directoriesOf,
   type CommonSupervisorOptions,
   type EtcdState,
   type Supervisor,

@@ -128,8 +128,3 @@ export interface CommonSupervisorOptions {
 }
 
 export const DEFAULT_SETTLE_MS = 1000;
-
-/** Returns the directories that no process uses after etcd stopped. */
-export function directoriesOf(options: CommonSupervisorOptions): string[] {
-  return options.walDir === undefined ? [options.dataDir] : [options.dataDir, options.walDir];
-}

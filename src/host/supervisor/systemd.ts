@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { requireVisibleProcesses } from '../procfs/open-files.ts';
 import { waitUntilUnused } from './directory-use.ts';
 import { HoldFile } from './hold-file.ts';
@@ -7,7 +8,6 @@ import { StartPermit } from './start-permit.ts';
 import { SupervisorWithHold } from './supervisor-with-hold.ts';
 import {
   DEFAULT_SETTLE_MS,
-  directoriesOf,
   type CommonSupervisorOptions,
   type EtcdState,
   type Supervisor,

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { BuildMember, KeepMembership } from '../../etcd/data-directory/member-builder.ts';
+import { databaseOf, snapDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import type { LogEnd } from '../../etcd/wal/copy-requests.ts';
 import { LogTail } from '../../etcd/wal/log-tail.ts';
 import { followWal } from '../../etcd/wal/read-wal.ts';
@@ -65,9 +66,9 @@ async function applyLog(
   const programs = await findPrograms(context.launch, etcdVersion, signal);
   await using scratch = await openScratch(scratchRoot, WAL_BYTES);
   const dataDir = join(scratch.path, 'data');
-  const snapDir = join(dataDir, 'member', 'snap');
+  const snapDir = snapDirOf(dataDir);
   await mkdir(snapDir, { recursive: true, mode: 0o700 });
-  await rename(database, join(snapDir, 'db'));
+  await rename(database, databaseOf(dataDir));
   const { name, peerUrl } = TEMPORARY_MEMBER;
   const token = `lifeboat-log-${randomBytes(12).toString('hex')}`;
   const cluster = { token, members: [{ name, peerUrls: [peerUrl] }] };
@@ -75,8 +76,8 @@ async function applyLog(
   if (logEnd === undefined) throw new Error('no log was copied');
   await runEtcd(context, { programs, directory: join(scratch.path, 'run'), dataDir }, signal);
   const lastIndex = cluster.members.length + logEnd.index - log.afterIndex;
-  const mayLackLeases = await hasWritesAfter(join(dataDir, 'member', 'wal'), lastIndex, signal);
-  await rename(join(snapDir, 'db'), database);
+  const mayLackLeases = await hasWritesAfter(walDirOf({ dataDir }), lastIndex, signal);
+  await rename(databaseOf(dataDir), database);
   await context.keepMembership({ database, from: memberDatabase, logEnd }, signal);
   return { logEnd, mayLackLeases };
 }

@@ -7,7 +7,7 @@ import type { Log } from '../../base/log/log.ts';
 import { completeStep, type RecordStep } from '../../base/repeatable-step.ts';
 import { compactTime } from '../../base/units.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { memberDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { hasWalEntries } from '../../etcd/wal/wal-entries.ts';
 import type { AuditEvent } from '../../formats/audit-record.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
@@ -327,7 +327,7 @@ export class JoinRunner {
 
   async #planSetAside(id: string): Promise<JoinPlan['setAside']> {
     const { dataDir, walDir } = this.#options.directories;
-    const member = join(dataDir, 'member');
+    const member = memberDirOf(dataDir);
     return [
       ...((await pathExists(member)) ? [{ from: member, to: join(dataDir, `member.before-${id}`) }] : []),
       ...(walDir !== undefined && (await hasWalEntries(walDir))

@@ -5,11 +5,8 @@ import { moveEntries, pathExists } from '../../base/files/directories.ts';
 import { renameDurably } from '../../base/files/durable-file.ts';
 import type { RepeatableStep } from '../../base/repeatable-step.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import {
-  directoriesOf,
-  localIdentity,
-  type DataDirectories,
-} from '../../etcd/data-directory/local-identity.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { directoriesOf, memberDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { hasWalEntries, isWalEntry } from '../../etcd/wal/wal-entries.ts';
 import type { JoinRecord } from '../../formats/membership.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
@@ -133,7 +130,7 @@ function testStart({ record, directories, joinEtcd, clock, report }: JoinContext
 /** The old data is renamed, never removed. */
 function setAside(context: JoinContext): RepeatableStep {
   const { directories: places, record } = context;
-  const member = join(places.dataDir, 'member');
+  const member = memberDirOf(places.dataDir);
   const { setAside: moves } = record().plan;
   const isDone = async (): Promise<boolean> =>
     !(await pathExists(member)) && (places.walDir === undefined || !(await hasWalEntries(places.walDir)));
@@ -323,7 +320,7 @@ async function refuseOtherData(
   if (found === undefined || (found.clusterId === clusterId && found.memberId === memberId)) return;
   throw new AgentError(
     'JOIN_FAILED',
-    `${join(places.dataDir, 'member')} belongs to member ${found.memberId} of cluster ${found.clusterId}, expected member ${memberId} of cluster ${clusterId}. Move this directory away`,
+    `${memberDirOf(places.dataDir)} belongs to member ${found.memberId} of cluster ${found.clusterId}, expected member ${memberId} of cluster ${clusterId}. Move this directory away`,
   );
 }
 

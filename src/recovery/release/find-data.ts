@@ -1,6 +1,6 @@
-import { join } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
-import { localIdentity, type DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { databaseIn, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
 import { isUndo } from '../../formats/restore-plan.ts';
 import { layoutOf } from '../restore/layout.ts';
@@ -23,7 +23,7 @@ export async function findData(
   const more = earlier.filter(({ path }) => !known.some((one) => one.path === path));
   const left: Left[] = [];
   for (const one of [...known, ...more]) if (await pathExists(one.path)) left.push(one);
-  const isComplete = await pathExists(join(layout.member, 'snap', 'db'));
+  const isComplete = await pathExists(databaseIn(layout.member));
   return {
     path: layout.member,
     isComplete,

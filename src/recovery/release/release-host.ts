@@ -2,7 +2,7 @@ import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import type { HostRelease, ReleaseRecord } from '../../formats/host-release.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';

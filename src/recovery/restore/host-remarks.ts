@@ -1,7 +1,8 @@
 import { lstat, realpath, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { systemCodeOf, AgentError } from '../../base/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
+import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 
@@ -45,7 +46,7 @@ async function v2Remark({ etcd, version }: RemarkInput, signal: AbortSignal): Pr
  */
 async function walRemark({ dataDir, walDir }: RemarkInput): Promise<string | undefined> {
   if (walDir !== undefined) return undefined;
-  const wal = join(dataDir, 'member', 'wal');
+  const wal = walDirOf({ dataDir });
   try {
     const isLink = (await lstat(wal)).isSymbolicLink();
     const isMount = (await stat(wal)).dev !== (await stat(dirname(wal))).dev;
@@ -79,7 +80,7 @@ export interface ClusterOfHost {
  */
 export async function clusterOfHost(host: UnreachableMember, signal: AbortSignal): Promise<ClusterOfHost> {
   const { dataDir, walDir, lastSeen } = host;
-  const directory = walDir ?? join(dataDir, 'member', 'wal');
+  const directory = walDirOf({ dataDir, walDir });
   let identity: LogIdentity;
   try {
     identity = await readLogIdentity(directory, signal);

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
@@ -9,6 +8,7 @@ import type { EtcdClient } from '../../etcd/client/client.ts';
 import { isAnswer, readMembers } from '../../etcd/client/cluster-reads.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { readQuorum } from '../../etcd/client/read-quorum.ts';
+import { memberDirOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-probe.ts';
 import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
 import type { Failure } from '../../formats/identifiers.ts';
@@ -20,7 +20,6 @@ import type { MemberResponse } from '../../host/discovery/find-differences.ts';
 import { findBootCommand } from '../../host/discovery/start-at-boot.ts';
 import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
 import { clusterOfHost, type ClusterOfHost, findRemarks } from './host-remarks.ts';
-import { memberPathsOf } from './layout.ts';
 
 /** The configured identity of this host and its etcd. */
 export interface HostIdentity extends EtcdLaunch {
@@ -210,7 +209,7 @@ async function problemsOf(
 /** Throws if the restore cannot rename `member`, or the entries of a separate WAL directory. */
 async function requireRenamable(directory: string, kind: 'data' | 'wal'): Promise<void> {
   if (!(await lookAt(directory, () => pathExists(directory)))) return;
-  const member = join(directory, 'member');
+  const member = memberDirOf(directory);
   if (kind === 'data' && (await isMountPoint(member)))
     throw new Error(`${member} is a mount point and cannot be renamed`);
   await probeRename(directory);
@@ -233,7 +232,7 @@ export async function foundState(
 ): Promise<FoundState> {
   const state = await supervisor.state(signal);
   if (hasProcess(state)) return answers ? 'running' : 'restarting';
-  if (!(await pathExists(join(dataDir, 'member')))) return 'absent';
+  if (!(await pathExists(memberDirOf(dataDir)))) return 'absent';
   return state.state === 'starting' ? 'restarting' : 'stopped';
 }
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { openPrivateDirectory, pathThrough } from '../../base/files/private-directory.ts';
+import { memberDirOf, walDirIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import type { PlanDecision, PlanHost, UndoDecision } from '../../formats/restore-plan.ts';
 
 /**
@@ -101,21 +102,9 @@ export function layoutOf(
 }
 
 /** Returns the paths of the data that an operation set aside. */
-export function setAsidePathsOf(
-  host: Pick<PlanHost, 'dataDir' | 'walDir'>,
-  operation: string,
-): { readonly member: string; readonly wal: string } {
+export function setAsidePathsOf(host: Pick<PlanHost, 'dataDir' | 'walDir'>, operation: string): MemberPaths {
   const { setAsideMember, wal } = restoreLayoutOf(host, operation);
-  return { member: setAsideMember, wal: wal?.setAside ?? join(setAsideMember, 'wal') };
-}
-
-/** Returns the paths of the data that etcd uses. */
-export function memberPathsOf({ dataDir, walDir }: Pick<PlanHost, 'dataDir' | 'walDir'>): {
-  readonly member: string;
-  readonly wal: string;
-} {
-  const member = join(dataDir, 'member');
-  return { member, wal: walDir ?? join(member, 'wal') };
+  return { member: setAsideMember, wal: wal?.setAside ?? walDirIn(setAsideMember) };
 }
 
 function restoreLayoutOf(host: Pick<PlanHost, 'dataDir' | 'walDir'>, operation: string): HostLayout {
@@ -123,13 +112,13 @@ function restoreLayoutOf(host: Pick<PlanHost, 'dataDir' | 'walDir'>, operation: 
   const stagedDataDir = join(staging, 'data');
   return {
     dataDir: host.dataDir,
-    member: join(host.dataDir, 'member'),
+    member: memberDirOf(host.dataDir),
     setAsideMember: join(host.dataDir, `member.before-${operation}`),
     withdrawnMember: join(host.dataDir, `member.restored-${operation}`),
     staging,
     stagedSnapshot: join(staging, 'snapshot.db'),
     stagedDataDir,
-    stagedMember: join(stagedDataDir, 'member'),
+    stagedMember: memberDirOf(stagedDataDir),
     stagedMarker: join(staging, 'staged.json'),
     ...(host.walDir === undefined ? {} : { wal: walLayoutOf(host.walDir, operation) }),
   };

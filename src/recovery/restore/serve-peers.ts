@@ -1,10 +1,10 @@
+import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { findChangedKeys } from '../../health/member-data/changed-keys.ts';
 import { probeGate } from './gate/probe-gate.ts';
 import { probeUrls } from './gate/probe-urls.ts';
 import { inspectHost } from './inspect-host.ts';
 import { inspectSetAside } from './inspect-set-aside.ts';
-import { memberPathsOf } from './layout.ts';
 import type { OperationsOptions } from './operations-options.ts';
 import type { Operations } from './operations.ts';
 

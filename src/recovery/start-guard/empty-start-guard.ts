@@ -1,7 +1,6 @@
-import { join } from 'node:path';
 import { messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
-import { walDirOf, type DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { memberDirOf, walDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import {
   assessEmptyStart,
@@ -93,7 +92,7 @@ export class EmptyStartGuard {
 
   async #missingPath(): Promise<string> {
     const { directories } = this.#options;
-    const member = join(directories.dataDir, 'member');
+    const member = memberDirOf(directories.dataDir);
     return (await pathExists(member)) ? `the write-ahead log in ${walDirOf(directories)}` : member;
   }
 }

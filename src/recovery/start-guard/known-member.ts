@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/agent-error.ts';
-import { walDirOf, type DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { walDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { readWal } from '../../etcd/wal/read-wal.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { KnownMember, LineageRecord } from '../../formats/generation.ts';

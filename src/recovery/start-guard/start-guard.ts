@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
-import { localIdentity, walDirOf, type DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { databaseIn, memberPathsOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';
@@ -40,11 +41,11 @@ export async function reasonNotToStart({
   isHeld,
   emptyStart,
 }: StartGuard): Promise<string | undefined> {
-  const [member, wal] = [join(places.dataDir, 'member'), walDirOf(places)];
+  const { member, wal } = memberPathsOf(places);
   if (!(await hasLog(wal))) return await emptyStart.reason();
   if (!(await pathExists(member))) return `${member} is missing, but ${wal} has a write-ahead log`;
   if (!(await isChanged(stateDir)) || (await isHeld())) return undefined;
-  if (!(await pathExists(join(member, 'snap', 'db')))) return `${member} has no database (snap/db)`;
+  if (!(await pathExists(databaseIn(member)))) return `${member} has no database (snap/db)`;
   const identity = await localIdentity(places, new AbortController().signal);
   if (identity === undefined) return `the member ID in the write-ahead log of ${member} cannot be read`;
   const { clusterId, generations } = history;

@@ -7,7 +7,7 @@ import {
   removeDurably,
   renameDurably,
 } from '../../base/files/durable-file.ts';
-import type { DataDirectories } from '../../etcd/data-directory/local-identity.ts';
+import { snapDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { memberIdentity, type MemberIdentity } from '../../formats/generation.ts';
 
 interface MarkDirectories {
@@ -131,6 +131,6 @@ export async function updateWalLink(stateDir: string, places: DataDirectories): 
  * The path to the log passes through `snap`, so the kernel resolves it only if `snap` exists too.
  */
 function targetOf({ dataDir, walDir }: DataDirectories): string {
-  const snap = join(dataDir, 'member', 'snap');
+  const snap = snapDirOf(dataDir);
   return walDir === undefined ? `${snap}/../wal` : `${snap}/${TO_THE_ROOT}${walDir.replace(/^\/+/, '')}`;
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { checkStructure } from '../../backup/catalog/check-structure.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
+import { databaseOf, snapDirOf } from '../../etcd/data-directory/paths.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { ACCESS_DENIED, readServed, untilServing, type Served } from '../../host/temporary-etcd/ask-etcd.ts';
 import { bootEtcd, type TemporaryEtcd } from '../../host/temporary-etcd/boot-etcd.ts';
@@ -60,9 +61,9 @@ async function restore(
   dataDir: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const snapDir = join(dataDir, 'member', 'snap');
+  const snapDir = snapDirOf(dataDir);
   await mkdir(snapDir, { recursive: true, mode: 0o700 });
-  await copyFileDurably(context.catalog.pathOf(manifest.id), join(snapDir, 'db'), {
+  await copyFileDurably(context.catalog.pathOf(manifest.id), databaseOf(dataDir), {
     signal,
     onBytes: (bytes) => {
       onProgress({ phase: 'restoring into a scratch directory', bytes, totalBytes: manifest.sizeBytes });
@@ -110,7 +111,7 @@ async function readDatabaseFile(
     );
   }
   const totalBytes = manifest.sizeBytes;
-  const path = join(dataDir, 'member', 'snap', 'db');
+  const path = databaseOf(dataDir);
   const verification = await context.verifier.verifyKeyspace(path, {
     signal,
     onBytes: (bytes) => {

@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { requireSound } from '../../../backup/catalog/check-structure.ts';
 import { findLoginProblem } from '../../../backup/catalog/find-login-problem.ts';
 import { AgentError } from '../../../base/agent-error.ts';
 import { readTextIfPresent, writeTextDurably } from '../../../base/files/durable-file.ts';
 import type { OnStepBytes } from '../../../base/repeatable-step.ts';
+import { databaseIn, walDirIn } from '../../../etcd/data-directory/paths.ts';
 import { readWal } from '../../../etcd/wal/read-wal.ts';
 import type { UndoingHost } from './host-context.ts';
 import { makeDataDir } from './prepare.ts';
@@ -30,14 +30,14 @@ async function verify(context: UndoingHost, signal: AbortSignal, onBytes: OnStep
   const { plan, host, layout, verifier } = context;
   if (host.action !== 'swap') return;
   const { clusterId } = plan.decided.returnsTo;
-  const log = await readWal(layout.wal?.staged ?? join(layout.stagedMember, 'wal'), signal);
+  const log = await readWal(layout.wal?.staged ?? walDirIn(layout.stagedMember), signal);
   if (log.clusterId !== clusterId || log.memberId !== host.memberId) {
     throw new AgentError(
       'GUARD_CHANGED',
       `${layout.stagedMember} belongs to member ${log.memberId} of cluster ${log.clusterId}, but the plan expects member ${host.memberId} of cluster ${clusterId}`,
     );
   }
-  const database = join(layout.stagedMember, 'snap', 'db');
+  const database = databaseIn(layout.stagedMember);
   const { size } = await stat(database);
   const verification = await verifier.verifyKeyspace(database, {
     signal,

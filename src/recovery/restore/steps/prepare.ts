@@ -1,5 +1,5 @@
 import { lchown, mkdir, stat, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { findLoginProblem } from '../../../backup/catalog/find-login-problem.ts';
 import { AgentError, asAgentError } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
@@ -10,6 +10,7 @@ import {
   writeTextDurably,
 } from '../../../base/files/durable-file.ts';
 import type { OnStepBytes } from '../../../base/repeatable-step.ts';
+import { databaseIn, snapDirIn } from '../../../etcd/data-directory/paths.ts';
 import { expectedRevision } from '../expected-cluster.ts';
 import { newClusterOf } from '../gate/expected-identity.ts';
 import { openStaging, stagingRootsOf } from '../layout.ts';
@@ -160,10 +161,10 @@ async function restoreIntoStaging(
   onBytes: OnStepBytes,
 ): Promise<void> {
   const { revisions, clusterToken, hosts } = plan.decided;
-  const snapDir = join(layout.stagedMember, 'snap');
+  const snapDir = snapDirIn(layout.stagedMember);
   await mkdir(snapDir, { recursive: true, mode: 0o700 });
   using _held = snapshot.use();
-  await snapshot.place(join(snapDir, 'db'), signal, onBytes);
+  await snapshot.place(databaseIn(layout.stagedMember), signal, onBytes);
   const facts = await buildMember(
     {
       dataDir: layout.stagedDataDir,

@@ -1,6 +1,6 @@
-import { join } from 'node:path';
 import { AgentError } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
+import { databaseIn } from '../../../etcd/data-directory/paths.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';
 import { start } from './swap.ts';
@@ -30,7 +30,7 @@ function startAgain({ supervisor, layout }: HostContext): Step {
     isDone: () => Promise.resolve(tried),
     run: async (signal) => {
       tried = true;
-      if (!(await pathExists(join(layout.member, 'snap', 'db')))) return;
+      if (!(await pathExists(databaseIn(layout.member)))) return;
       try {
         await supervisor.start(signal);
       } catch (error) {

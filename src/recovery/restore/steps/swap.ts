@@ -2,6 +2,7 @@ import { dirname, join } from 'node:path';
 import { AgentError } from '../../../base/agent-error.ts';
 import { moveEntries, pathExists } from '../../../base/files/directories.ts';
 import { renameDurably, syncDirectory, writeTextDurably } from '../../../base/files/durable-file.ts';
+import { databaseIn } from '../../../etcd/data-directory/paths.ts';
 import { isWalEntry } from '../../../etcd/wal/wal-entries.ts';
 import { hasProcess } from '../../../host/supervisor/supervisor.ts';
 import { actionOf } from '../expected-cluster.ts';
@@ -110,7 +111,7 @@ export function start(context: HostContext): Step {
     alwaysRecheck: true,
     isDone: async (signal) => hasProcess(await supervisor.state(signal)),
     run: async (signal) => {
-      if (!(await pathExists(join(layout.member, 'snap', 'db')))) {
+      if (!(await pathExists(databaseIn(layout.member)))) {
         throw new AgentError(
           'RESTORE_STEP_FAILED',
           `etcd was not started, because ${layout.member} has no database (snap/db)`,

@@ -3,12 +3,13 @@ import { closeSync, openSync, readSync, writeSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { databasePath, copyUnchanged } from '../../../../src/backup/take/copy-database.ts';
+import { copyUnchanged } from '../../../../src/backup/take/copy-database.ts';
 import { copyPinned } from '../../../../src/backup/take/pinned-copy.ts';
 import { saveSnapshot } from '../../../../src/backup/take/save-snapshot.ts';
 import { createBackup, type TakenResult } from '../../../../src/backup/take/take-snapshot.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
 import type { SnapshotStream } from '../../../../src/etcd/client/snapshot-stream.ts';
+import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { fillEtcd } from '../../../support/etcd/fill-etcd.ts';
@@ -99,7 +100,7 @@ test('the same writes tear a copy that nobody pins, and it is refused', async ()
   let round = 0;
 
   const copying = copyUnchanged(
-    { from: databasePath(member.dataDir), to },
+    { from: databaseOf(member.dataDir), to },
     {
       signal: NEVER,
       onBytes: (bytes) => {
@@ -173,7 +174,7 @@ test('a member that dies during the copy did not pin its state, and the copy is 
 
   const copying = copyPinned(
     stream,
-    { from: databasePath(member.dataDir), to: join(its.scratch, 'copy'), isReadNext: false },
+    { from: databaseOf(member.dataDir), to: join(its.scratch, 'copy'), isReadNext: false },
     {
       threadProgram: bundledThread,
       stallMs: 10_000,
@@ -235,7 +236,7 @@ test('a database that is damaged, or not there, is not published', async () => {
   await using member = await startEtcd();
   await using its = await backupOf(member, { isMemberRunning: () => Promise.resolve(false) });
   await member.stop();
-  const path = databasePath(member.dataDir);
+  const path = databaseOf(member.dataDir);
   const file = openSync(path, 'r+');
   for (const page of [0, 4096]) writeSync(file, 'broken', page + 20);
   closeSync(file);
@@ -255,7 +256,7 @@ test('a transaction that ends during each copy makes it torn, whoever wrote it',
   await using member = await startEtcd();
   await using directory = await temporaryDirectory();
   await member.stop();
-  const from = databasePath(member.dataDir);
+  const from = databaseOf(member.dataDir);
   // The older meta's transaction number, as the next transaction would change it first.
   const touch = (): void => {
     const file = openSync(from, 'r+');

@@ -1,7 +1,6 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { databasePath } from '../../../../src/backup/take/copy-database.ts';
 import { saveSnapshot } from '../../../../src/backup/take/save-snapshot.ts';
 import {
   createBackup,
@@ -9,6 +8,7 @@ import {
   type TakenResult,
 } from '../../../../src/backup/take/take-snapshot.ts';
 import type { KeyValueHash } from '../../../../src/etcd/client/maintenance.ts';
+import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
 import { damageBranch, sha256Of } from '../../../support/etcd/damage.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { fillEtcd } from '../../../support/etcd/fill-etcd.ts';
@@ -127,7 +127,7 @@ test('a copied database with one changed byte in a branch is refused right after
   await using its = await backupOf(member, { isMemberRunning: () => Promise.resolve(false) });
   await fillEtcd(its.etcd, 4);
   await member.stop();
-  const path = databasePath(member.dataDir);
+  const path = databaseOf(member.dataDir);
   expect(taken(await its.backup.copy({ trigger: 'manual' }, NEVER)).manifest).toMatchObject({
     method: 'offline-copy',
     grade: 'raw',

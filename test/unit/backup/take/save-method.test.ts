@@ -1,8 +1,8 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
-import { databasePath } from '../../../../src/backup/take/copy-database.ts';
 import { chooseSaveMethod } from '../../../../src/backup/take/save-method.ts';
+import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
 import { checkMethod } from '../../../../src/health/doctor/checks/snapshots.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
@@ -11,7 +11,7 @@ const LARGE = { dbSizeBytes: 1 << 30, isMemberRunning: () => Promise.resolve(tru
 test('the database file is copied if it belongs to the running member and is readable', async () => {
   await using directory = await temporaryDirectory();
   const dataDir = directory.path;
-  const path = databasePath(dataDir);
+  const path = databaseOf(dataDir);
   const unreadable = await chooseSaveMethod({ ...LARGE, dataDir });
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, '');
