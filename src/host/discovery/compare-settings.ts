@@ -62,7 +62,7 @@ function readableSettings(process: RunningFacts['process']): Partial<Settings> {
     isComplete || settings.sources[flag] !== 'default' ? ({ [key]: settings[key] } as Pick<Settings, K>) : {};
   const ofCluster = { ...readable('name', 'name'), ...readable('peerUrls', 'initial-advertise-peer-urls') };
   if (contained) return ofCluster;
-  const walDir = settings.walDir ?? (isComplete ? walDirIn(settings.dataDir ?? '') : undefined);
+  const walDir = settings.walDir ?? (isComplete ? walDirOf({ dataDir: settings.dataDir ?? '' }) : undefined);
   return {
     ...ofCluster,
     ...readable('dataDir', 'data-dir'),
@@ -70,10 +70,6 @@ function readableSettings(process: RunningFacts['process']): Partial<Settings> {
     ...readable('listenPeerUrls', 'listen-peer-urls'),
     ...(walDir === undefined ? {} : { walDir }),
   };
-}
-
-function walDirIn(dataDir: string): string {
-  return walDirOf({ dataDir });
 }
 
 function dataDirDifference(
@@ -93,8 +89,9 @@ function walDirDifference(
   settings: Partial<Settings>,
 ): string | undefined {
   if (usesWalDir === true) return undefined;
-  const expected = walDir ?? walDirIn(dataDir);
-  const isInside = settings.dataDir !== undefined && settings.walDir === walDirIn(settings.dataDir);
+  const expected = walDir ?? walDirOf({ dataDir });
+  const isInside =
+    settings.dataDir !== undefined && settings.walDir === walDirOf({ dataDir: settings.dataDir });
   const actual = isInside ? undefined : settings.walDir;
   if (settings.walDir !== undefined && settings.walDir !== expected)
     // The default WAL directory of another data directory is part of that difference.
