@@ -127,19 +127,20 @@ export function describeSupervisor({ kind, skipped, openFixture, restarts }: Pla
         expect(await fixture.etcdPids()).toEqual([]);
       });
 
-      test.skipIf(!restarts)('a killed etcd is restarted without a hold', async () => {
-        await using fixture = await openFixture();
-        const supervisor = await fixture.open();
-        await supervisor.start(NEVER);
-        const [killed] = await killEtcd(fixture);
+      if (restarts)
+        test('a killed etcd is restarted without a hold', async () => {
+          await using fixture = await openFixture();
+          const supervisor = await fixture.open();
+          await supervisor.start(NEVER);
+          const [killed] = await killEtcd(fixture);
 
-        await expect
-          .poll(async () => (await fixture.etcdPids()).filter((pid) => pid !== killed), PATIENT)
-          .toHaveLength(1);
-        await expectRunning(supervisor);
-        await supervisor.stop(NEVER);
-        expect(await fixture.etcdPids()).toEqual([]);
-      });
+          await expect
+            .poll(async () => (await fixture.etcdPids()).filter((pid) => pid !== killed), PATIENT)
+            .toHaveLength(1);
+          await expectRunning(supervisor);
+          await supervisor.stop(NEVER);
+          expect(await fixture.etcdPids()).toEqual([]);
+        });
 
       test('an etcd that exits right after its start is reported with its log lines, and the hold remains', async () => {
         await using fixture = await openFixture({ flags: ['--no-such-flag'], settleMs: 20_000 });

@@ -1,7 +1,6 @@
 import { copyFile, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { RUNS_ALL } from '../support/all-cases.ts';
 import { builtPackage } from './agent-on-host.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
@@ -54,7 +53,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGoesBack(onlyMemberOf(host));
   });
 
-  test.runIf(RUNS_ALL)('lets the agent write to data in another directory', async () => {
+  test('lets the agent write to data in another directory', async () => {
     await host.shell(`
       install -d -o etcd -g etcd -m 700 /data/etcd
       echo ETCD_DATA_DIR=/data/etcd > /etc/default/etcd
@@ -64,7 +63,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGoesBack({ ...onlyMemberOf(host), name: 'default', dataDir: '/data/etcd' });
   });
 
-  test.runIf(RUNS_ALL).each([
+  test.each([
     ['root', 'etcd.service'],
     ['keeper', 'kv-store.service'],
   ])('runs the agent as %s beside %s of the same user', async (user, unit) => {
@@ -80,7 +79,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGoesBack({ ...onlyMemberOf(host), name: 'etcd1', dataDir: '/data/etcd' }, user);
   });
 
-  test.runIf(RUNS_ALL)('gives a new host the settings and the known keys of a lost one', async () => {
+  test('gives a new host the settings and the known keys of a lost one', async () => {
     await host.run('systemctl', 'enable', '--now', 'etcd');
     await init('--yes', '--name', 'first');
     for (const options of [['--name=second'], ['--ca=a', '--cert=b', '--key=c']]) {
@@ -116,7 +115,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGreen();
   });
 
-  test.runIf(RUNS_ALL)('makes keys of the operator readable for the agent', async () => {
+  test('makes keys of the operator readable for the agent', async () => {
     await host.shell(`
       systemctl enable --now etcd
       mkdir -m 700 /etc/etcd-lifeboat/pki

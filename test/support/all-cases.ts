@@ -1,2 +1,2 @@
-/** Whether tests also run their long cases, as in `npm run test:matrix`. */
+/** Whether tests run more cases, as in `npm run test:matrix`. It never hides a whole test. */
 export const RUNS_ALL = process.env['LIFEBOAT_ALL_CASES'] !== undefined;

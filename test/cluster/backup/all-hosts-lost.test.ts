@@ -3,7 +3,6 @@ import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../../support/stores/s3-server.ts';
@@ -47,13 +46,9 @@ async function openBucket(): Promise<Store> {
 
 const noServer = whyNoS3Server();
 
-// The stores differ only in what the contract tests compare.
-test.runIf(noServer !== undefined || RUNS_ALL)(
-  'three wiped hosts get every key back from a copy in a mounted directory',
-  async () => {
-    await expectDataBackFrom(openDirectory);
-  },
-);
+test('three wiped hosts get every key back from a copy in a mounted directory', async () => {
+  await expectDataBackFrom(openDirectory);
+});
 
 test.skipIf(noServer !== undefined)(
   `three wiped hosts get every key back from a copy in a bucket${noServer === undefined ? '' : ` (${noServer})`}`,

@@ -131,7 +131,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     await expect.poll(() => readdir(incomingDirectory()), PATIENT).toHaveLength(isPublished ? 2 : 0);
   });
 
-  test.runIf(RUNS_ALL)('an upload that cannot continue leaves nothing after a day', async () => {
+  test('an upload that cannot continue leaves nothing after a day', async () => {
     await removeCopies();
     await killAt({ response: /^PUT \S+partNumber=2/ });
     expect(await readdir(incomingDirectory())).toHaveLength(2);
@@ -204,7 +204,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     });
   });
 
-  test.runIf(RUNS_ALL && process.getuid?.() === 0)(
+  test.runIf(process.getuid?.() === 0)(
     'a server with a full disk only delays the copy (only root can mount)',
     async () => {
       await removeCopies();

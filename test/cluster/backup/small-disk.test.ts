@@ -11,10 +11,10 @@ import { openHealthyScene, PATIENT, refused, save } from '../restore-scene.ts';
 const DISK_MIB = 420;
 const DATABASE_MIB = 20;
 const SNAPSHOTS = 8;
-/** Of the long test, which runs with LIFEBOAT_ALL_CASES. */
-const MINUTES = 10;
-/** Room for the five segments of the log that etcd keeps, and for less than `KEPT` snapshots. */
-const LONG_DISK_MIB = 1024;
+/** Each disk has room for the segments of the log that etcd keeps, and for less than `KEPT` snapshots. */
+const UNDER_LOAD = RUNS_ALL
+  ? { rounds: 300, pauseMs: 2000, cron: '*/10 * * * * *', diskMib: 1024 }
+  : { rounds: 40, pauseMs: 500, cron: '*/2 * * * * *', diskMib: 640 };
 const KEPT = 24;
 
 /** One file system for etcd and the snapshots, in a mount namespace of the agent. */
@@ -70,13 +70,13 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
-test.skipIf(process.getuid?.() !== 0 || !RUNS_ALL)(
-  'etcd serves for ten minutes on a small disk while a snapshot is taken every ten seconds (only with all cases, as root)',
+test.skipIf(process.getuid?.() !== 0)(
+  'etcd serves on a small disk while clients write and the schedule takes snapshots (only root can mount)',
   async () => {
-    const schedule = { cron: '*/10 * * * * *', jitterSeconds: 0 };
+    const schedule = { cron: UNDER_LOAD.cron, jitterSeconds: 0 };
     await using scene = await openHealthyScene({
       hosts: 1,
-      launcher: onSmallDisk(LONG_DISK_MIB),
+      launcher: onSmallDisk(UNDER_LOAD.diskMib),
       // By default, etcd removes no log within ten minutes, and fills any small disk alone.
       etcdFlags: ['--snapshot-count', '100'],
       overrides: ({ directory }) => ({
@@ -87,12 +87,11 @@ test.skipIf(process.getuid?.() !== 0 || !RUNS_ALL)(
     const host = lab.host(0);
     const etcd = connectEtcd({ endpoint: host.clientUrl, requestTimeoutMs: 30_000 });
     const { signal } = new AbortController();
-    const deadline = Date.now() + MINUTES * 60_000;
-    for (let round = 1; Date.now() < deadline; round += 1) {
+    for (let round = 1; round <= UNDER_LOAD.rounds; round += 1) {
       await putInTransactions({ endpoint: host.clientUrl }, 300, 10_000);
       const { revision } = await etcd.status(signal);
       if (round % 10 === 0) await etcd.compact({ revision }, signal);
-      await sleep(2000);
+      await sleep(UNDER_LOAD.pauseMs);
     }
 
     etcd.close();
@@ -104,5 +103,5 @@ test.skipIf(process.getuid?.() !== 0 || !RUNS_ALL)(
     expect((await lab.ask(host, 'snapshot.list', {})).snapshots.length).toBeLessThanOrEqual(KEPT);
     await lab.ctl(host, 'put', 'etcd', 'still serves');
   },
-  (MINUTES + 3) * 60_000,
+  UNDER_LOAD.rounds * 2 * UNDER_LOAD.pauseMs + 180_000,
 );

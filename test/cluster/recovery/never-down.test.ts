@@ -170,7 +170,7 @@ describe('three running members never end up stopped', () => {
   });
 });
 
-test.runIf(RUNS_ALL)('members with a WAL directory that the agents do not know keep running', async () => {
+test('members with a WAL directory that the agents do not know keep running', async () => {
   await using scene = await openScriptedScene({ separateWalDir: true });
   const [h1] = threeOf(scene);
   for (const key of KEYS) await scene.lab.ctl(h1, 'put', key, 'value');

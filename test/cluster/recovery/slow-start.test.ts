@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { workOf } from '../../../src/host/procfs/process-work.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import {
   contentsOf,
@@ -16,27 +15,24 @@ import {
 
 const TIMEOUT_MS = 6000;
 
-test.skipIf(!RUNS_ALL)(
-  'a restore waits for an etcd that loads its data for longer than the timeout of the gate',
-  async () => {
-    await using scene = await openHealthyScene({
-      hosts: 1,
-      etcdProgram: etcdThatMayFail,
-      overrides: () => ({ restore: { gateTimeoutSeconds: TIMEOUT_MS / 1000 } }),
-    });
-    const host = scene.lab.host(0);
-    await putKeys(host, 100);
-    const held = await contentsOf(scene, host);
-    await save(scene, host);
-    const made = await plan(scene, host, '--discard-current');
-    await flags.loadsNewData(host).set();
-    const ended = runInBackground(scene, host, made);
-    await untilPhase(scene, host, made, 'verifying');
-    const { pid = 0 } = (await scene.lab.ask(host, 'status', {})).etcd;
-    await expect.poll(async () => (await workOf(pid))?.cpuMs, PATIENT).toBeGreaterThan(1.5 * TIMEOUT_MS);
-    await flags.loadsNewData(host).clear();
+test('a restore waits for an etcd that loads its data for longer than the timeout of the gate', async () => {
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    etcdProgram: etcdThatMayFail,
+    overrides: () => ({ restore: { gateTimeoutSeconds: TIMEOUT_MS / 1000 } }),
+  });
+  const host = scene.lab.host(0);
+  await putKeys(host, 100);
+  const held = await contentsOf(scene, host);
+  await save(scene, host);
+  const made = await plan(scene, host, '--discard-current');
+  await flags.loadsNewData(host).set();
+  const ended = runInBackground(scene, host, made);
+  await untilPhase(scene, host, made, 'verifying');
+  const { pid = 0 } = (await scene.lab.ask(host, 'status', {})).etcd;
+  await expect.poll(async () => (await workOf(pid))?.cpuMs, PATIENT).toBeGreaterThan(1.5 * TIMEOUT_MS);
+  await flags.loadsNewData(host).clear();
 
-    expect((await ended).view).toMatchObject({ phase: 'finished' });
-    await expectContentsEverywhere(scene, held);
-  },
-);
+  expect((await ended).view).toMatchObject({ phase: 'finished' });
+  await expectContentsEverywhere(scene, held);
+});

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { chmod, mkdir, open, writeFile } from 'node:fs/promises';
+import { mkdir, open, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -47,10 +47,9 @@ test.skipIf(!isRoot)(
   },
 );
 
-test.skipIf(isRoot)('a forbidden path is named (root may write everywhere)', async () => {
-  await using directory = await temporaryDirectory();
-  await chmod(directory.path, 0o500);
-  const path = join(directory.path, 'file');
+test('a forbidden path is named', async () => {
+  // Even root cannot create a file here.
+  const path = '/sys/lifeboat-test';
   expect(await failureOf(writeFile(path, ''))).toMatchObject({ code: 'PATH_FORBIDDEN', details: { path } });
 });
 

@@ -11,6 +11,7 @@ import { findLastChange } from '../../../../src/etcd/mvcc/find-last-change.ts';
 import { rangeOfPrefix } from '../../../../src/etcd/mvcc/key-range.ts';
 import { readChange } from '../../../../src/etcd/mvcc/keyspace-entries.ts';
 import { liveKeys, type LiveKeysOptions } from '../../../../src/etcd/mvcc/live-keys.ts';
+import { isBuilt, pinnedReleases, programsOf } from '../../../../tools/programs/etcd-releases.ts';
 import { findEtcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import { etcdGateway, type AnsweredKey, type KeyChange } from '../../../support/etcd/etcd-gateway.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
@@ -191,7 +192,9 @@ test('an aborted read leaves no scratch file', async () => {
   expect(await readdir(scratch.path)).toEqual([]);
 });
 
-const etcdutl = findEtcdBinary('etcdutl');
+/** etcd 3.4 has no etcdutl. That of the next release reads its files. */
+const [built] = pinnedReleases().filter(isBuilt);
+const etcdutl = findEtcdBinary('etcdutl') ?? (built && join(programsOf(built), 'etcdutl'));
 
 test.skipIf(etcdutl === undefined)(
   'a revision that a restore tool raised changes no key (needs etcdutl)',

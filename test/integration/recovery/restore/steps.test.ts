@@ -63,16 +63,17 @@ describe.each([
     expect(await stateOf(context)).toEqual({ running: true, heldBy: undefined });
   });
 
-  test.runIf(separateWal)('a file in the WAL directory that is not from etcd stays there', async () => {
-    await using directory = await temporaryDirectory();
-    const context = await stepHost({ root: directory.path, found: 'running', separateWal });
-    await using _etcd = context.supervisor;
-    const notes = join(directory.path, 'wal', 'README.txt');
-    await writeFile(notes, 'disk of etcd');
-    await stageByHand(context);
-    await runPhases(context, [...FORWARD, 'finishing']);
-    expect(await readFile(notes, 'utf8')).toBe('disk of etcd');
-  });
+  if (separateWal)
+    test('a file in the WAL directory that is not from etcd stays there', async () => {
+      await using directory = await temporaryDirectory();
+      const context = await stepHost({ root: directory.path, found: 'running', separateWal });
+      await using _etcd = context.supervisor;
+      const notes = join(directory.path, 'wal', 'README.txt');
+      await writeFile(notes, 'disk of etcd');
+      await stageByHand(context);
+      await runPhases(context, [...FORWARD, 'finishing']);
+      expect(await readFile(notes, 'utf8')).toBe('disk of etcd');
+    });
 
   test.each(FOUND)('an abort leaves a host found %s as it was', async (found) => {
     await using directory = await temporaryDirectory();
