@@ -1,9 +1,12 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { fileReporter } from './tools/test-run/file-reporter.ts';
 
 const CORES = availableParallelism();
 /** As in the systemd units. Node reads it when a process starts. */
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
+/** The AWS SDK must not look for credentials at the metadata address of the machine. */
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 /** Runs the program under test, as `npm run build` makes it: whoever runs one project finds it as new as its sources. */
 const PREPARED = 'test/support/prepare-once.ts';
 /** Of `expect.poll`: how long a busy machine may need for what comes by itself. */
@@ -34,7 +37,7 @@ const REPORT = process.env['VITEST_JSON_REPORT'];
  */
 export default defineConfig({
   test: {
-    reporters: REPORT === undefined ? ['default'] : ['default', ['json', { outputFile: REPORT }]],
+    reporters: REPORT === undefined ? ['default'] : ['default', fileReporter(REPORT)],
     projects: [
       {
         test: {

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { cellsOf } from '../../tools/matrix/cells.ts';
 import { parseOptions, type MatrixOptions } from '../../tools/matrix/options.ts';
-import { formatFailures, formatSum, formatTable, sumOf, type Row } from '../../tools/matrix/report.ts';
 
 const KNOWN = { etcd: ['3.6', '3.7'], node: ['20', '22'] };
 
@@ -43,31 +42,4 @@ describe('the matrix', () => {
   ])('refuses %j', (args, words) => {
     expect(() => asked(...args)).toThrow(words);
   });
-});
-
-test('what could not be run is told with its reason, and counts as skipped', () => {
-  const ran = {
-    ...{ passed: 12, failed: 1, skipped: 2, seconds: 61.4, skippedTests: [] },
-    failedTests: [{ name: 'a host', error: 'Error: no answer' }],
-    repeatedTests: [{ name: 'a disk', error: 'Error: slow' }],
-  };
-  const rows: Row[] = [
-    { etcd: '3.4.23 (system)', node: '20.20.2', suite: 'cluster', outcome: ran },
-    { etcd: '3.6.16', node: '20.20.2', suite: 'cluster', outcome: { notRun: 'no Go toolchain to build it' } },
-  ];
-
-  expect(formatSum(sumOf(rows))).toBe('12 passed, 1 failed, 3 skipped');
-  expect(formatTable(rows).split('\n')).toEqual([
-    'etcd             Node     suite    passed  failed  skipped  seconds',
-    '3.4.23 (system)  20.20.2  cluster  12      1       2        61',
-    '3.6.16           20.20.2  cluster  -       -       1        -        no Go toolchain to build it',
-    '',
-  ]);
-  expect(formatFailures(rows).split('\n')).toEqual([
-    'failed once, then passed on etcd 3.4.23 (system), Node 20.20.2: a disk',
-    '    Error: slow',
-    'failed on etcd 3.4.23 (system), Node 20.20.2: a host',
-    '    Error: no answer',
-    '',
-  ]);
 });

@@ -1,51 +1,34 @@
 import { execa } from 'execa';
-import { builtEtcd, provideS3Server, systemEtcd } from '../programs/provide-etcd.ts';
-import { formatFailures, formatSum, formatTable, sumOf, type Row } from '../matrix/report.ts';
-import { readReport, runTests, type TestRun } from '../matrix/run-tests.ts';
+import { messageOf } from '../../src/base/agent-error.ts';
+import { builtEtcd, provideS3Server, systemEtcd, whyNotBuildable } from '../programs/provide-etcd.ts';
+import {
+  filesOf,
+  formatFailures,
+  formatSlowest,
+  formatSum,
+  formatTable,
+  sumOf,
+  type Row,
+} from '../test-run/report.ts';
+import { readReport, runTests, type TestRun } from '../test-run/run-tests.ts';
+import { filesThatRan, findProblems, skipsOf } from './find-problems.ts';
 
-// `npm run gate -- REPORT STATUS`: .ci/run calls it when the machine has everything. Checks the code, then runs all tests
-// on the system's etcd, the scenes and the tests of file formats on 3.6 too, and a restore on each other release.
-// REPORT and STATUS: the JSON report and the exit status of `npm test`, which ran before.
-
-/** `npm test` ran the unit tests. It skipped some contract tests, because programs such as systemd were missing. */
-const SUITES = ['contract', 'integration', 'cluster'];
-const NEWEST_IN_USE = '3.6';
-const OTHERS = ['3.5', '3.7'];
-/** Every test that starts etcd imports this file, directly or through others. */
-const ETCD_AT_HAND = 'test/support/etcd/etcd-binaries.ts';
-const RESTORES = ['test/scenes/lost-quorum.test.ts'];
+// `npm run gate -- REPORT STATUS SECONDS`: .ci/run calls it after it has installed the packages. It
+// checks the code and runs every test file. The arguments are the report, the exit status and the
+// duration of `npm test`, which ran before.
 
 /** They read and write the files of etcd, whose content depends on its release. */
-const FORMATS = ['test/integration/restored-member', 'test/integration/member-data'];
+const FORMATS = ['test/integration/etcd/data-directory', 'test/integration/health/member-data'];
+const RESTORE = 'test/scenes/lost-quorum.test.ts';
 
-/** They take minutes. `npm run test:matrix` and `npm run test:hosts` run them. */
-const LONG_CLUSTER_TESTS = `
-  agent clock cluster-status copies dead-members doctor hanging-snapshots hooks joining login
-  mixed-cluster monitoring mounts never-down offline-lineage offsite-faults peer-copies proposals
-  rejoin release reload revision-bump rival-clusters shapes small-disk takeover test-restores undo
-  web-page wiped-hosts wrong-settings
-`;
-const LONG_TESTS = [
-  ...LONG_CLUSTER_TESTS.trim()
-    .split(/\s+/)
-    .map((name) => `cluster/${name}`),
-  'hosts/first-backup',
-  'hosts/init',
-  'hosts/unit-hold',
-  'hosts/unit-rights',
-  'hosts/wrong-unit',
-  'integration/backup/hanging-share',
-  'integration/mvcc/mutations',
-  'integration/offsite/copies',
-  'integration/offsite/keep-copy-new',
-  'integration/offsite/prune-copies',
-  'integration/offsite/prune-killed',
-  'integration/restore/undo-steps',
-  'integration/sealing/sealed-file',
-].flatMap((name) => ['--exclude', `test/${name}.test.ts`]);
+/** What also runs on releases other than the system's. Most clusters use 3.6. */
+const ON_OTHER_RELEASES = [
+  { minor: '3.6', suite: 'scenes, file formats', files: ['test/scenes', ...FORMATS] },
+  { minor: '3.5', suite: 'restore', files: [RESTORE] },
+  { minor: '3.7', suite: 'restore', files: [RESTORE] },
+];
 
 const started = performance.now();
-const skippedTests = new Set<string>();
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -71,93 +54,97 @@ async function npmRun(...args: string[]): Promise<void> {
   await execa('npm', ['run', '--silent', ...args], { stdin: 'ignore', stdout: 'inherit', stderr: 'inherit' });
 }
 
+/** Like `Promise.all`, but waits for all work, so that no process outlives a failed gate. */
+async function together<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(work);
+  return await Promise.all(work);
+}
+
+async function checkAndBuild(): Promise<void> {
+  const problem = await whyNotBuildable();
+  if (problem !== undefined) throw new Error(`The gate cannot run all tests: ${problem}`);
+  const build = async (): Promise<void> => {
+    await stage('build', () => npmRun('build'));
+    await stage('etcd', () => npmRun('etcd:build'));
+    await stage('S3 server', provideS3Server);
+  };
+  await together([stage('checks of the code', () => npmRun('check:code')), build()]);
+}
+
 async function runRow(etcd: string, suite: string, run: TestRun): Promise<Row> {
-  // Two rows share two cores, and a test can then exceed its time limit. The report names repeated tests.
   const outcome = await stage(`etcd ${etcd}: ${suite}`, () => runTests({ ...run, repeatsFailed: true }));
-  for (const name of outcome.skippedTests) skippedTests.add(name);
   return { etcd, node: process.versions.node, suite, outcome };
 }
 
-async function onBuilt(minor: string, suite: string, run: TestRun): Promise<Row> {
+async function runOnOtherRelease({ minor, suite, files }: (typeof ON_OTHER_RELEASES)[number]): Promise<Row> {
   const etcd = await builtEtcd(minor);
-  if (!('missing' in etcd))
-    return await runRow(etcd.version, suite, { ...run, etcdDirectory: etcd.directory });
-  say(`skipped: ${suite} on etcd ${etcd.version}: ${etcd.missing}`);
-  return { etcd: etcd.version, node: process.versions.node, suite, outcome: { notRun: etcd.missing } };
+  if ('missing' in etcd) throw new Error(`etcd ${etcd.version} is missing: ${etcd.missing}`);
+  return await runRow(etcd.version, suite, { args: files, etcdDirectory: etcd.directory });
 }
 
-/** Two rows of stages at once: what meets processes waits more than it computes. */
-async function runAllTests(): Promise<Row[]> {
+/**
+ * Runs all that `npm test` did not. The tests on hosts run one at a time and mostly wait for systemd,
+ * so they run beside the others.
+ *
+ * @param incomplete - The files in which `npm test` skipped a test, because a program was missing.
+ */
+async function runOtherTests(incomplete: readonly string[]): Promise<Row[]> {
   const { version } = await systemEtcd();
-  const ends = await Promise.allSettled([runSuites(version), runBesideSuites(version)]);
-  return ends.flatMap((end) => {
-    if (end.status === 'rejected') throw end.reason;
-    return end.value;
-  });
-}
-
-async function runSuites(version: string): Promise<Row[]> {
-  const everything = { args: ['run', ...projects(SUITES), ...LONG_TESTS] };
-  return [
-    await runRow(version, SUITES.join(', '), everything),
-    await onBuilt(NEWEST_IN_USE, 'scenes', meetingEtcd('scenes')),
-    await onBuilt(NEWEST_IN_USE, 'file formats', { args: ['run', ...FORMATS, ...projects(['integration'])] }),
-  ];
-}
-
-async function runBesideSuites(version: string): Promise<Row[]> {
-  const isBesideAnother = true;
-  // The first makes the packages that the second installs.
-  const rows = [
-    await runRow(version, 'package', { args: ['run', ...projects(['package'])], isBesideAnother }),
-    await runRow(version, 'hosts', { args: ['run', ...projects(['hosts']), ...LONG_TESTS], isBesideAnother }),
-  ];
-  const restores = { args: ['run', ...RESTORES], isBesideAnother };
-  for (const minor of OTHERS) rows.push(await onBuilt(minor, 'restore', restores));
-  return rows;
-}
-
-function meetingEtcd(project: string): TestRun {
-  return { args: ['related', ETCD_AT_HAND, ...projects([project])] };
-}
-
-function projects(names: readonly string[]): string[] {
-  return names.flatMap((name) => ['--project', name]);
-}
-
-/** Two things at once, which is what the smallest machine has cores for. */
-async function checkAndBuild(): Promise<void> {
-  const made = async (): Promise<void> => {
-    await stage('build', () => npmRun('build'));
-    await stage('etcd', () => Promise.all([NEWEST_IN_USE, ...OTHERS].map(builtEtcd)));
-    await stage('S3 server', provideS3Server);
+  const project = (name: string, isBesideAnother = false): Promise<Row> =>
+    runRow(version, name, { args: ['--project', name], isBesideAnother });
+  const onLoopback = async (): Promise<Row[]> => {
+    const rows = [await project('cluster'), await project('integration')];
+    if (incomplete.length > 0) rows.push(await runRow(version, 'skipped by npm test', { args: incomplete }));
+    for (const release of ON_OTHER_RELEASES) rows.push(await runOnOtherRelease(release));
+    return rows;
   };
-  const ends = await Promise.allSettled([stage('checks of the code', () => npmRun('check:code')), made()]);
-  for (const end of ends) if (end.status === 'rejected') throw end.reason;
+  // The first makes the packages that the second installs.
+  const onHosts = async (): Promise<Row[]> => [await project('package', true), await project('hosts', true)];
+  return (await together([onLoopback(), onHosts()])).flat();
 }
 
-/** The row of `npm test`, which ran on a machine without etcd and without any of our files. */
-async function firstRun([report = '', status = '1']: readonly string[]): Promise<Row> {
-  const outcome = { ...(await readReport(report, Number(status))), seconds: 0 };
-  return { etcd: 'Debian', node: process.versions.node, suite: 'npm test', outcome };
+/** Returns the row of `npm test` without its skipped tests, and the files that must run again for them. */
+async function readFirstRun([report = '', status = '1', seconds = '0']: readonly string[]): Promise<{
+  row: Row;
+  incomplete: string[];
+}> {
+  const { files, ...rest } = await readReport(report, Number(status));
+  const outcome = {
+    ...rest,
+    seconds: Number(seconds),
+    files: files.map((file) => ({ ...file, skipped: [] })),
+  };
+  return {
+    row: { etcd: '(Debian)', node: process.versions.node, suite: 'npm test', outcome },
+    incomplete: files.filter(({ skipped }) => skipped.length > 0).map(({ path }) => path),
+  };
 }
 
 async function main(): Promise<void> {
-  const first = await firstRun(process.argv.slice(2));
+  const first = await readFirstRun(process.argv.slice(2));
   await checkAndBuild();
-  const rows = [first, ...(await runAllTests())];
-  for (const name of skippedTests) say(`skipped: ${name}`);
+  const rows = [first.row, ...(await runOtherTests(first.incomplete))];
+  const { stdout: testFiles } = await execa('git', ['ls-files', '*.test.ts'], { lines: true });
+  const problems = findProblems(rows, testFiles);
+
+  say(`\n${formatSlowest(rows)}\n${formatTable(rows)}`);
+  say(`${filesThatRan(rows).size} of ${testFiles.length} test files ran.`);
+  for (const { name, reason } of skipsOf(rows))
+    if (reason !== undefined) say(`skipped: ${name}\n    ${reason}`);
+  say(`${rows.flatMap(filesOf).flatMap(({ repeated }) => repeated).length} tests were repeated.`);
+  process.stdout.write(formatFailures(rows));
+  for (const problem of problems) say(`failed: ${problem}`);
+  say(`Without npm test and the installation, the gate took ${secondsSince(started)} s.`);
   const sum = sumOf(rows);
-  say(
-    `\n${formatTable(rows)}\n${formatFailures(rows)}All of it took ${secondsSince(started)} s.\n${formatSum(sum)}`,
-  );
-  if (sum.failed > 0 || sum.passed === 0) process.exitCode = 1;
+  const failed = sum.failed + problems.length;
+  say(formatSum({ ...sum, failed }));
+  if (failed > 0) process.exitCode = 1;
 }
 
 try {
   await main();
 } catch (error) {
-  say(error instanceof Error ? error.message : String(error));
+  say(messageOf(error));
   say(formatSum({ passed: 0, failed: 1, skipped: 0 }));
   process.exitCode = 1;
 }

@@ -4,8 +4,15 @@ import { NODE_RELEASES, provideNode } from './node-releases.ts';
 import { parseOptions, USAGE } from './options.ts';
 import { installSeaweedfs } from '../../test/support/stores/seaweedfs.ts';
 import { builtEtcd, provideS3Server, systemEtcd, type ProvidedEtcd } from '../programs/provide-etcd.ts';
-import { formatFailures, formatSum, formatTable, sumOf, type Row } from './report.ts';
-import { runTests } from './run-tests.ts';
+import {
+  formatFailures,
+  formatSlowest,
+  formatSum,
+  formatTable,
+  sumOf,
+  type Row,
+} from '../test-run/report.ts';
+import { runTests } from '../test-run/run-tests.ts';
 
 // `npm run test:matrix`: every suite on every etcd and every Node that is pinned. `prepare.mjs` ran before.
 
@@ -55,7 +62,9 @@ async function main(args: readonly string[]): Promise<void> {
     rows.push(await runCell(cell, etcd));
   }
   const sum = sumOf(rows);
-  process.stdout.write(`\n${formatTable(rows)}\n${formatFailures(rows)}${formatSum(sum)}\n`);
+  process.stdout.write(
+    `\n${formatSlowest(rows)}\n${formatTable(rows)}\n${formatFailures(rows)}${formatSum(sum)}\n`,
+  );
   if (sum.failed > 0 || sum.passed === 0) process.exitCode = 1;
 }
 

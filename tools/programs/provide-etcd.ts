@@ -1,6 +1,7 @@
 import { execa } from 'execa';
 import { etcdBinary } from '../../test/support/etcd/etcd-binaries.ts';
-import { isBuilt, pinnedReleases, programsOf } from './etcd-releases.ts';
+import { cacheRoot, isBuilt, pinnedReleases, programsOf } from './etcd-releases.ts';
+import { isS3ServerBuilt, pinnedS3Server } from './s3-server-release.ts';
 
 /** An etcd to test with, or why there is none. */
 export type ProvidedEtcd =
@@ -38,6 +39,17 @@ export async function provideS3Server(): Promise<void> {
       stdout: 'inherit',
       stderr: 'inherit',
     });
+}
+
+/** Returns why etcd or the S3 server can be neither taken from the cache nor built. */
+export async function whyNotBuildable(): Promise<string | undefined> {
+  const server = pinnedS3Server();
+  const missing = [
+    ...pinnedReleases().flatMap((release) => (isBuilt(release) ? [] : [`etcd ${release.version}`])),
+    ...(isS3ServerBuilt(server) ? [] : [`the S3 server versitygw ${server.version}`]),
+  ];
+  if (missing.length === 0 || (await hasGo())) return undefined;
+  return `there is no \`go\` in PATH, and ${cacheRoot()} lacks ${missing.join(', ')}. Install Go 1.26 or newer.`;
 }
 
 async function hasGo(): Promise<boolean> {
