@@ -9,6 +9,20 @@ export function certificatesIn(text: string): [X509Certificate, ...X509Certifica
   return [first, ...others];
 }
 
+/** Returns the earliest expiry, because a chain needs all of its certificates. */
+export function chainExpiryMs(chain: readonly X509Certificate[]): number {
+  return Math.min(...chain.map(expiryMs));
+}
+
+/** Returns the latest expiry, because old CAs can remain in the list. */
+export function caExpiryMs(cas: readonly X509Certificate[]): number {
+  return Math.max(...cas.map(expiryMs));
+}
+
+function expiryMs({ validTo }: X509Certificate): number {
+  return Date.parse(validTo);
+}
+
 /** Whether a chain of signatures leads from the certificate to the CA. Uses each intermediate certificate at most once. */
 export function leadsTo(
   certificate: X509Certificate,

@@ -1,3 +1,4 @@
+import { freshnessOf } from '../../backup/catalog/dates.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatDuration } from '../../base/units.ts';
 import type { AgentStatus, Check } from '../../formats/control.ts';
@@ -79,12 +80,15 @@ function snapshotFreshness({ status, nowMs, staleAfterSeconds }: ReadinessFacts)
     throw new Error(
       'all verified snapshots are copied or imported files, so the age of their data is unknown',
     );
-  const ageMs = Math.max(0, nowMs - Date.parse(newestVerifiedAt));
+  const staleAfterMs = staleAfterSeconds * 1000;
+  const { state, ageMs } = freshnessOf(
+    { takenAt: newestVerifiedAt, revision: newestVerified.revision },
+    { nowMs, staleAfterMs, memberRevision: status.etcd.revision },
+  );
   const found = `the newest verified snapshot is ${formatDuration(ageMs)} old`;
-  if (ageMs <= staleAfterSeconds * 1000) return found;
-  // Scheduled snapshots are skipped while nothing changes.
-  if (status.etcd.revision === newestVerified.revision) return `${found}; nothing was written since`;
-  throw new Error(`${found}, expected at most ${formatDuration(staleAfterSeconds * 1000)}`);
+  if (state === 'fresh') return found;
+  if (state === 'unchanged') return `${found}; nothing was written since`;
+  throw new Error(`${found}, expected at most ${formatDuration(staleAfterMs)}`);
 }
 
 function problemOf({ path, expiresAtMs, problem }: CertificateExpiry, nowMs: number): string | undefined {

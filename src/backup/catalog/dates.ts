@@ -20,6 +20,24 @@ export function undatedKind({
   return kind === 'streamed' || method === 'pinned-copy' ? undefined : kind;
 }
 
+/**
+ * Decides whether the newest snapshot is too old. An `unchanged` one is old but has all data:
+ * the schedule skips its snapshots while nothing is written.
+ */
+export function freshnessOf(
+  newest: { readonly takenAt: string; readonly revision: number },
+  now: {
+    readonly nowMs: number;
+    readonly staleAfterMs: number | undefined;
+    readonly memberRevision: number | undefined;
+  },
+): { readonly state: 'fresh' | 'unchanged' | 'stale'; readonly ageMs: number } {
+  const { nowMs, staleAfterMs = Infinity, memberRevision } = now;
+  const ageMs = Math.max(0, nowMs - Date.parse(newest.takenAt));
+  if (ageMs <= staleAfterMs) return { state: 'fresh', ageMs };
+  return { state: newest.revision === memberRevision ? 'unchanged' : 'stale', ageMs };
+}
+
 /** The message for snapshots with a date in the future. */
 export function futureDatesText(count: number, example: string): string {
   return count === 1

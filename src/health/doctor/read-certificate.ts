@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
-import { certificatesIn, leadsTo } from '../../mesh/certificate-chain.ts';
+import { caExpiryMs, certificatesIn, chainExpiryMs, leadsTo } from '../../mesh/certificate-chain.ts';
 import { hasDnsName } from '../../mesh/peer-certificate.ts';
 import type { CertificateFacts } from './checks/certificate.ts';
 
@@ -53,16 +53,12 @@ function factsOf({ cas, chain, leaf, key }: Material, name: string | undefined) 
   const uses = leaf.keyUsage as readonly string[] | undefined;
   return {
     validFromMs: Date.parse(leaf.validFrom),
-    validToMs: Math.min(...chain.map(endOf)),
-    ...(roots.length === 0 ? {} : { caValidToMs: Math.max(...roots.map(endOf)) }),
+    validToMs: chainExpiryMs(chain),
+    ...(roots.length === 0 ? {} : { caValidToMs: caExpiryMs(roots) }),
     keyFits: leaf.checkPrivateKey(key),
     ...(leaf.subjectAltName === undefined ? {} : { names: leaf.subjectAltName }),
     isNamed: name === undefined || hasDnsName(leaf, name),
     ...(uses === undefined ? {} : { uses }),
     chains: roots.length > 0,
   };
-}
-
-function endOf({ validTo }: X509Certificate): number {
-  return Date.parse(validTo);
 }

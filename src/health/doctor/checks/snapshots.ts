@@ -1,5 +1,6 @@
 import { damagedSnapshotsText } from '../../../backup/catalog/damaged-snapshots.ts';
 import {
+  freshnessOf,
   FUTURE_DATES_HINT,
   futureDatesText,
   isInFuture,
@@ -63,10 +64,10 @@ function checkAge({ snapshots, staleAfterMs, memberRevision, nowMs }: FreshnessF
         : 'all verified snapshots are copied or imported files, so the age of their data is unknown';
     return staleAfterMs === undefined ? warn(id, found, hint) : fail(id, found, hint);
   }
-  const ageMs = Math.max(0, nowMs - Date.parse(newest.takenAt));
+  const { state, ageMs } = freshnessOf(newest, { nowMs, staleAfterMs, memberRevision });
   const found = `the newest verified snapshot, ${newest.id}, is ${formatDuration(ageMs)} old`;
-  if (staleAfterMs === undefined || ageMs <= staleAfterMs) return ok(id, found);
-  if (newest.revision === memberRevision) return ok(id, `${found}; nothing was written since`);
+  if (staleAfterMs === undefined || state === 'fresh') return ok(id, found);
+  if (state === 'unchanged') return ok(id, `${found}; nothing was written since`);
   return fail(
     id,
     `${found}. With this schedule, it should be at most ${formatDuration(staleAfterMs)} old`,
