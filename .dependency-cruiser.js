@@ -71,7 +71,7 @@ const PURE = {
   ],
   'host/audit': ['audit-tally'],
   'backup/offsite': ['choose-copy', 'copy-names', 'upload-time'],
-  'recovery/rejoin': ['assess-etcd', 'decide-join', 'remaining-quorum'],
+  'recovery/rejoin': ['assess-etcd', 'decide-join'],
   'recovery/release': ['decide-release'],
   'recovery/keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],
   'host/discovery': [

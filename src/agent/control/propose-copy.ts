@@ -2,15 +2,13 @@ import { isVerified } from '../../backup/catalog/grade.ts';
 import { isTrusted, listCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { RestorePlan } from '../../formats/restore-plan.ts';
+import { fetchProposal, recommendCopy, type NewestCopy } from '../../health/assessment/recommend-copy.ts';
 import { proposalText } from '../../recovery/restore/plan-operation.ts';
 import type { Offsite } from '../agent-parts.ts';
 
 /** A store that does not respond must not hold up a restore. */
 const LOOK_TIMEOUT_MS = 10_000;
-
-type Found = { readonly newest: SnapshotManifest | undefined } | { readonly problem: string };
 
 /**
  * Makes a restore plan, and looks for newer data outside of the hosts meanwhile. Adds the command that fetches it to
@@ -26,20 +24,20 @@ export async function withNewerCopy(
   if (offsite === undefined) return await makePlan();
   const looking = findNewest(offsite.context, signal);
   try {
-    return addTo(await makePlan(), await looking);
+    return recommendCopy(await makePlan(), await looking);
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     if (code !== 'NO_SNAPSHOT') throw cause;
     const found = await looking;
     if ('problem' in found || found.newest === undefined) throw cause;
     const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
-    const proposals = [...others, proposalText(fetchOf(found.newest))];
+    const proposals = [...others, proposalText(fetchProposal(found.newest))];
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }
 
 /** Returns the trusted copy with the highest revision. After the loss of all hosts, its cluster is not the present one. */
-async function findNewest(context: OffsiteContext, signal: AbortSignal): Promise<Found> {
+async function findNewest(context: OffsiteContext, signal: AbortSignal): Promise<NewestCopy> {
   try {
     const limited = AbortSignal.any([signal, AbortSignal.timeout(LOOK_TIMEOUT_MS)]);
     const usable = (await listCopies(context, limited)).copies.filter(
@@ -51,28 +49,4 @@ async function findNewest(context: OffsiteContext, signal: AbortSignal): Promise
     const { code, message } = asAgentError(error);
     return { problem: `${code}: ${message}` };
   }
-}
-
-function addTo(plan: RestorePlan, found: Found): RestorePlan {
-  const { decided, measured, hash } = plan;
-  if ('problem' in found) {
-    const warning = `The copies outside of the hosts could not be listed. One of them can be newer than this snapshot. ${found.problem}`;
-    return { ...plan, measured: { ...measured, warnings: [...measured.warnings, warning] } };
-  }
-  const { newest } = found;
-  if (newest === undefined || newest.revision <= decided.snapshot.revision) return plan;
-  const { proposals = [] } = measured;
-  const isThisPlan = ({ command }: Proposal): boolean => command?.includes(hash) === true;
-  const gentler = proposals.filter((proposal) => !isThisPlan(proposal));
-  const ordered = [...gentler, fetchOf(newest), ...proposals.filter(isThisPlan)];
-  return { ...plan, measured: { ...measured, proposals: ordered } };
-}
-
-function fetchOf({ id, revision, takenAt }: SnapshotManifest): Proposal {
-  return {
-    ...{ action: 'restore', hosts: [] },
-    what: `fetch the copy ${id} from outside of the hosts (revision ${revision}, taken at ${takenAt}), and plan again`,
-    loss: `the writes after revision ${revision}`,
-    command: `lifeboat snapshot fetch ${id} --identity-file PATH`,
-  };
 }

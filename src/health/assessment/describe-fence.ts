@@ -1,3 +1,4 @@
+import { majorityOf } from '../../base/majority.ts';
 import type { FenceStatus } from '../../formats/control.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinRecord } from '../../formats/membership.ts';
@@ -17,6 +18,11 @@ export interface FenceView {
   readonly quorum?: Exclude<MemberQuorum, 'no'>;
   /** Set if the member would be superseded, but no majority of the hosts confirms the restore. */
   readonly isOnlyReported?: true;
+}
+
+/** Whether enough hosts confirm a restore to fence a member. One host alone must not stop etcd elsewhere. */
+export function isRestoreConfirmed(confirmations: number, peerCount: number): boolean {
+  return confirmations >= majorityOf(peerCount + 1);
 }
 
 /** The fence status for `lifeboat status`. `undefined` if the member is current. */

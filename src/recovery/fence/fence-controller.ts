@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { Generation, MemberIdentity } from '../../formats/generation.ts';
 import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
-import type { FenceView } from '../../health/assessment/describe-fence.ts';
+import { isRestoreConfirmed, type FenceView } from '../../health/assessment/describe-fence.ts';
 import type { MemberQuorum } from '../../health/assessment/member-quorum.ts';
 import {
   clustersSince,
@@ -91,7 +91,7 @@ export class FenceController {
       this.#view = { ...this.#view, quorum };
       return;
     }
-    if (fenced === undefined && 2 * confirmations <= this.#options.peerCount + 1) {
+    if (fenced === undefined && !isRestoreConfirmed(confirmations, this.#options.peerCount)) {
       this.#view = { ...this.#view, isOnlyReported: true };
       return;
     }

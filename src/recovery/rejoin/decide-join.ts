@@ -1,11 +1,12 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { majorityOf } from '../../base/majority.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
 import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { requireQuorumWithout } from '../../health/assessment/remaining-quorum.ts';
 import type { HistoryStatus } from '../../health/history/history-status.ts';
 import type { EtcdRun } from './assess-etcd.ts';
-import { requireQuorumWithout } from './remaining-quorum.ts';
 
 export type JoinInput = (
   { readonly kind: 'rejoin' } | { readonly kind: 'replace'; readonly name: string }
@@ -260,7 +261,7 @@ function canAddLearner(left: readonly Member[], healthy: number): boolean {
   const learner = left.find(({ isLearner }) => isLearner === true);
   if (learner === undefined) return true;
   const voters = left.filter(({ isLearner }) => isLearner !== true).length;
-  const needed = Math.floor((voters + 1) / 2) + 1;
+  const needed = majorityOf(voters + 1);
   if (healthy >= needed) return false;
   throw new AgentError(
     'MEMBER_NO_ROOM',

@@ -10,6 +10,7 @@ import {
   type UndoPlan,
   isUndo,
 } from '../../formats/restore-plan.ts';
+import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
 import { recommendActions } from '../../health/assessment/recommend-actions.ts';
 import {
   collectFacts,
@@ -23,7 +24,6 @@ import { requireReachablePeers } from './gate/probe-urls.ts';
 import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
 import { assessSeen, decidePlan } from './plan/plan-restore.ts';
 import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
-import { firstRevisionOf } from './plan/undo-measurement.ts';
 
 /**
  * Makes a restore plan from the facts of all hosts. Read-only.

@@ -3,6 +3,7 @@ import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanMeasurement, UndoDecision } from '../../../formats/restore-plan.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import { REJOIN_COMMAND } from '../../../health/assessment/commands.ts';
+import { firstRevisionOf, lossOfUndo } from '../../../health/assessment/loss-of-undo.ts';
 import { newestMember, ofHost, quorumText, revisionOf } from './measurement.ts';
 
 interface Measuring {
@@ -26,9 +27,7 @@ export function measureUndo({
   return {
     at: new Date(nowMs).toISOString(),
     quorum: quorumText(assessment.quorum, facts),
-    ...(newest === undefined
-      ? {}
-      : { newest, lostRevisions: Math.max(0, newest.revision - firstRevisionOf(undoes)) }),
+    ...(newest === undefined ? {} : { newest, lostRevisions: lossOfUndo(undoes, newest.revision) }),
     faultTolerance,
     warnings: warningsOf(facts, decided, newest?.revision),
     hosts: facts.map((host) => ({
@@ -37,11 +36,6 @@ export function measureUndo({
       ...ofHost(host),
     })),
   };
-}
-
-/** Returns the first revision of the cluster that the undone operation created. */
-export function firstRevisionOf({ restoredRevision, revisionBump = 0 }: UndoDecision['undoes']): number {
-  return restoredRevision + revisionBump;
 }
 
 function warningsOf(

@@ -178,7 +178,7 @@ function forcedTakeover(state: CoordinatorState, id: string): string[] {
   const silent = state.hosts.filter(
     (agent) => !follows(state, agent) || state.silentSinceMs[agent] !== undefined,
   );
-  if (silent.length * 2 < state.hosts.length) return [];
+  if (state.hosts.length - silent.length >= majorityOf(state.hosts.length)) return [];
   const reason = `--reason '${silent.join(' and ')} dead for good'`;
   const flags = `--force-outcome abort --without ${silent.join(' ')} ${reason}`;
   return [

@@ -1,6 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { majorityOf } from '../../base/majority.ts';
 import type { MemberFacts } from '../../formats/membership.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { quorumOfMember } from './member-quorum.ts';
 
 type Member = NonNullable<MemberFacts['etcd']>['members'][number];
 
@@ -31,7 +32,7 @@ export function requireQuorumWithout(
     const agent = peers.find((peer) => isDown(peer, member.id, clusterId))?.agent;
     return agent === undefined ? [] : [`${member.name || member.id} on ${agent}`];
   });
-  const needed = Math.floor(voters.length / 2) + 1;
+  const needed = majorityOf(voters.length);
   const healthy = others.length - down.length;
   if (healthy >= needed) return;
   const missing = down.length === 0 ? '' : `. Not healthy: ${down.join(', ')}. Start etcd there first`;

@@ -1,0 +1,30 @@
+import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+
+/** The off-site copy with the newest data, or why the copies could not be listed. */
+export type NewestCopy = { readonly newest: SnapshotManifest | undefined } | { readonly problem: string };
+
+/** Adds the advice to fetch an off-site copy, if it has newer data than the snapshot of the plan. */
+export function recommendCopy(plan: RestorePlan, found: NewestCopy): RestorePlan {
+  const { decided, measured, hash } = plan;
+  if ('problem' in found) {
+    const warning = `The copies outside of the hosts could not be listed. One of them can be newer than this snapshot. ${found.problem}`;
+    return { ...plan, measured: { ...measured, warnings: [...measured.warnings, warning] } };
+  }
+  const { newest } = found;
+  if (newest === undefined || newest.revision <= decided.snapshot.revision) return plan;
+  const { proposals = [] } = measured;
+  const isThisPlan = ({ command }: Proposal): boolean => command?.includes(hash) === true;
+  const gentler = proposals.filter((proposal) => !isThisPlan(proposal));
+  const ordered = [...gentler, fetchProposal(newest), ...proposals.filter(isThisPlan)];
+  return { ...plan, measured: { ...measured, proposals: ordered } };
+}
+
+export function fetchProposal({ id, revision, takenAt }: SnapshotManifest): Proposal {
+  return {
+    ...{ action: 'restore', hosts: [] },
+    what: `fetch the copy ${id} from outside of the hosts (revision ${revision}, taken at ${takenAt}), and plan again`,
+    loss: `the writes after revision ${revision}`,
+    command: `lifeboat snapshot fetch ${id} --identity-file PATH`,
+  };
+}
