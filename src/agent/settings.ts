@@ -7,7 +7,7 @@ import type { LoginSettings } from '../etcd/client/read-login.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
 import { usesClientCertAuth } from '../host/discovery/client-cert-auth.ts';
-import type { EtcdLaunch } from '../host/discovery/etcd-to-run.ts';
+import type { ProgramSources } from '../host/discovery/etcd-to-run.ts';
 import type { SettingsCheck } from '../host/discovery/find-differences.ts';
 import type { SupervisorOptions } from '../host/supervisor/open-supervisor.ts';
 import type { Supervisor } from '../host/supervisor/supervisor.ts';
@@ -117,7 +117,7 @@ export function hostIdentity(config: Config, facts: AgentFacts): HostIdentity {
 }
 
 /** Returns how etcd is started on this host. */
-export function etcdLaunch({ etcd, supervisor }: Config, searchPath: string): EtcdLaunch {
+export function etcdLaunch({ etcd, supervisor }: Config, searchPath: string): ProgramSources {
   return {
     searchPath,
     ...(etcd.binary === undefined ? {} : { etcdPath: etcd.binary }),

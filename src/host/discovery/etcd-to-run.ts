@@ -3,8 +3,8 @@ import { etcdVersion } from './etcd-version.ts';
 import { programsIn } from './programs-in.ts';
 import { showUnit } from './show-unit.ts';
 
-/** The configured way to start etcd on this host. */
-export interface EtcdLaunch {
+/** Where the agent looks for the etcd program of this host. */
+export interface ProgramSources {
   /** The configured binary (`etcd.binary`). */
   readonly etcdPath?: string;
   /** The systemd unit that runs etcd. */
@@ -31,7 +31,7 @@ export interface EtcdToRun {
  * than `etcd` is a wrapper and is never run here. Returns an empty object when all sources fail.
  */
 export async function etcdToRun(
-  launch: EtcdLaunch,
+  launch: ProgramSources,
   running: string | undefined,
   signal: AbortSignal,
 ): Promise<EtcdToRun> {
@@ -58,13 +58,16 @@ function minorOf(version: string): string {
   return version.split('.').slice(0, 2).join('.');
 }
 
-async function programOf({ unit, program }: EtcdLaunch, signal: AbortSignal): Promise<string | undefined> {
+async function programOf(
+  { unit, program }: ProgramSources,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const named = unit === undefined ? program : await programOfUnit(unit, signal);
   return named !== undefined && isAbsolute(named) && basename(named) === 'etcd' ? named : undefined;
 }
 
 async function programOfUnit(
-  unit: NonNullable<EtcdLaunch['unit']>,
+  unit: NonNullable<ProgramSources['unit']>,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {

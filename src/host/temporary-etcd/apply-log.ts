@@ -10,7 +10,7 @@ import { LogTail } from '../../etcd/wal/log-tail.ts';
 import { followWal } from '../../etcd/wal/read-wal.ts';
 import type { LogPosition } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
-import type { EtcdLaunch } from '../discovery/etcd-to-run.ts';
+import type { ProgramSources } from '../discovery/etcd-to-run.ts';
 import { untilServing } from './ask-etcd.ts';
 import { bootEtcd } from './boot-etcd.ts';
 import { TEMPORARY_MEMBER } from './etcd-flags.ts';
@@ -19,7 +19,7 @@ import { openScratch } from './scratch.ts';
 import { whileEtcdWorks } from './while-etcd-works.ts';
 
 export interface ApplyLogContext {
-  readonly launch: EtcdLaunch;
+  readonly launch: ProgramSources;
   readonly buildMember: BuildMember;
   readonly keepMembership: KeepMembership;
   /** etcd fails after this time without activity. */

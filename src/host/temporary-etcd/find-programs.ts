@@ -1,5 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { etcdToRun, type EtcdLaunch } from '../discovery/etcd-to-run.ts';
+import { etcdToRun, type ProgramSources } from '../discovery/etcd-to-run.ts';
 import { lowPriority } from './low-priority.ts';
 
 export interface EtcdPrograms {
@@ -15,7 +15,7 @@ export interface EtcdPrograms {
  * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE` if it is missing; `CANCELLED`.
  */
 export async function findPrograms(
-  launch: EtcdLaunch,
+  launch: ProgramSources,
   running: string | undefined,
   signal: AbortSignal,
 ): Promise<EtcdPrograms> {

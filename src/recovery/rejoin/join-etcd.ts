@@ -13,7 +13,7 @@ import {
   type DetachedEtcd,
 } from '../../host/supervisor/detached-etcd.ts';
 import { lastLogLines, logSizeBytes, rotateLog } from '../../host/supervisor/log-file.ts';
-import { joinLaunch, type EtcdSettings } from './join-launch.ts';
+import { joinLaunch, type JoinSettings } from './join-launch.ts';
 
 /** How the agent starts etcd once to join a cluster. */
 export interface JoinEtcdOptions {
@@ -29,7 +29,7 @@ interface Joining {
   /** The ID of the join. Marks the process, so that the agent finds it again after a crash. */
   readonly id: string;
   /** The settings that differ from the usual start of etcd. */
-  readonly settings: EtcdSettings;
+  readonly settings: JoinSettings;
 }
 
 const MARK = 'LIFEBOAT_JOIN';

@@ -31,7 +31,7 @@ const BOOTSTRAP_FLAGS = [
 ];
 
 /** Flags with their values, without dashes: `{ 'initial-cluster-state': 'existing' }`. */
-export type EtcdSettings = Readonly<Record<string, string>>;
+export type JoinSettings = Readonly<Record<string, string>>;
 
 /**
  * Returns etcd's command with other settings. Removes all other flags that select the initial
@@ -41,7 +41,7 @@ export type EtcdSettings = Readonly<Record<string, string>>;
  * of the file for `configPath`. The matching environment variables are removed, because etcd exits
  * if a flag and its variable are both set (etcd: pkg/flags/flag.go, verifyEnv).
  */
-export function joinLaunch(launch: EtcdLaunch, settings: EtcdSettings, configPath: string): JoinLaunch {
+export function joinLaunch(launch: EtcdLaunch, settings: JoinSettings, configPath: string): JoinLaunch {
   const replaced = new Set([...BOOTSTRAP_FLAGS, ...Object.keys(settings)]);
   const environment = {
     ...launch.environment,

@@ -13,7 +13,7 @@ import { processesUsing } from '../../host/procfs/open-files.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import { adoptFirstWal, prepareFirstWal } from './first-wal.ts';
 import { stopLeftoverEtcd, runEtcdToJoin, type JoinEtcdOptions } from './join-etcd.ts';
-import { initialClusterOf, type EtcdSettings } from './join-launch.ts';
+import { initialClusterOf, type JoinSettings } from './join-launch.ts';
 import { retryWhileSettling, type TargetCluster } from './target-cluster.ts';
 import { testEmptyStart } from './test-start.ts';
 import { waitUntilServing } from './wait-until-serving.ts';
@@ -217,7 +217,7 @@ function joinOnce(context: JoinContext): RepeatableStep {
   };
 }
 
-function joinSettings({ initialCluster = '' }: JoinRecord, walDir: string | undefined): EtcdSettings {
+function joinSettings({ initialCluster = '' }: JoinRecord, walDir: string | undefined): JoinSettings {
   return {
     'initial-cluster': initialCluster,
     'initial-cluster-state': 'existing',

@@ -24,7 +24,7 @@ export interface FoundData {
   readonly left: HostRelease['left'];
 }
 
-export interface FoundEtcd {
+export interface EtcdAtRelease {
   readonly isRunning: boolean;
   /** The restore that superseded the member of this host. Its fence stays. */
   readonly fencedBy: string | undefined;
@@ -36,7 +36,7 @@ export interface FoundEtcd {
  * Decides what the release of a host does. It never moves or deletes data: etcd uses whatever is in
  * place. Pure.
  */
-export function decideRelease(subject: ReleaseSubject, data: FoundData, etcd: FoundEtcd): HostRelease {
+export function decideRelease(subject: ReleaseSubject, data: FoundData, etcd: EtcdAtRelease): HostRelease {
   const { operation, kind, phase, failure } = subject;
   const { path, identity, left } = data;
   const stoppedBecause = etcd.isRunning ? undefined : whyStopped(subject, data, etcd);
@@ -69,7 +69,7 @@ function whichData(
 function whyStopped(
   { found, isRepeated = false }: ReleaseSubject,
   { path, isComplete, identity }: FoundData,
-  { fencedBy, keepStopped }: FoundEtcd,
+  { fencedBy, keepStopped }: EtcdAtRelease,
 ): string | undefined {
   if (!isComplete) return `${path} has no complete data`;
   if (identity === undefined) return `the log that belongs to ${path} cannot be read`;

@@ -15,14 +15,14 @@ import type { Failure } from '../../formats/identifiers.ts';
 import type { FoundState } from '../../formats/restore-plan.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
-import { etcdToRun, type EtcdLaunch, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
+import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
 import { findBootCommand } from '../../host/discovery/start-at-boot.ts';
 import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
 import { clusterOfHost, type ClusterOfHost, findRemarks } from './host-remarks.ts';
 
 /** The configured identity of this host and its etcd. */
-export interface HostIdentity extends EtcdLaunch {
+export interface HostIdentity extends ProgramSources {
   readonly agent: string;
   readonly journalId: string;
   readonly release: string;

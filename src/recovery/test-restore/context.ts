@@ -5,7 +5,7 @@ import type { Log } from '../../base/log/log.ts';
 import type { LoginSettings } from '../../etcd/client/read-login.ts';
 import type { BuildMember } from '../../etcd/data-directory/member-builder.ts';
 import type { Progress } from '../../formats/control.ts';
-import type { EtcdLaunch } from '../../host/discovery/etcd-to-run.ts';
+import type { ProgramSources } from '../../host/discovery/etcd-to-run.ts';
 
 export interface TestRestoreContext {
   readonly catalog: Catalog;
@@ -13,7 +13,7 @@ export interface TestRestoreContext {
   readonly buildMember: BuildMember;
   readonly agent: string;
   /** How etcd is started on this host. */
-  readonly launch: EtcdLaunch;
+  readonly launch: ProgramSources;
   /** How the agent logs in to etcd. */
   readonly login: LoginSettings;
   /** Returns the version of the running member, or `undefined` if it does not respond. */

@@ -1,7 +1,7 @@
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { etcdToRun, type EtcdLaunch } from '../../../../src/host/discovery/etcd-to-run.ts';
+import { etcdToRun, type ProgramSources } from '../../../../src/host/discovery/etcd-to-run.ts';
 import { etcdVersion } from '../../../../src/host/discovery/etcd-version.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -10,7 +10,10 @@ const NEVER = new AbortController().signal;
 const here = etcdBinary('etcd');
 const version = await etcdVersion({ etcdPath: here, searchPath: '' }, NEVER);
 
-async function versionToRun(launch: EtcdLaunch, running: string | undefined): Promise<string | undefined> {
+async function versionToRun(
+  launch: ProgramSources,
+  running: string | undefined,
+): Promise<string | undefined> {
   return (await etcdToRun(launch, running, NEVER)).version;
 }
 

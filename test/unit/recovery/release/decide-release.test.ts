@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import {
   decideRelease,
   type FoundData,
-  type FoundEtcd,
+  type EtcdAtRelease,
   type ReleaseSubject,
 } from '../../../../src/recovery/release/decide-release.ts';
 import { OPERATION } from '../../../support/control-samples.ts';
@@ -13,12 +13,12 @@ const restore: ReleaseSubject = { operation: OPERATION, kind: 'restore', phase: 
 const intact: FoundData = {
   ...{ path, identity, isComplete: true, isSetAside: false, isInstalled: false, left: [] },
 };
-const stopped: FoundEtcd = { isRunning: false, fencedBy: undefined, keepStopped: false };
+const stopped: EtcdAtRelease = { isRunning: false, fencedBy: undefined, keepStopped: false };
 
 function decide(
   subject: Partial<ReleaseSubject>,
   data: Partial<FoundData> = {},
-  etcd: Partial<FoundEtcd> = {},
+  etcd: Partial<EtcdAtRelease> = {},
 ) {
   return decideRelease({ ...restore, ...subject }, { ...intact, ...data }, { ...stopped, ...etcd });
 }
@@ -38,7 +38,7 @@ test.each<[string, Partial<ReleaseSubject>, Partial<FoundData>]>([
   expect(decide(subject, data).data.holds).toBe('new');
 });
 
-test.each<[string, Partial<ReleaseSubject>, Partial<FoundData>, Partial<FoundEtcd>]>([
+test.each<[string, Partial<ReleaseSubject>, Partial<FoundData>, Partial<EtcdAtRelease>]>([
   ['has no complete data', {}, { isComplete: false }, {}],
   ['the log that belongs to /data/member cannot be read', {}, { identity: undefined }, {}],
   ['restore X superseded this member', {}, {}, { fencedBy: 'X' }],
