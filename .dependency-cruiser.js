@@ -8,6 +8,7 @@ export const LAYERS = {
     ['procfs', 'identity', 'audit'],
     ['config', 'supervisor'],
     ['discovery'],
+    ['supervisor-kinds'],
     ['temporary-etcd', 'install'],
   ],
   mesh: [],
@@ -117,7 +118,12 @@ export default {
       comment: 'Pass settings as parameters. Only agent/ and cli/ load the configuration.',
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/(host/config|agent|cli)/|^src/main[.]ts$' },
-      to: { path: '^src/host/config/', dependencyTypesNot: ['type-only'] },
+      to: {
+        path: '^src/host/config/',
+        // These two parse the settings of etcd, not those of the agent.
+        pathNot: '^src/host/config/etcd-(command|config-file)[.]ts$',
+        dependencyTypesNot: ['type-only'],
+      },
     },
     {
       name: 'assessment-decides-loss',

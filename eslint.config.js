@@ -3,7 +3,22 @@ import vitest from '@vitest/eslint-plugin';
 import { defineConfig, globalIgnores } from 'eslint/config';
 import tseslint from 'typescript-eslint';
 
+const KIND_NAME = '/^(systemd|process|command)$/';
+// Code may show the kind, in a text, an object or a list. Each other use decides something.
+const supervisorKind = {
+  selector: [
+    "MemberExpression[property.name='kind']:matches([object.name='supervisor'], [object.property.name='supervisor']):not(:matches(TemplateLiteral, Property, ArrayExpression, CallExpression[callee.name='expect']) > *)",
+    "VariableDeclarator:matches([init.name='supervisor'], [init.property.name='supervisor']) > ObjectPattern > Property[key.name='kind']",
+    "Property[key.name='supervisor'] > ObjectPattern > Property[key.name='kind']",
+    // The section can have another name.
+    `BinaryExpression:matches([left.name='kind'], [left.property.name='kind'])[right.value=${KIND_NAME}]`,
+    `SwitchStatement:has(> SwitchCase[test.value='systemd'])`,
+  ].join(', '),
+  message: 'Do not test supervisor.kind. Add a question to SupervisorKind, so that each kind must answer it.',
+};
+
 const restrictedSyntax = [
+  supervisorKind,
   { selector: 'TSEnumDeclaration', message: 'Use a union of string literals, or an object `as const`.' },
   { selector: 'ExportDefaultDeclaration', message: 'Export by name, so that it has one name everywhere.' },
   {

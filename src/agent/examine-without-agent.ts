@@ -1,10 +1,8 @@
-import { dirname, join } from 'node:path';
 import { newestFirst } from '../backup/catalog/ranking.ts';
 import { SnapshotDirectoryReader, type SnapshotEntry } from '../backup/catalog/snapshot-directory.ts';
 import { longestWaitOf } from '../backup/schedule/cron-ticker.ts';
 import { systemCodeOf } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
-import { pathExists } from '../base/files/directories.ts';
 import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd } from '../etcd/client/client.ts';
@@ -14,10 +12,9 @@ import type { DoctorContext } from '../health/doctor/context.ts';
 import { examineHost } from '../health/doctor/examine-host.ts';
 import { HistoryStore } from '../health/history/history-store.ts';
 import type { Config } from '../host/config/config-schema.ts';
-import { openSupervisor } from '../host/supervisor/open-supervisor.ts';
-import { StartPermit } from '../host/supervisor/start-permit.ts';
+import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import { configReaders } from './config-readers.ts';
-import { etcdOptions, supervisorOptions } from './settings.ts';
+import { etcdOptions } from './settings.ts';
 import { staleAfterSeconds } from './stale-snapshot.ts';
 
 export interface LookWithoutAgent {
@@ -74,24 +71,12 @@ async function openReadOnlySupervisor(
   config: Config,
   signal: AbortSignal,
 ): Promise<DoctorContext['supervisor']> {
-  const { kind } = config.supervisor;
-  if (kind === 'process')
-    return { unavailable: 'the agent runs etcd itself, and the agent is not reachable' };
-  const hold = join(config.agent.stateDir, 'hold');
+  const kind = configuredKind(config);
   try {
-    const { path: permit } = new StartPermit(dirname(config.agent.controlSocket));
-    if (await pathExists(permit)) {
-      return {
-        unavailable: `an agent was killed while it started etcd. The next agent removes its permit ${permit}`,
-      };
-    }
-    if (kind === 'command' && (await pathExists(hold))) {
-      return {
-        unavailable: `the hold ${hold} is active, and opening the supervisor would run the hold command again`,
-      };
-    }
-    const options = supervisorOptions(config, () => Promise.resolve(undefined));
-    return await openSupervisor(options, { clock: systemClock, log: NO_LOG }, signal);
+    const unavailable = await kind.reasonNotToOpen();
+    if (unavailable !== undefined) return { unavailable };
+    const refuseStart = (): Promise<undefined> => Promise.resolve(undefined);
+    return await kind.open({ clock: systemClock, log: NO_LOG, refuseStart }, signal);
   } catch (error) {
     if (systemCodeOf(error) !== 'EACCES') throw error;
     return { unavailable: `this user cannot read the state directory ${config.agent.stateDir}` };

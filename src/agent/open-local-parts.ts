@@ -18,13 +18,13 @@ import { HistoryStore } from '../health/history/history-store.ts';
 import { AuditLog } from '../host/audit/audit-log.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { processesUsing } from '../host/procfs/open-files.ts';
-import { openSupervisor } from '../host/supervisor/open-supervisor.ts';
+import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import { logApplier } from '../host/temporary-etcd/apply-log.ts';
 import { stopLeftoverEtcd } from '../recovery/rejoin/join-etcd.ts';
 import { JoinStore } from '../recovery/rejoin/join-store.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { openStartGuard } from './open-start-guard.ts';
-import { etcdLaunch, etcdOptions, hookCommand, retentionSettings, supervisorOptions } from './settings.ts';
+import { etcdOptions, hookCommand, programSources, retentionSettings } from './settings.ts';
 import type { Ending, ShutdownStack } from './shutdown-stack.ts';
 
 const QUOTA_TIMEOUT_MS = 3000;
@@ -70,12 +70,12 @@ export async function openLocalParts(
   });
   const joinStore = await openJoinStore(config, clock, signal);
   const { refuseStart, ...start } = openStartGuard({ config, environment }, history, catalog);
-  const supervisor = await openSupervisor(supervisorOptions(config, refuseStart), { clock, log }, signal);
+  const supervisor = await configuredKind(config).open({ clock, log, refuseStart }, signal);
   // An agent that must stop during a reload does not open the supervisor again.
   const mayLeaveEtcd = (ending: Ending): boolean => ending === 'reload' && !signal.aborted;
   opened.onClose('supervisor', (ending) => supervisor.close({ leaveEtcd: mayLeaveEtcd(ending) }));
   const applyLog = logApplier({
-    launch: etcdLaunch(config, environment.path),
+    launch: programSources(config, environment.path),
     buildMember: memberBuilder(threadProgram),
     keepMembership: membershipKeeper(threadProgram),
     stallMs: config.snapshots.stallSeconds * 1000,

@@ -7,10 +7,10 @@ import { directoriesOf, memberPathsOf, type DataDirectories } from '../etcd/data
 import type { KnownMember } from '../formats/generation.ts';
 import type { MemberFacts } from '../formats/membership.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';
-import { commandsFor } from '../health/doctor/find-stop-cause.ts';
 import { HistoryExchange } from '../health/history/exchange.ts';
 import { historyStatus } from '../health/history/history-status.ts';
 import { readMemberData } from '../health/member-data/read-member-data.ts';
+import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { FenceController } from '../recovery/fence/fence-controller.ts';
 import { quorumOfRunningEtcd } from '../recovery/fence/running-quorum.ts';
@@ -24,10 +24,8 @@ import { settleStart } from '../recovery/start-guard/settle-start.ts';
 import { markChanged } from '../recovery/start-guard/start-guard.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
-import { joinEtcdOptions } from './join-etcd-options.ts';
 import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
-import { unitUsesConfiguredData } from './open-start-guard.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import { requireConfiguredEtcd } from './require-configured-etcd.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
@@ -139,7 +137,7 @@ function settledParts(
 ): Omit<Parameters<typeof settleStart>[0], 'identity' | 'call'> {
   return {
     ...{ guard, marks, supervisor, log },
-    usesConfiguredData: (signal) => unitUsesConfiguredData(config, supervisor, signal),
+    usesConfiguredData: (signal) => configuredKind(config).usesConfiguredData(signal),
   };
 }
 
@@ -160,7 +158,7 @@ function openJoins(
       localEtcd.runs === 'yes' ? undefined : await revisionOfStopped({ ...config.etcd, verifier }, signal);
     return { memberName, peerUrls, identity, hasData, committedRevision, status, localEtcd };
   };
-  const { startCommand, logCommand } = commandsFor(config.supervisor);
+  const kind = configuredKind(config);
   const peers = config.mesh.peers.map(({ name }) => name);
   return new JoinRunner({
     store: joinStore,
@@ -168,8 +166,12 @@ function openJoins(
     supervisor,
     etcd,
     decide: (input, signal) => planJoin({ peers, own, call: methods.call, log }, input, signal),
-    insteadOfJoin: { stopped: startCommand, failed: logCommand },
-    joinEtcd: (signal) => joinEtcdOptions(config, clock, signal),
+    insteadOfJoin: { stopped: kind.startCommand, failed: kind.logCommand },
+    joinEtcd: async (signal) => ({
+      ...(await kind.launchForJoin(signal)),
+      stateDir: config.agent.stateDir,
+      clock,
+    }),
     boundBy: () => operations.boundBy,
     joined: async (clusterId) => {
       const { members } = await etcd.members(new AbortController().signal);

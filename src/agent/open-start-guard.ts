@@ -1,18 +1,15 @@
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import { messageOf } from '../base/agent-error.ts';
 import { pathExists } from '../base/files/directories.ts';
 import type { SnapshotManifest } from '../formats/snapshot-manifest.ts';
 import type { HistoryStore } from '../health/history/history-store.ts';
 import type { Config } from '../host/config/config-schema.ts';
-import { findEtcd } from '../host/discovery/find-etcd.ts';
-import { realPathOf } from '../host/procfs/files-below.ts';
-import type { Supervisor } from '../host/supervisor/supervisor.ts';
+import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import { EmptyStartGuard } from '../recovery/start-guard/empty-start-guard.ts';
 import { isChanged, reasonNotToStart } from '../recovery/start-guard/start-guard.ts';
 import { StartMarks } from '../recovery/start-guard/start-marks.ts';
 import type { AgentOptions } from './agent-options.ts';
-import { settingsCheck } from './settings.ts';
 
 interface StartGuardParts {
   readonly emptyStart: EmptyStartGuard;
@@ -27,12 +24,12 @@ export function openStartGuard(
   history: HistoryStore,
   catalog: Catalog,
 ): StartGuardParts {
-  const { agent, etcd, mesh, supervisor } = config;
+  const { agent, etcd, mesh } = config;
   const { stateDir } = agent;
   const startMarks = new StartMarks(etcd, {
     stateDir,
     cacheDir: environment.cacheDirectory,
-    runtimeDir: supervisor.kind === 'systemd' ? dirname(agent.controlSocket) : undefined,
+    runtimeDir: configuredKind(config).emptyStartPermitDir,
   });
   const emptyStart = new EmptyStartGuard({
     directories: etcd,
@@ -50,24 +47,6 @@ export function openStartGuard(
       emptyStart,
     });
   return { emptyStart, startMarks, refuseStart };
-}
-
-/**
- * Whether the systemd unit of etcd starts it on the configured data directory. False if unknown, and for other supervisors.
- */
-export async function unitUsesConfiguredData(
-  config: Config,
-  supervisor: Supervisor,
-  signal: AbortSignal,
-): Promise<boolean> {
-  if (config.supervisor.kind !== 'systemd') return false;
-  const { discovery } = settingsCheck(config, supervisor);
-  const found = await findEtcd({ unit: config.supervisor.unit }, { ...discovery, signal }).catch(
-    () => undefined,
-  );
-  signal.throwIfAborted();
-  if (found?.settings.dataDir === undefined || found.unknown.length > 0) return false;
-  return (await realPathOf(found.settings.dataDir)) === (await realPathOf(config.etcd.dataDir));
 }
 
 /** Returns why this host knows that it had data of etcd before. */

@@ -1,4 +1,3 @@
-import { dirname, join } from 'node:path';
 import type { KeepPolicy } from '../backup/catalog/keep-rules.ts';
 import type { RetentionRule } from '../backup/catalog/retention.ts';
 import type { HookCommand } from '../base/run-hook.ts';
@@ -9,14 +8,11 @@ import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
 import { usesClientCertAuth } from '../host/discovery/client-cert-auth.ts';
 import type { ProgramSources } from '../host/discovery/etcd-to-run.ts';
 import type { SettingsCheck } from '../host/discovery/find-differences.ts';
-import type { SupervisorOptions } from '../host/supervisor/open-supervisor.ts';
 import type { Supervisor } from '../host/supervisor/supervisor.ts';
+import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import type { MeshOptions } from '../mesh/mesh-options.ts';
 import type { HostIdentity } from '../recovery/restore/inspect-host.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
-import { nextStart } from './next-start.ts';
-
-const START_SETTLE_MS = 300;
 
 // Converts sections of the configuration into the options of each folder, and seconds into milliseconds.
 
@@ -38,65 +34,6 @@ export function loginSettings(config: Config, supervisor: Supervisor): LoginSett
   };
 }
 
-/** @param refuseStart - See `ProcessOptions`. Used only if the agent runs etcd itself. */
-export function supervisorOptions(
-  { supervisor, etcd, agent }: Config,
-  refuseStart: () => Promise<string | undefined>,
-): SupervisorOptions {
-  const common = {
-    holdFile: join(agent.stateDir, 'hold'),
-    dataDir: etcd.dataDir,
-    // Only checks that etcd starts. The gate checks that etcd keeps running.
-    settleMs: START_SETTLE_MS,
-    ...(etcd.walDir === undefined ? {} : { walDir: etcd.walDir }),
-  };
-  const stopTimeoutMs = supervisor.stopTimeoutSeconds * 1000;
-  const startTimeoutMs = supervisor.startTimeoutSeconds * 1000;
-  switch (supervisor.kind) {
-    case 'systemd': {
-      const { unit, systemctl } = supervisor;
-      return {
-        kind: 'systemd',
-        unit,
-        runtimeDir: dirname(agent.controlSocket),
-        stopTimeoutMs,
-        startTimeoutMs,
-        ...common,
-        ...(systemctl === undefined ? {} : { systemctl }),
-      };
-    }
-    case 'process':
-      return {
-        kind: 'process',
-        command: supervisor.command,
-        stateDir: agent.stateDir,
-        logFile: supervisor.logFile,
-        stopTimeoutMs,
-        restartBackoff: {
-          firstMs: supervisor.restartBackoff.firstSeconds * 1000,
-          longestMs: supervisor.restartBackoff.longestSeconds * 1000,
-        },
-        onAgentStop: supervisor.onAgentStop,
-        refuseStart,
-        ...common,
-      };
-    case 'command': {
-      const { start, stop, status, hold, release, timeoutSeconds } = supervisor;
-      return {
-        kind: 'command',
-        start,
-        stop,
-        status,
-        timeoutMs: timeoutSeconds * 1000,
-        stateDir: agent.stateDir,
-        ...common,
-        ...(hold === undefined ? {} : { hold }),
-        ...(release === undefined ? {} : { release }),
-      };
-    }
-  }
-}
-
 interface AgentFacts {
   readonly journalId: string;
   readonly release: string;
@@ -112,30 +49,28 @@ export function hostIdentity(config: Config, facts: AgentFacts): HostIdentity {
     peerUrls: etcd.peerUrls,
     dataDir: etcd.dataDir,
     ...(etcd.walDir === undefined ? {} : { walDir: etcd.walDir }),
-    ...etcdLaunch(config, facts.searchPath),
+    ...programSources(config, facts.searchPath),
+    bootUnit: (signal) => configuredKind(config).bootUnit(signal),
   };
 }
 
-/** Returns how etcd is started on this host. */
-export function etcdLaunch({ etcd, supervisor }: Config, searchPath: string): ProgramSources {
+/** Returns where the agent looks for the etcd program. */
+export function programSources(config: Config, searchPath: string): ProgramSources {
+  const { binary } = config.etcd;
   return {
     searchPath,
-    ...(etcd.binary === undefined ? {} : { etcdPath: etcd.binary }),
-    ...(supervisor.kind === 'systemd'
-      ? { unit: { name: supervisor.unit, systemctl: supervisor.systemctl ?? 'systemctl' } }
-      : {}),
-    ...(supervisor.kind === 'process' ? { program: supervisor.command[0] ?? '' } : {}),
+    ...(binary === undefined ? {} : { etcdPath: binary }),
+    startProgram: (signal) => configuredKind(config).startProgram(signal),
   };
 }
 
 export function settingsCheck(config: Config, supervisor: Supervisor): SettingsCheck {
-  const { etcd, supervisor: how } = config;
-  const systemctl = (how.kind === 'systemd' ? how.systemctl : undefined) ?? 'systemctl';
+  const kind = configuredKind(config);
   return {
-    configured: etcd,
+    configured: config.etcd,
     supervisor,
-    discovery: { parseYaml: parseEtcdConfigFile, systemctl },
-    nextStart: (signal) => nextStart(config, signal),
+    discovery: { parseYaml: parseEtcdConfigFile, systemctl: kind.systemctl },
+    nextStart: (signal) => kind.nextStart(signal),
   };
 }
 

@@ -28,3 +28,23 @@ test('only the assessment recommends commands that change members or data, and i
   expect(await forbiddenIn(QUORUM, 'src/health/doctor/checks/data.ts')).toHaveLength(1);
   expect(await forbiddenIn(QUORUM, 'src/health/assessment/member-quorum.ts')).toEqual([]);
 });
+
+const DOCTOR = 'src/health/doctor/checks/data.ts';
+
+test.each([
+  `export const isUnit = supervisor.kind === 'systemd';`,
+  `export const isOther = config.supervisor?.kind !== 'static-pod';`,
+  `export const isKnown = ['systemd'].includes(config.supervisor.kind);`,
+  `export const name = NAMES[supervisor.kind];`,
+  `export const { kind } = config.supervisor;`,
+  `export const { supervisor: { kind } } = config;`,
+  `export const isChild = settings.kind === 'process';`,
+  `switch (settings.kind) { case 'systemd': break; }`,
+])('no code tests the kind of the supervisor: %s', async (text) => {
+  expect(await forbiddenIn(text, DOCTOR)).toContainEqual(expect.stringContaining('SupervisorKind'));
+});
+
+test('code may show the kind of the supervisor, and test other kinds', async () => {
+  const text = `export const shown = [supervisor.kind, { kind: supervisor.kind }, \`\${supervisor.kind}\`, plan.kind === 'undo'];`;
+  expect(await forbiddenIn(text, DOCTOR)).toEqual([]);
+});

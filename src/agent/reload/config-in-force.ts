@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { createLogger } from '../../base/log/logger.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { loadConfig } from '../../host/config/load-config.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 
 /** A configuration as the agent read it, with the log that it configures. */
 export interface ReadConfig {
@@ -108,7 +109,7 @@ function changedSections(before: Config, now: Config): string[] {
 function settingsForRestart(before: Config, now: Config): string[] {
   const values = ({ agent, etcd, supervisor }: Config): Readonly<Record<string, string | undefined>> => ({
     'agent.stateDir': agent.stateDir,
-    ...(before.supervisor.kind === 'process'
+    ...(configuredKind(before).isChildOfAgent
       ? { 'supervisor.kind': supervisor.kind, 'etcd.dataDir': etcd.dataDir, 'etcd.walDir': etcd.walDir }
       : {}),
   });

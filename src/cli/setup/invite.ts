@@ -1,6 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { agentNameOf, type Member } from '../../host/discovery/draft-config.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { makeFirstConfig } from '../host/config-init.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
@@ -45,15 +46,12 @@ async function findMissing({ configFile }: Session, signal: AbortSignal): Promis
 }
 
 /** Returns the hosts of the members of etcd that no known agent belongs to. Empty if etcd is not found on this host. */
-export async function hostsWithoutAgent(
-  { supervisor, mesh }: Config,
-  signal: AbortSignal,
-): Promise<string[]> {
-  const target = supervisor.kind === 'systemd' ? { unit: supervisor.unit } : {};
+export async function hostsWithoutAgent(config: Config, signal: AbortSignal): Promise<string[]> {
+  const target = configuredKind(config).etcdTarget;
   try {
     const { others } = await makeFirstConfig({ target }, 'config.yaml', signal);
     return others
-      .filter((member) => !mesh.peers.some((peer) => isAgentOf(peer, member)))
+      .filter((member) => !config.mesh.peers.some((peer) => isAgentOf(peer, member)))
       .map((member) => agentNameOf(member) ?? member.peerUrls.join(', '));
   } catch (error) {
     signal.throwIfAborted();

@@ -3,6 +3,7 @@ import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import type { FileChange } from '../../host/install/compare-file.ts';
 import type { InstallFile } from '../../host/install/install-layout.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';
@@ -24,10 +25,9 @@ export interface SetupResult {
 export function planText(plan: SetupPlan, { config, path, remarks }: ChosenConfig): string[] {
   const { account, agentUnit, files, missingDirectories, unreadable } = plan;
   const { memberName, dataDir } = config.etcd;
-  const { supervisor } = config;
-  const unit = supervisor.kind === 'systemd' ? supervisor.unit : `supervisor.kind: ${supervisor.kind}`;
+  const { description } = configuredKind(config);
   return [
-    `etcd: ${unit}, member ${memberName}, data in ${dataDir}, user ${account.user}`,
+    `etcd: ${description}, member ${memberName}, data in ${dataDir}, user ${account.user}`,
     ...(files.some((file) => file.path === path) ? [] : [`configuration: ${path} (exists)`]),
     '',
     ...files.flatMap(fileText),

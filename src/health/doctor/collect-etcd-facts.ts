@@ -5,6 +5,7 @@ import { etcdVersion } from '../../host/discovery/etcd-version.ts';
 import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
 import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { MemberFacts } from './checks/member.ts';
 import type { DoctorContext } from './context.ts';
 
@@ -47,8 +48,7 @@ export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSign
 }
 
 function discovery({ config, parseYaml }: DoctorContext, signal: AbortSignal) {
-  const named = config.supervisor.kind === 'systemd' ? config.supervisor.systemctl : undefined;
-  return { parseYaml, systemctl: named ?? 'systemctl', signal };
+  return { parseYaml, systemctl: configuredKind(config).systemctl, signal };
 }
 
 function pidOf(state: EtcdFacts['state'], users: EtcdFacts['users']): number | undefined {

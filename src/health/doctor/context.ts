@@ -66,11 +66,6 @@ export interface RunningAgent {
   readonly listenerProblem: string | undefined;
 }
 
-/** The systemd unit of etcd, or `etcd` if another supervisor runs it. */
-export function etcdName(config: Config): string {
-  return config.supervisor.kind === 'systemd' ? config.supervisor.unit : 'etcd';
-}
-
 /** The user of this process. Falls back to the user id if it has no name. */
 export function ownUser(): string {
   try {

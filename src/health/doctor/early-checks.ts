@@ -1,6 +1,6 @@
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Config } from '../../host/config/config-schema.ts';
-import { findBootCommand } from '../../host/discovery/start-at-boot.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { skipped, type Check, type CheckId } from './checks/check.ts';
 import { checkQuota, checkV2Keys } from './checks/database.ts';
 import { checkSharing } from './checks/snapshots.ts';
@@ -8,7 +8,7 @@ import { checkBoot } from './checks/supervisor.ts';
 import type { Step } from './context.ts';
 
 interface EarlyCheckHost {
-  readonly config: Pick<Config, 'etcd' | 'supervisor' | 'snapshots'>;
+  readonly config: Pick<Config, 'agent' | 'etcd' | 'supervisor' | 'snapshots'>;
   readonly etcd: Pick<EtcdClient, 'status' | 'quotaBytes' | 'holdsV2Keys'>;
   /** The other agents that use the snapshot directory. Absent without a running agent. */
   readonly otherSnapshotUsers?: () => Promise<readonly string[]>;
@@ -25,7 +25,7 @@ export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost)
       return checkQuota({ sizeBytes: dbSizeBytes, quotaBytes, access: config.etcd });
     }),
     stepWithEtcd('etcd.v2keys', async (signal) => checkV2Keys(await etcd.holdsV2Keys(signal), config.etcd)),
-    { ids: ['supervisor.boot'], run: async (signal) => [await bootCheck(config.supervisor, signal)] },
+    { ids: ['supervisor.boot'], run: async (signal) => [await bootCheck(config, signal)] },
     {
       ids: ['snapshots.shared'],
       run: async () => [
@@ -58,8 +58,8 @@ function stepWithEtcd(id: CheckId, check: (signal: AbortSignal) => Promise<Check
   };
 }
 
-async function bootCheck(supervisor: Config['supervisor'], signal: AbortSignal): Promise<Check> {
-  if (supervisor.kind !== 'systemd') return skipped('supervisor.boot', 'etcd does not run as a systemd unit');
-  const { unit, systemctl = 'systemctl' } = supervisor;
-  return checkBoot(unit, await findBootCommand(unit, systemctl, signal));
+async function bootCheck(config: EarlyCheckHost['config'], signal: AbortSignal): Promise<Check> {
+  const boot = await configuredKind(config).bootUnit(signal);
+  if (boot === undefined) return skipped('supervisor.boot', 'etcd does not run as a systemd unit');
+  return checkBoot(boot.unit, boot.enableCommand);
 }

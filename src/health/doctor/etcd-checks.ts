@@ -7,6 +7,7 @@ import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
@@ -18,7 +19,7 @@ import { checkFiles, checkFreshness, checkMethod } from './checks/snapshots.ts';
 import { checkRetention, mostKept, checkSpace, type SpaceFacts } from './checks/space.ts';
 import { checkHold, checkVisibility } from './checks/supervisor.ts';
 import type { EtcdFacts } from './collect-etcd-facts.ts';
-import { ownUser, type Step, etcdName, type DoctorContext } from './context.ts';
+import { ownUser, type Step, type DoctorContext } from './context.ts';
 import { findStopCause } from './find-stop-cause.ts';
 import { probeDirectory } from './probe-directory.ts';
 import { readCertificate } from './read-certificate.ts';
@@ -65,7 +66,7 @@ async function processCheck(
       : ok('etcd.process', `etcd is running, process ${pid}`);
   }
   if (state instanceof AgentError) return fail('etcd.process', state.message, state.hint);
-  if (state.state === 'running') return runningProcess(state, etcdName(config));
+  if (state.state === 'running') return runningProcess(state, configuredKind(config).etcdName);
   return stoppedProcess(
     state.state,
     await findStopCause(config, supervisor, state, await agent?.emptyStart()),
@@ -144,7 +145,7 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
   if ('unavailable' in supervisor) return skipped(id, supervisor.unavailable);
   try {
     await supervisor.check(signal);
-    return ok(id, `user ${ownUser()} can stop, hold and start ${etcdName(config)}`);
+    return ok(id, `user ${ownUser()} can stop, hold and start ${configuredKind(config).etcdName}`);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
     return fail(id, error.message, error.hint);

@@ -2,16 +2,19 @@ import { pathExists } from '../../base/files/directories.ts';
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import type { EtcdState, Supervisor } from '../../host/supervisor/supervisor.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
 import { explainStoppedEtcd, stoppedEtcdText, type StoppedEtcd } from '../assessment/explain-stopped-etcd.ts';
 
 /** Finds out why the etcd of this host is not running, and which command helps. */
 export async function findStopCause(
-  { etcd, mesh, supervisor: settings }: Config,
+  config: Config,
   supervisor: Pick<Supervisor, 'heldBy' | 'fencedBy'>,
   state: EtcdState,
   emptyStart?: EmptyStart,
 ): Promise<StoppedEtcd> {
+  const { etcd, mesh } = config;
+  const { startCommand, logCommand } = configuredKind(config);
   return explainStoppedEtcd({
     state,
     heldBy: await supervisor.heldBy(),
@@ -19,7 +22,8 @@ export async function findStopCause(
     missingPath: await missingPathIn(etcd.dataDir),
     emptyStart,
     hasPeers: mesh.peers.length > 0,
-    ...commandsFor(settings),
+    startCommand,
+    logCommand,
   });
 }
 
@@ -34,23 +38,4 @@ async function missingPathIn(dataDir: string): Promise<string | undefined> {
     if (!(await pathExists(path).catch(() => true))) return path;
   }
   return undefined;
-}
-
-/** Returns the commands that start etcd and that show why it failed. */
-export function commandsFor(settings: Config['supervisor']): {
-  startCommand: string;
-  logCommand: string;
-} {
-  switch (settings.kind) {
-    case 'systemd':
-      return {
-        startCommand: `systemctl start ${settings.unit}`,
-        logCommand: `journalctl -u ${settings.unit} -n 50`,
-      };
-    case 'process':
-      // The agent starts etcd by itself, unless an operation stopped it.
-      return { startCommand: 'lifeboat restore status', logCommand: `tail -n 50 ${settings.logFile}` };
-    case 'command':
-      return { startCommand: settings.start.join(' '), logCommand: settings.status.join(' ') };
-  }
 }

@@ -2,6 +2,7 @@ import { posix } from 'node:path';
 import type { ConfigSections } from './config-schema.ts';
 import { IDENTITY_FLAGS, readEtcdCommand } from './etcd-command.ts';
 import type { Problem } from './problem.ts';
+import { etcdCommandIn } from './sections/supervisor.ts';
 
 type EtcdSection = ConfigSections['etcd'];
 
@@ -18,8 +19,9 @@ const PATH = ['supervisor', 'command'];
  * @param etcdFile - The content of the command's `--config-file`, if it is readable.
  */
 export function commandProblems({ etcd, supervisor }: Sections, etcdFile?: unknown): Problem[] {
-  if (etcd === undefined || supervisor?.kind !== 'process') return [];
-  const { configFile, values } = readEtcdCommand(supervisor.command);
+  const command = supervisor === undefined ? undefined : etcdCommandIn(supervisor);
+  if (etcd === undefined || command === undefined) return [];
+  const { configFile, values } = readEtcdCommand(command);
   if (configFile !== undefined) return etcdFile === undefined ? [] : fileProblems(etcd, etcdFile);
   return IDENTITY_FLAGS.flatMap(([flag, key]) => {
     const value = values.get(flag);
@@ -52,9 +54,10 @@ function fileProblems(etcd: EtcdSection, etcdFile: unknown): Problem[] {
  */
 export function uncheckedSettings({ etcd, supervisor }: Sections, etcdFile?: unknown): string | undefined {
   if (etcd === undefined || supervisor === undefined) return undefined;
-  if (supervisor.kind !== 'process')
+  const command = etcdCommandIn(supervisor);
+  if (command === undefined)
     return 'the flags of etcd are unknown, because the agent does not run etcd itself';
-  const { configFile, values } = readEtcdCommand(supervisor.command);
+  const { configFile, values } = readEtcdCommand(command);
   if (configFile !== undefined) {
     return etcdFile === undefined ? `${configFile} is not readable` : undefined;
   }

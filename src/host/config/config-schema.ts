@@ -6,7 +6,7 @@ import { meshSection } from './sections/mesh.ts';
 import { monitoringSection } from './sections/monitoring.ts';
 import { restoreSection } from './sections/restore.ts';
 import { snapshotsSection } from './sections/snapshots.ts';
-import { supervisorSection } from './sections/supervisor.ts';
+import { completeSupervisor, supervisorSection, type SupervisorConfig } from './sections/supervisor.ts';
 import { testRestoreSection } from './sections/test-restore.ts';
 
 /** The configuration file. Unknown keys are errors, so that a misspelled key is not ignored. */
@@ -30,10 +30,6 @@ type MeshConfig = Omit<ConfigSections['mesh'], 'peers' | 'tls'> & {
   tls?: NonNullable<ConfigSections['mesh']['tls']> & { readonly isPinned?: true };
 };
 type SnapshotsConfig = ConfigSections['snapshots'] & { directory: string };
-type ProcessSupervisorConfig = Extract<ConfigSections['supervisor'], { kind: 'process' }> & {
-  logFile: string;
-};
-type SupervisorConfig = Exclude<ConfigSections['supervisor'], { kind: 'process' }> | ProcessSupervisorConfig;
 
 /** The complete configuration, with all defaults. Keys and units are the same as in the file. */
 export interface Config {
@@ -52,10 +48,7 @@ export function completeConfig(sections: ConfigSections): Config {
   const { agent, supervisor, snapshots } = sections;
   return {
     ...sections,
-    supervisor:
-      supervisor.kind === 'process'
-        ? { ...supervisor, logFile: supervisor.logFile ?? join(agent.stateDir, 'etcd.log') }
-        : supervisor,
+    supervisor: completeSupervisor(supervisor, agent.stateDir),
     snapshots: { ...snapshots, directory: snapshots.directory ?? join(agent.stateDir, 'snapshots') },
   };
 }

@@ -61,6 +61,7 @@ function tlsLines(tls: ConfigDraft['etcd']['tls'], open: ConfigDraft['open']): s
 }
 
 function supervisorLines({ supervisor, open }: ConfigDraft): string[] {
+  // eslint-disable-next-line no-restricted-syntax -- a draft has its own kinds: those that the agent detects
   switch (supervisor.kind) {
     case 'systemd':
       return [

@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import type { ConfigSections } from './config-schema.ts';
 import { readEtcdCommand } from './etcd-command.ts';
 import { parseEtcdConfigFile } from './etcd-config-file.ts';
+import { etcdCommandIn } from './sections/supervisor.ts';
 
 const MAX_FILE_BYTES = 1 << 20;
 
@@ -11,8 +12,9 @@ const MAX_FILE_BYTES = 1 << 20;
  * reports an unreadable file itself.
  */
 export async function readEtcdFile(supervisor: ConfigSections['supervisor'] | undefined): Promise<unknown> {
-  if (supervisor?.kind !== 'process') return undefined;
-  const { configFile } = readEtcdCommand(supervisor.command);
+  const command = supervisor === undefined ? undefined : etcdCommandIn(supervisor);
+  if (command === undefined) return undefined;
+  const { configFile } = readEtcdCommand(command);
   if (configFile?.startsWith('/') !== true) return undefined;
   try {
     if ((await stat(configFile)).size > MAX_FILE_BYTES) return undefined;

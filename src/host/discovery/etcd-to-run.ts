@@ -1,16 +1,13 @@
 import { basename, isAbsolute } from 'node:path';
 import { etcdVersion } from './etcd-version.ts';
 import { programsIn } from './programs-in.ts';
-import { showUnit } from './show-unit.ts';
 
 /** Where the agent looks for the etcd program of this host. */
 export interface ProgramSources {
   /** The configured binary (`etcd.binary`). */
   readonly etcdPath?: string;
-  /** The systemd unit that runs etcd. */
-  readonly unit?: { readonly name: string; readonly systemctl: string };
-  /** The program of the configured start command. */
-  readonly program?: string;
+  /** Returns the program that the supervisor starts, if it is known. */
+  readonly startProgram?: (signal: AbortSignal) => Promise<string | undefined>;
   /** Directories in the format of PATH. */
   readonly searchPath: string;
 }
@@ -31,12 +28,12 @@ export interface EtcdToRun {
  * than `etcd` is a wrapper and is never run here. Returns an empty object when all sources fail.
  */
 export async function etcdToRun(
-  launch: ProgramSources,
+  sources: ProgramSources,
   running: string | undefined,
   signal: AbortSignal,
 ): Promise<EtcdToRun> {
-  const { searchPath } = launch;
-  const named = launch.etcdPath ?? (await programOf(launch, signal));
+  const { searchPath } = sources;
+  const named = sources.etcdPath ?? (await programOf(sources, signal));
   const version =
     named === undefined ? undefined : await readVersion({ etcdPath: named, searchPath }, signal);
   if (named !== undefined && version !== undefined) return { version, path: named };
@@ -58,25 +55,9 @@ function minorOf(version: string): string {
   return version.split('.').slice(0, 2).join('.');
 }
 
-async function programOf(
-  { unit, program }: ProgramSources,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const named = unit === undefined ? program : await programOfUnit(unit, signal);
+async function programOf({ startProgram }: ProgramSources, signal: AbortSignal): Promise<string | undefined> {
+  const named = await startProgram?.(signal);
   return named !== undefined && isAbsolute(named) && basename(named) === 'etcd' ? named : undefined;
-}
-
-async function programOfUnit(
-  unit: NonNullable<ProgramSources['unit']>,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  try {
-    return (await showUnit(unit.name, unit.systemctl, signal)).argv[0];
-  } catch {
-    signal.throwIfAborted();
-    // The check of the supervisor reports this failure.
-    return undefined;
-  }
 }
 
 async function readVersion(

@@ -1,10 +1,9 @@
 import { stat } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
 import type { Config } from '../config/config-schema.ts';
-import { showUnit } from '../discovery/show-unit.ts';
 import { nameOfUser } from '../discovery/user-names.ts';
+import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
 
 /** The user of etcd, which the agent runs as. */
 export interface AgentAccount {
@@ -17,35 +16,24 @@ export interface AgentAccount {
 const TIMEOUT_MS = 60_000;
 
 /**
- * Returns the user of etcd. If systemd runs etcd, this is the user of the unit, else the owner of the data directory. Without
+ * Returns the user of etcd. This is the user that its supervisor names, else the owner of the data directory. Without
  * either, it is root.
  *
  * @throws {AgentError} `ETCD_NOT_FOUND` if the unit does not exist; `SUPERVISOR_FAILED`; `COMMAND_FAILED` if the user does
  *   not exist.
  */
-export async function accountOfEtcd(
-  { supervisor, etcd }: Pick<Config, 'supervisor' | 'etcd'>,
-  signal: AbortSignal,
-): Promise<AgentAccount> {
+export async function accountOfEtcd(config: Config, signal: AbortSignal): Promise<AgentAccount> {
+  const { dataDir, owner } = config.etcd;
   const name =
-    supervisor.kind === 'systemd'
-      ? await userOfUnit(supervisor.unit, signal)
-      : ((await ownerOf(etcd.dataDir)) ?? etcd.owner?.split(':')[0] ?? 'root');
+    (await configuredKind(config).etcdUser(signal)) ??
+    (await ownerOf(dataDir)) ??
+    owner?.split(':')[0] ??
+    'root';
   return { user: name, uid: await idOf('--user', name, signal), gid: await idOf('--group', name, signal) };
 }
 
 async function ownerOf(path: string): Promise<string | undefined> {
   return (await pathExists(path)) ? await nameOfUser((await stat(path)).uid) : undefined;
-}
-
-async function userOfUnit(unit: string, signal: AbortSignal): Promise<string> {
-  const { loadState, user } = await showUnit(unit, 'systemctl', signal);
-  if (loadState !== 'loaded')
-    throw new AgentError(
-      'ETCD_NOT_FOUND',
-      `systemd reports the load state ${loadState || 'unknown'} for ${unit}`,
-    );
-  return user === '' ? 'root' : user;
 }
 
 async function idOf(which: '--user' | '--group', name: string, signal: AbortSignal): Promise<number> {

@@ -4,6 +4,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import type { Config } from '../config/config-schema.ts';
+import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
 import { accountOfEtcd, canRead, type AgentAccount } from './agent-account.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
 import { hostFiles, isBelow, writableRoots, type UnitTemplates } from './host-files.ts';
@@ -39,11 +40,10 @@ export interface SetupPlan {
  */
 export async function planSetup(input: SetupInput, signal: AbortSignal): Promise<SetupPlan> {
   const { config, configFile, newText, programFile } = input;
-  const { supervisor } = config;
   const account = await accountOfEtcd(config, signal);
   const agentUnit = agentUnitOf(configFile);
-  const directories = writtenDirectoriesOf(config);
-  const etcdUnit = supervisor.kind === 'systemd' ? supervisor.unit : undefined;
+  const { etcdUnit, directories: ofSupervisor } = configuredKind(config).agentNeeds;
+  const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
   const needs = { etcdUnit, agentUnit, user: account.user, directories };
   const wanted = [
     ...(newText === undefined ? [] : [configFileFor(configFile, newText, account)]),

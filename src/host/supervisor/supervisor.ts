@@ -36,7 +36,8 @@ export function hasProcess({ state, pid }: EtcdState): boolean {
  * test/contract/supervisor-contract.ts. Calls on one object run one after the other.
  */
 export interface Supervisor {
-  readonly kind: 'systemd' | 'process' | 'command';
+  /** The value of `supervisor.kind`, for display. Ask `SupervisorKind` for what depends on it. */
+  readonly kind: string;
 
   /** Returns the state of etcd. Read-only. @throws {AgentError} `SUPERVISOR_FAILED` */
   state(signal: AbortSignal): Promise<EtcdState>;

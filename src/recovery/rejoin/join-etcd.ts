@@ -3,7 +3,6 @@ import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { spawnDetached } from '../../base/spawn-detached.ts';
-import type { EtcdLaunch } from '../../host/discovery/launch.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
 import { sendSignal } from '../../host/procfs/process-identity.ts';
 import {
@@ -13,13 +12,11 @@ import {
   type DetachedEtcd,
 } from '../../host/supervisor/detached-etcd.ts';
 import { lastLogLines, logSizeBytes, rotateLog } from '../../host/supervisor/log-file.ts';
+import type { LaunchForJoin } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import { joinLaunch, type JoinSettings } from './join-launch.ts';
 
 /** How the agent starts etcd once to join a cluster. */
-export interface JoinEtcdOptions {
-  readonly launch: EtcdLaunch;
-  /** The command prefix that changes the user. Set if the agent runs as root and etcd does not. */
-  readonly asUser: readonly string[];
+export interface JoinEtcdOptions extends LaunchForJoin {
   /** An existing directory for etcd's join configuration and its log. */
   readonly stateDir: string;
   readonly clock: Clock;

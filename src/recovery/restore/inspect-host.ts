@@ -17,8 +17,8 @@ import type { HistoryStore } from '../../health/history/history-store.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
 import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
-import { findBootCommand } from '../../host/discovery/start-at-boot.ts';
 import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
+import type { BootUnit } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import { clusterOfHost, type ClusterOfHost, findRemarks } from './host-remarks.ts';
 
 /** The configured identity of this host and its etcd. */
@@ -30,6 +30,8 @@ export interface HostIdentity extends ProgramSources {
   readonly peerUrls: readonly string[];
   readonly dataDir: string;
   readonly walDir?: string;
+  /** See `SupervisorKind`. */
+  readonly bootUnit: (signal: AbortSignal) => Promise<BootUnit | undefined>;
 }
 
 interface Inspection {
@@ -89,13 +91,12 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
 }
 
 async function bootFacts(
-  { unit }: HostIdentity,
+  { bootUnit }: HostIdentity,
   signal: AbortSignal,
 ): Promise<Pick<HostFacts, 'unitNotEnabled'>> {
-  if (unit === undefined) return {};
   try {
-    const command = await findBootCommand(unit.name, unit.systemctl, signal);
-    return command === undefined ? {} : { unitNotEnabled: unit.name };
+    const boot = await bootUnit(signal);
+    return boot?.enableCommand === undefined ? {} : { unitNotEnabled: boot.unit };
   } catch {
     signal.throwIfAborted();
     // The check of the supervisor reports a systemd that does not respond.

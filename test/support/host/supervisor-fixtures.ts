@@ -4,10 +4,21 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { systemClock } from '../../../src/base/clock.ts';
 import { processesUsing } from '../../../src/host/procfs/open-files.ts';
-import { openSupervisor, type SupervisorOptions } from '../../../src/host/supervisor/open-supervisor.ts';
-import type { ProcessOptions } from '../../../src/host/supervisor/process.ts';
 import { StartPermit } from '../../../src/host/supervisor/start-permit.ts';
-import type { Supervisor } from '../../../src/host/supervisor/supervisor.ts';
+import type {
+  CommonSupervisorOptions,
+  Supervisor,
+  SupervisorContext,
+} from '../../../src/host/supervisor/supervisor.ts';
+import { openCommandSupervisor } from '../../../src/host/supervisor-kinds/command/command-supervisor.ts';
+import {
+  openProcessSupervisor,
+  type ProcessOptions,
+} from '../../../src/host/supervisor-kinds/process/process-supervisor.ts';
+import {
+  openSystemdSupervisor,
+  type SystemdOptions,
+} from '../../../src/host/supervisor-kinds/systemd/systemd-supervisor.ts';
 import { etcdBinary } from '../etcd/etcd-binaries.ts';
 import { freePorts } from '../free-port.ts';
 import { silentLog } from '../silent-log.ts';
@@ -60,21 +71,27 @@ export async function killAll(paths: readonly string[]): Promise<void> {
   }
 }
 
-interface Parts {
+interface Parts<Options> {
   readonly directory: string;
-  readonly options: SupervisorOptions;
+  readonly options: Options;
+  readonly openSupervisor: (
+    options: Options,
+    context: SupervisorContext,
+    signal: AbortSignal,
+  ) => Promise<Supervisor>;
   readonly startByOthers: () => Promise<void>;
   readonly leaveStartHalfDone?: () => Promise<void>;
   readonly removeAll: () => PromiseLike<void>;
 }
 
-function fixtureOf({
+function fixtureOf<Options extends CommonSupervisorOptions>({
   directory,
   options,
+  openSupervisor,
   startByOthers,
   removeAll,
   leaveStartHalfDone,
-}: Parts): SupervisorFixture {
+}: Parts<Options>): SupervisorFixture {
   const opened: Supervisor[] = [];
   return {
     dataDir: options.dataDir,
@@ -107,6 +124,7 @@ export async function openSystemdFixture(options: FixtureOptions = {}): Promise<
   await installHold(manager);
   return fixtureOf({
     directory: dataDir,
+    openSupervisor: openSystemdSupervisor,
     options: systemdOptions(manager, options.settleMs),
     startByOthers: async () => {
       await execa(manager.systemctl, ['start', 'etcd.service'], { reject: false });
@@ -133,9 +151,8 @@ export async function installEtcd(manager: SystemdUser, command: readonly string
   await manager.install('etcd.service', service);
 }
 
-export function systemdOptions(manager: SystemdUser, settleMs = 200): SupervisorOptions {
+export function systemdOptions(manager: SystemdUser, settleMs = 200): SystemdOptions {
   return {
-    kind: 'systemd',
     unit: 'etcd.service',
     systemctl: manager.systemctl,
     journalctl: manager.journalctl,
@@ -152,6 +169,7 @@ export async function openProcessFixture(options: FixtureOptions = {}): Promise<
   const scratch = await temporaryDirectory();
   return fixtureOf({
     directory: scratch.path,
+    openSupervisor: openProcessSupervisor,
     options: {
       ...(await processOptions(scratch.path, options.flags)),
       autostart: false,
@@ -169,7 +187,6 @@ export async function processOptions(
 ): Promise<ProcessOptions> {
   const dataDir = join(directory, 'etcd');
   return {
-    kind: 'process',
     command: [...(await etcdCommand(dataDir)), ...flags],
     dataDir,
     stateDir: directory,
@@ -203,8 +220,8 @@ export async function openCommandFixture(options: FixtureOptions = {}): Promise<
   );
   return fixtureOf({
     directory,
+    openSupervisor: openCommandSupervisor,
     options: {
-      kind: 'command',
       start: [start],
       stop: [stop],
       status: [status],

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import * as z from 'zod';
 import { absolutePath, command, seconds } from './fields.ts';
 
@@ -97,3 +98,36 @@ export const supervisorSection = z
   .describe(
     'How the agent starts and stops etcd on this host. `kind` determines which of the keys below apply.',
   );
+
+type SupervisorSection = z.output<typeof supervisorSection>;
+
+/** The section with all defaults. */
+export type SupervisorConfig =
+  | Exclude<SupervisorSection, { kind: 'process' }>
+  | (Extract<SupervisorSection, { kind: 'process' }> & { logFile: string });
+
+// The configuration is read before a `SupervisorKind` exists, so each kind gives two answers here.
+
+/** Adds the default paths below `agent.stateDir`. */
+export function completeSupervisor(supervisor: SupervisorSection, stateDir: string): SupervisorConfig {
+  // eslint-disable-next-line no-restricted-syntax -- the compiler checks that no kind is missing
+  switch (supervisor.kind) {
+    case 'process':
+      return { ...supervisor, logFile: supervisor.logFile ?? join(stateDir, 'etcd.log') };
+    case 'systemd':
+    case 'command':
+      return supervisor;
+  }
+}
+
+/** Returns the command line of etcd, if the section contains it. Its flags must match the section `etcd`. */
+export function etcdCommandIn(supervisor: SupervisorSection): readonly string[] | undefined {
+  // eslint-disable-next-line no-restricted-syntax -- the compiler checks that no kind is missing
+  switch (supervisor.kind) {
+    case 'process':
+      return supervisor.command;
+    case 'systemd':
+    case 'command':
+      return undefined;
+  }
+}

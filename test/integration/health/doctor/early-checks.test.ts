@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { findEarlyProblems } from '../../../../src/health/doctor/early-checks.ts';
+import { agentSection } from '../../../../src/host/config/sections/agent.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 
 const never = new AbortController().signal;
@@ -11,6 +12,7 @@ async function problemsOf(
 ): Promise<Record<string, string>> {
   const etcd = connectEtcd({ endpoint, requestTimeoutMs: 5000 });
   const config = {
+    agent: agentSection.parse({ name: 'h1' }),
     etcd: {
       ...{ memberName: 'm1', endpoint, peerUrls: ['http://127.0.0.1:2380'] },
       ...{ dataDir: '/var/lib/etcd', requestTimeoutSeconds: 5 },

@@ -64,9 +64,10 @@ async function stateOfHost() {
       const [planned] = planOf(operationNumber(0), '/data').decided.hosts;
       if (planned === undefined) throw new Error('a plan without hosts');
       const { agent, journalId, memberName, peerUrls, dataDir } = planned;
+      const bootUnit = (): Promise<undefined> => Promise.resolve(undefined);
       const operations = await Operations.open({
         stateDir,
-        host: { agent, journalId, memberName, peerUrls, dataDir, release: '0.1.0', searchPath: '' },
+        host: { agent, journalId, memberName, peerUrls, dataDir, release: '0.1.0', searchPath: '', bootUnit },
         supervisor,
         findDifferences: () => Promise.resolve(undefined),
         etcd,

@@ -1,4 +1,4 @@
-import type { EtcdState } from './supervisor.ts';
+import type { EtcdState } from '../../supervisor/supervisor.ts';
 
 /** The properties of a unit from `systemctl show`. */
 export interface UnitFacts {

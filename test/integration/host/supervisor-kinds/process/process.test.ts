@@ -4,14 +4,16 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { processesUsing } from '../../../../src/host/procfs/open-files.ts';
-import { openSupervisor } from '../../../../src/host/supervisor/open-supervisor.ts';
-import type { ProcessOptions } from '../../../../src/host/supervisor/process.ts';
-import type { Supervisor } from '../../../../src/host/supervisor/supervisor.ts';
-import { silentLog } from '../../../support/silent-log.ts';
-import { etcdCommand, killAll, NEVER, processOptions } from '../../../support/host/supervisor-fixtures.ts';
-import { temporaryDirectory } from '../../../support/temporary-directory.ts';
+import { systemClock } from '../../../../../src/base/clock.ts';
+import { processesUsing } from '../../../../../src/host/procfs/open-files.ts';
+import type { Supervisor } from '../../../../../src/host/supervisor/supervisor.ts';
+import {
+  openProcessSupervisor,
+  type ProcessOptions,
+} from '../../../../../src/host/supervisor-kinds/process/process-supervisor.ts';
+import { silentLog } from '../../../../support/silent-log.ts';
+import { etcdCommand, killAll, NEVER, processOptions } from '../../../../support/host/supervisor-fixtures.ts';
+import { temporaryDirectory } from '../../../../support/temporary-directory.ts';
 
 const PATIENT = { timeout: 20_000, interval: 50 };
 const AGENT = fileURLToPath(new URL('agent-process.ts', import.meta.url));
@@ -27,7 +29,7 @@ async function scene(): Promise<{ path: string; options: ProcessOptions } & Asyn
 }
 
 async function openIt(options: ProcessOptions): Promise<Supervisor> {
-  return await openSupervisor(options, { clock: systemClock, log: silentLog }, NEVER);
+  return await openProcessSupervisor(options, { clock: systemClock, log: silentLog });
 }
 
 /** Starts an agent in a separate process, and resolves when it has opened its supervisor. */
@@ -192,7 +194,7 @@ test('an etcd that exits before it is recorded is restarted', async () => {
       command: ['false'],
       restartBackoff: { firstMs: 60_000, longestMs: 60_000 },
     };
-    const supervisor = await openSupervisor(options, { clock: systemClock, log }, NEVER);
+    const supervisor = await openProcessSupervisor(options, { clock: systemClock, log });
     await expect.poll(() => [...said].sort(), PATIENT).toEqual(['etcd exited', 'etcd started']);
     expect(await supervisor.state(NEVER)).toMatchObject({ state: 'starting' });
     await supervisor.close();
@@ -223,7 +225,7 @@ test('an etcd that cannot be recorded has only one restart loop', async () => {
     },
   };
   const options = { ...it.options, command: ['false'], restartBackoff: { firstMs: 5, longestMs: 10 } };
-  const supervisor = await openSupervisor(options, { clock, log }, NEVER);
+  const supervisor = await openProcessSupervisor(options, { clock, log });
   await expect.poll(() => ends, PATIENT).toBeGreaterThan(10);
   expect(await supervisor.state(NEVER)).toMatchObject({ state: 'starting' });
   await supervisor.close();

@@ -1,24 +1,23 @@
 import { readFile } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
-import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import { requireVisibleProcesses } from '../procfs/open-files.ts';
-import { waitUntilUnused } from './directory-use.ts';
-import { HoldFile } from './hold-file.ts';
-import { StartPermit } from './start-permit.ts';
-import { SupervisorWithHold } from './supervisor-with-hold.ts';
+import { AgentError } from '../../../base/agent-error.ts';
+import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
+import { requireVisibleProcesses } from '../../procfs/open-files.ts';
+import { waitUntilUnused } from '../../supervisor/directory-use.ts';
+import { HoldFile } from '../../supervisor/hold-file.ts';
+import { StartPermit } from '../../supervisor/start-permit.ts';
+import { SupervisorWithHold } from '../../supervisor/supervisor-with-hold.ts';
 import {
   DEFAULT_SETTLE_MS,
   type CommonSupervisorOptions,
   type EtcdState,
   type Supervisor,
   type SupervisorContext,
-} from './supervisor.ts';
+} from '../../supervisor/supervisor.ts';
 import { Systemctl } from './systemctl.ts';
 import { findHoldProblem } from './unit-conditions.ts';
 import { etcdStateOf, type UnitFacts } from './unit-facts.ts';
 
 export interface SystemdOptions extends CommonSupervisorOptions {
-  readonly kind: 'systemd';
   /** For example `etcd.service`. */
   readonly unit: string;
   /**

@@ -2,26 +2,30 @@ import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { openSupervisor } from '../../../../src/host/supervisor/open-supervisor.ts';
-import { StartPermit } from '../../../../src/host/supervisor/start-permit.ts';
-import type { Supervisor } from '../../../../src/host/supervisor/supervisor.ts';
-import { StartMarks } from '../../../../src/recovery/start-guard/start-marks.ts';
-import { silentLog } from '../../../support/silent-log.ts';
+import { systemClock } from '../../../../../src/base/clock.ts';
+import { StartPermit } from '../../../../../src/host/supervisor/start-permit.ts';
+import type { Supervisor } from '../../../../../src/host/supervisor/supervisor.ts';
+import { openSystemdSupervisor } from '../../../../../src/host/supervisor-kinds/systemd/systemd-supervisor.ts';
+import { StartMarks } from '../../../../../src/recovery/start-guard/start-marks.ts';
+import { silentLog } from '../../../../support/silent-log.ts';
 import {
   etcdCommand,
   installEtcd,
   installHold,
   NEVER,
   systemdOptions,
-} from '../../../support/host/supervisor-fixtures.ts';
-import { startSystemdUser, whyNoSystemdUser, type SystemdUser } from '../../../support/host/systemd-user.ts';
+} from '../../../../support/host/supervisor-fixtures.ts';
+import {
+  startSystemdUser,
+  whyNoSystemdUser,
+  type SystemdUser,
+} from '../../../../support/host/systemd-user.ts';
 
 const WHY_NOT = whyNoSystemdUser();
 const PATIENT = { timeout: 20_000, interval: 50 };
 
 async function openOn(manager: SystemdUser): Promise<Supervisor> {
-  return await openSupervisor(systemdOptions(manager), { clock: systemClock, log: silentLog }, NEVER);
+  return await openSystemdSupervisor(systemdOptions(manager), { clock: systemClock, log: silentLog });
 }
 
 async function installRealEtcd(manager: SystemdUser): Promise<void> {

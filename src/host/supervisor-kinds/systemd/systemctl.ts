@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asAgentError, AgentError } from '../../base/agent-error.ts';
-import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
+import { asAgentError, AgentError } from '../../../base/agent-error.ts';
+import { runCheckedCommand, runCommand } from '../../../base/run-command.ts';
 import { parseUnitFacts, UNIT_PROPERTIES, type UnitFacts } from './unit-facts.ts';
 
 interface SystemctlOptions {

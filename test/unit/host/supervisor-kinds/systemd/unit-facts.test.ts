@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { etcdStateOf, parseUnitFacts } from '../../../../src/host/supervisor/unit-facts.ts';
+import { etcdStateOf, parseUnitFacts } from '../../../../../src/host/supervisor-kinds/systemd/unit-facts.ts';
 
 const RUNNING = `MainPID=12248
 Result=success

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { findHoldProblem } from '../../../../src/host/supervisor/unit-conditions.ts';
+import { findHoldProblem } from '../../../../../src/host/supervisor-kinds/systemd/unit-conditions.ts';
 
 const HOLD = '/var/lib/etcd-lifeboat/hold';
 const PERMIT = '/run/etcd-lifeboat/start-permit';
 const ETCD = { unit: 'etcd.service', holdFile: HOLD, permitFile: PERMIT };
 const UNIT = '[Unit]\nDescription=etcd\n[Service]\nExecStart=/usr/bin/etcd\n';
-const DROP_IN = readFileSync(new URL('../../../../systemd/etcd-hold.conf', import.meta.url), 'utf8');
+const DROP_IN = readFileSync(new URL('../../../../../systemd/etcd-hold.conf', import.meta.url), 'utf8');
 const BOTH = `ConditionPathExists=|!${HOLD}\nConditionPathExists=|${PERMIT}\n`;
 
 test('a unit with the drop-in of this repository respects the hold', () => {
@@ -52,7 +52,7 @@ test('a backslash continues a line, and spaces are ignored', () => {
 });
 
 test('the drop-in for several instances of etcd covers the hold of each instance', () => {
-  const dropIn = readFileSync(new URL('../../../../systemd/etcd-hold@.conf', import.meta.url), 'utf8');
+  const dropIn = readFileSync(new URL('../../../../../systemd/etcd-hold@.conf', import.meta.url), 'utf8');
   const holdFile = '/var/lib/etcd-lifeboat-two/hold';
   const permitFile = '/run/etcd-lifeboat-two/start-permit';
   const two = { unit: 'etcd@two.service', holdFile, permitFile };

@@ -1,7 +1,7 @@
-import { splitEnv } from '../host/config/etcd-command.ts';
-import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
-import type { EtcdLaunch } from '../host/discovery/launch.ts';
-import { readConfigFile } from '../host/discovery/read-config-file.ts';
+import { splitEnv } from '../../config/etcd-command.ts';
+import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
+import type { EtcdLaunch } from '../../discovery/launch.ts';
+import { readConfigFile } from '../../discovery/read-config-file.ts';
 
 /**
  * Reads how `supervisor.command` starts etcd, with the configuration file of etcd.

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { readTextIfPresent, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
-import type { ProcessIdentity } from '../procfs/process-identity.ts';
+import { readTextIfPresent, removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
+import type { ProcessIdentity } from '../../procfs/process-identity.ts';
 
 /** An etcd that an agent started. */
 export interface RecordedProcess extends ProcessIdentity {

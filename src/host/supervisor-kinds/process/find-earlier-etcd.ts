@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
-import { commandLineOf, describeUsers, processesUsing, type FileUser } from '../procfs/open-files.ts';
-import { identifyProcess, isAlive, sessionOf } from '../procfs/process-identity.ts';
+import { AgentError } from '../../../base/agent-error.ts';
+import { commandLineOf, describeUsers, processesUsing, type FileUser } from '../../procfs/open-files.ts';
+import { identifyProcess, isAlive, sessionOf } from '../../procfs/process-identity.ts';
 import type { RecordedProcess } from './process-record.ts';
 
 interface Traces {

@@ -1,22 +1,21 @@
 import { join } from 'node:path';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { lastLines, runCheckedCommand, runCommand, type CommandOptions } from '../../base/run-command.ts';
-import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import { waitUntilUnused } from './directory-use.ts';
-import { HoldFile } from './hold-file.ts';
-import { lastLogLines, logSizeBytes, rotateLog } from './log-file.ts';
-import { requireProgram } from './require-program.ts';
-import { SupervisorWithHold } from './supervisor-with-hold.ts';
+import { AgentError, asAgentError } from '../../../base/agent-error.ts';
+import { lastLines, runCheckedCommand, runCommand, type CommandOptions } from '../../../base/run-command.ts';
+import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
+import { waitUntilUnused } from '../../supervisor/directory-use.ts';
+import { HoldFile } from '../../supervisor/hold-file.ts';
+import { lastLogLines, logSizeBytes, rotateLog } from '../../supervisor/log-file.ts';
+import { requireProgram } from '../../supervisor/require-program.ts';
+import { SupervisorWithHold } from '../../supervisor/supervisor-with-hold.ts';
 import {
   DEFAULT_SETTLE_MS,
   type CommonSupervisorOptions,
   type EtcdState,
   type Supervisor,
   type SupervisorContext,
-} from './supervisor.ts';
+} from '../../supervisor/supervisor.ts';
 
 export interface CommandSupervisorOptions extends CommonSupervisorOptions {
-  readonly kind: 'command';
   /**
    * Programs with their arguments, run without a shell. Each gets the variable LIFEBOAT_HOLD_FILE
    * and, under a hold, LIFEBOAT_OPERATION. Only `start` gets LIFEBOAT_MAY_START: it distinguishes a

@@ -1,16 +1,15 @@
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { joinEtcdOptions } from '../../../../src/agent/join-etcd-options.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
-import type { Config } from '../../../../src/host/config/config-schema.ts';
-import { temporaryDirectory } from '../../../support/temporary-directory.ts';
+import type { Config } from '../../../../../src/host/config/config-schema.ts';
+import { configuredKind } from '../../../../../src/host/supervisor-kinds/configured-kind.ts';
+import { temporaryDirectory } from '../../../../support/temporary-directory.ts';
 
 const NEVER = new AbortController().signal;
 
 async function optionsFor(command: readonly string[], stateDir: string) {
   const config = { agent: { stateDir }, supervisor: { kind: 'process', command } } as unknown as Config;
-  return await joinEtcdOptions(config, systemClock, NEVER);
+  return await configuredKind(config).launchForJoin(NEVER);
 }
 
 async function writeScript(directory: string, command: string): Promise<string> {

@@ -1,8 +1,8 @@
-import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { spawnDetached } from '../../base/spawn-detached.ts';
-import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import { isAlive, startTimeOf } from '../procfs/process-identity.ts';
+import { AgentError, asAgentError, messageOf } from '../../../base/agent-error.ts';
+import { backoffMs } from '../../../base/backoff.ts';
+import { spawnDetached } from '../../../base/spawn-detached.ts';
+import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
+import { isAlive, startTimeOf } from '../../procfs/process-identity.ts';
 import {
   endsWithin,
   identifyOrGone,
@@ -10,24 +10,23 @@ import {
   waitForExit,
   waitUntilGone,
   type DetachedEtcd,
-} from './detached-etcd.ts';
-import { requireNoWriters, waitUntilUnused } from './directory-use.ts';
-import { findEarlierEtcd } from './find-earlier-etcd.ts';
-import { HoldFile } from './hold-file.ts';
-import { lastLogLines, logSizeBytes, rotateLog } from './log-file.ts';
-import { ProcessRecord, type RecordedProcess } from './process-record.ts';
-import { requireProgram, requireTriedCommand } from './require-program.ts';
-import { SupervisorWithHold } from './supervisor-with-hold.ts';
+} from '../../supervisor/detached-etcd.ts';
+import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';
+import { HoldFile } from '../../supervisor/hold-file.ts';
+import { lastLogLines, logSizeBytes, rotateLog } from '../../supervisor/log-file.ts';
+import { requireProgram, requireTriedCommand } from '../../supervisor/require-program.ts';
+import { SupervisorWithHold } from '../../supervisor/supervisor-with-hold.ts';
 import {
   DEFAULT_SETTLE_MS,
   type CommonSupervisorOptions,
   type EtcdState,
   type Supervisor,
   type SupervisorContext,
-} from './supervisor.ts';
+} from '../../supervisor/supervisor.ts';
+import { findEarlierEtcd } from './find-earlier-etcd.ts';
+import { ProcessRecord, type RecordedProcess } from './process-record.ts';
 
 export interface ProcessOptions extends CommonSupervisorOptions {
-  readonly kind: 'process';
   /** etcd and its flags. */
   readonly command: readonly string[];
   /** Added to the agent's environment for etcd. */

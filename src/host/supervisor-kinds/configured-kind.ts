@@ -1,0 +1,19 @@
+import type { Config } from '../config/config-schema.ts';
+import { commandKind } from './command/command-kind.ts';
+import { processKind } from './process/process-kind.ts';
+import type { HostSections, SupervisorKind } from './supervisor-kind.ts';
+import { systemdKind } from './systemd/systemd-kind.ts';
+
+/** Returns the answers of the configured `supervisor.kind`. Reads and changes nothing. */
+export function configuredKind(config: HostSections & Pick<Config, 'supervisor'>): SupervisorKind {
+  const { supervisor } = config;
+  // eslint-disable-next-line no-restricted-syntax -- this is the list of the kinds
+  switch (supervisor.kind) {
+    case 'systemd':
+      return systemdKind(supervisor, config);
+    case 'process':
+      return processKind(supervisor, config);
+    case 'command':
+      return commandKind(supervisor, config);
+  }
+}

@@ -1,0 +1,59 @@
+import { settingsOf } from '../../discovery/etcd-settings.ts';
+import { commonOptions } from '../common-options.ts';
+import { requireFlagsReachEtcd } from '../require-flags-reach-etcd.ts';
+import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import { launchOfCommand } from './launch-of-command.ts';
+import type { ProcessOptions } from './process-supervisor.ts';
+
+/** The agent runs etcd as a process. */
+export function processKind(section: SectionOf<'process'>, host: HostSections): SupervisorKind {
+  const { command, logFile } = section;
+  return {
+    etcdName: 'etcd',
+    description: 'supervisor.kind: process',
+    // The agent starts etcd by itself, unless an operation stopped it.
+    startCommand: 'lifeboat restore status',
+    logCommand: `tail -n 50 ${logFile}`,
+    etcdTarget: {},
+    systemctl: 'systemctl',
+    isChildOfAgent: true,
+    emptyStartPermitDir: undefined,
+    agentNeeds: { etcdUnit: undefined, directories: [] },
+    open: async ({ refuseStart, ...context }) => {
+      const { openProcessSupervisor } = await import('./process-supervisor.ts');
+      return await openProcessSupervisor({ ...optionsOf(section, host), refuseStart }, context);
+    },
+    reasonNotToOpen: () => Promise.resolve('the agent runs etcd itself, and the agent is not reachable'),
+    nextStart: async () => {
+      const launch = await launchOfCommand(command, host.agent.stateDir);
+      const unknown = ['etcd also gets the environment of the agent'];
+      const etcd = { launch, settings: settingsOf(launch), unknown, contained: false };
+      return { source: 'the agent', etcd };
+    },
+    startProgram: () => Promise.resolve(command[0]),
+    usesConfiguredData: () => Promise.resolve(false),
+    launchForJoin: async () => {
+      const launch = await launchOfCommand(command, host.agent.stateDir);
+      await requireFlagsReachEtcd(launch);
+      return { launch, asUser: [] };
+    },
+    bootUnit: () => Promise.resolve(undefined),
+    etcdUser: () => Promise.resolve(undefined),
+  };
+}
+
+function optionsOf(section: SectionOf<'process'>, host: HostSections): ProcessOptions {
+  const { command, logFile, stopTimeoutSeconds, restartBackoff, onAgentStop } = section;
+  return {
+    ...commonOptions(host),
+    command,
+    stateDir: host.agent.stateDir,
+    logFile,
+    stopTimeoutMs: stopTimeoutSeconds * 1000,
+    restartBackoff: {
+      firstMs: restartBackoff.firstSeconds * 1000,
+      longestMs: restartBackoff.longestSeconds * 1000,
+    },
+    onAgentStop,
+  };
+}

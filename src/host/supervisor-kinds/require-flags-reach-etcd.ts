@@ -1,0 +1,31 @@
+import { basename } from 'node:path';
+import { AgentError } from '../../base/agent-error.ts';
+import type { EtcdLaunch } from '../discovery/launch.ts';
+import { passesArguments } from '../discovery/passes-arguments.ts';
+
+/** Programs that run their arguments as a command. Settings that are added at the end, or at the beginning, get lost. */
+const WRAPPERS = new Set(
+  'sh bash dash ash zsh ksh sudo doas su runuser setpriv gosu env nice ionice chrt taskset numactl systemd-run systemd-cat docker podman nerdctl tini dumb-init'.split(
+    ' ',
+  ),
+);
+
+/**
+ * Checks that the flags which the agent adds for a join reach etcd.
+ *
+ * @throws {AgentError} `JOIN_UNSUPPORTED` if a start script ignores its arguments, or if a wrapper runs etcd.
+ */
+export async function requireFlagsReachEtcd({ argv: [program = ''] }: EtcdLaunch): Promise<void> {
+  if (!(await passesArguments(program))) {
+    throw new AgentError(
+      'JOIN_UNSUPPORTED',
+      `${program} starts etcd and ignores its arguments, but the first start of a new member needs other settings. End the command in this script with "$@"`,
+    );
+  }
+  if (WRAPPERS.has(basename(program))) {
+    throw new AgentError(
+      'JOIN_UNSUPPORTED',
+      `${program} runs etcd as another program, so the agent cannot change the settings of the first start. Put the command into a script that ends with "$@"`,
+    );
+  }
+}

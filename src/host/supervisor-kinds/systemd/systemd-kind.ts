@@ -1,0 +1,103 @@
+import { dirname } from 'node:path';
+import { AgentError } from '../../../base/agent-error.ts';
+import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
+import { findEtcd, nextEtcdOfUnit, type DiscoveryOptions } from '../../discovery/find-etcd.ts';
+import { showUnit } from '../../discovery/show-unit.ts';
+import { findBootCommand } from '../../discovery/start-at-boot.ts';
+import { realPathOf } from '../../procfs/files-below.ts';
+import { commonOptions } from '../common-options.ts';
+import { describeLeftoverPermit } from '../leftover-permit.ts';
+import { requireFlagsReachEtcd } from '../require-flags-reach-etcd.ts';
+import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+
+/** systemd runs etcd as a unit. */
+export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): SupervisorKind {
+  const { unit, systemctl = 'systemctl' } = section;
+  const runtimeDir = dirname(host.agent.controlSocket);
+  const discovery = (signal: AbortSignal): DiscoveryOptions => ({
+    parseYaml: parseEtcdConfigFile,
+    systemctl,
+    signal,
+  });
+  return {
+    etcdName: unit,
+    description: unit,
+    startCommand: `systemctl start ${unit}`,
+    logCommand: `journalctl -u ${unit} -n 50`,
+    etcdTarget: { unit },
+    systemctl,
+    isChildOfAgent: false,
+    emptyStartPermitDir: runtimeDir,
+    agentNeeds: { etcdUnit: unit, directories: [] },
+    open: async (context) => {
+      const { openSystemdSupervisor } = await import('./systemd-supervisor.ts');
+      const options = {
+        ...commonOptions(host),
+        unit,
+        systemctl,
+        runtimeDir,
+        stopTimeoutMs: section.stopTimeoutSeconds * 1000,
+        startTimeoutMs: section.startTimeoutSeconds * 1000,
+      };
+      return await openSystemdSupervisor(options, context);
+    },
+    reasonNotToOpen: () => describeLeftoverPermit(host),
+    nextStart: async (signal) => ({ source: unit, etcd: await nextEtcdOfUnit(unit, discovery(signal)) }),
+    startProgram: (signal) => programOfUnit(unit, systemctl, signal),
+    usesConfiguredData: (signal) => unitUsesData(unit, host.etcd.dataDir, discovery(signal)),
+    launchForJoin: (signal) => launchOfUnit(unit, discovery(signal)),
+    bootUnit: async (signal) => ({ unit, enableCommand: await findBootCommand(unit, systemctl, signal) }),
+    etcdUser: (signal) => userOfUnit(unit, signal),
+  };
+}
+
+async function programOfUnit(
+  unit: string,
+  systemctl: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    return (await showUnit(unit, systemctl, signal)).argv[0];
+  } catch {
+    signal.throwIfAborted();
+    // The check of the supervisor reports this failure.
+    return undefined;
+  }
+}
+
+async function unitUsesData(unit: string, dataDir: string, options: DiscoveryOptions): Promise<boolean> {
+  const found = await findEtcd({ unit }, options).catch(() => undefined);
+  options.signal.throwIfAborted();
+  if (found?.settings.dataDir === undefined || found.unknown.length > 0) return false;
+  return (await realPathOf(found.settings.dataDir)) === (await realPathOf(dataDir));
+}
+
+async function launchOfUnit(unit: string, options: DiscoveryOptions): Promise<LaunchForJoin> {
+  const { launch, owner, configFile } = await findEtcd({ unit }, options);
+  const asUser = setprivCommand(owner);
+  if (asUser.length > 0 && configFile !== undefined) {
+    throw new AgentError(
+      'JOIN_UNSUPPORTED',
+      `this agent runs as root, and etcd runs as ${owner ?? ''} with ${configFile}: etcd could not read a changed copy of this file`,
+    );
+  }
+  await requireFlagsReachEtcd(launch);
+  return { launch, asUser };
+}
+
+/** The command prefix that switches to the user of etcd. Empty unless the agent runs as root. */
+function setprivCommand(owner: string | undefined): string[] {
+  const [user = 'root', group = user] = (owner ?? 'root').split(':');
+  if (process.getuid?.() !== 0 || user === 'root') return [];
+  return ['setpriv', '--reuid', user, '--regid', group, '--init-groups', '--'];
+}
+
+async function userOfUnit(unit: string, signal: AbortSignal): Promise<string> {
+  const { loadState, user } = await showUnit(unit, 'systemctl', signal);
+  if (loadState !== 'loaded')
+    throw new AgentError(
+      'ETCD_NOT_FOUND',
+      `systemd reports the load state ${loadState || 'unknown'} for ${unit}`,
+    );
+  return user === '' ? 'root' : user;
+}
