@@ -16,7 +16,7 @@ export const LAYERS = {
     ['schedule', 'stores', 'sealing', 'catalog'],
     ['take', 'peers', 'offsite'],
   ],
-  health: [['history', 'member-data'], ['assessment'], ['survey', 'doctor']],
+  health: [['history', 'member-data'], ['assessment'], ['survey'], ['doctor']],
   recovery: [['restore', 'keys', 'start-guard', 'fence'], ['rejoin', 'test-restore'], ['release']],
   agent: [],
   cli: [],
@@ -136,12 +136,11 @@ export default {
     },
     {
       name: 'assessment-decides-quorum',
-      comment: 'Only these files ask a member for its quorum. All others read the assessment.',
+      comment: 'Only readMember() in health/survey/ asks a member for its quorum.',
       severity: 'error',
       from: {
         path: '^src/',
-        pathNot:
-          '^src/(recovery/(restore/inspect-host|rejoin/serve-members|fence/running-quorum)|agent/status|health/doctor/(collect-etcd-facts|checks/member))[.]ts$',
+        pathNot: '^src/health/survey/read-member[.]ts$',
       },
       to: { path: '^src/etcd/client/read-quorum[.]ts$' },
     },

@@ -112,8 +112,8 @@ export default defineConfig(
     rules: { 'no-restricted-syntax': ['error', ...restrictedSyntax] },
   },
   {
-    // The one interpretation, and folders below assessment/.
-    files: ['src/health/assessment/member-quorum.ts', 'src/{host/discovery,etcd/client}/**/*.ts'],
+    // The one interpretation.
+    files: ['src/health/assessment/member-quorum.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',

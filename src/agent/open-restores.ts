@@ -1,5 +1,6 @@
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import { crashPoints } from '../base/crash-point.ts';
+import { directoriesOf } from '../etcd/data-directory/paths.ts';
 import { findDifferences } from '../host/discovery/find-differences.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
@@ -99,8 +100,7 @@ function askInBackground(
 }
 
 async function sweepStagingOf({ config, log }: AgentOptions, operations: Operations): Promise<void> {
-  const { dataDir, walDir } = config.etcd;
-  const directories = [dataDir, ...(walDir === undefined ? [] : [walDir])];
+  const directories = directoriesOf(config.etcd);
   // An operation with an unreadable journal can continue after its repair.
   const { boundBy, known } = operations;
   const kept = [...(boundBy === undefined ? [] : [boundBy]), ...known.releasedIds];

@@ -1,8 +1,8 @@
 import { AgentError } from '../base/agent-error.ts';
-import { localIdentity } from '../etcd/data-directory/local-identity.ts';
+import { quorumOfMember } from '../health/assessment/member-quorum.ts';
+import { readListedMember } from '../health/survey/read-member.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { findDifferences } from '../host/discovery/find-differences.ts';
-import { factsOfMember } from '../recovery/rejoin/serve-members.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { settingsCheck } from './settings.ts';
 
@@ -13,10 +13,9 @@ export async function requireConfiguredEtcd(
   signal: AbortSignal,
 ): Promise<void> {
   const agent = config.agent.name;
-  const identity = (aborted: AbortSignal) => localIdentity(config.etcd, aborted);
-  const member = (await factsOfMember({ agent, etcd, identity }, signal)).etcd;
+  const { member } = await readListedMember(etcd, signal);
   const { members: knownMembers = [] } = history.record;
-  const response = { answers: member !== undefined, ...member, knownMembers };
+  const response = { answers: member !== undefined, ...member, quorum: quorumOfMember(member), knownMembers };
   const differences = await findDifferences(settingsCheck(config, supervisor), response, signal);
   if (differences !== undefined) throw new AgentError('GUARD_SETTINGS', `${agent}: ${differences}`);
 }

@@ -2,11 +2,11 @@ import type { Catalog } from '../backup/catalog/catalog.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import { asAgentError, messageOf } from '../base/agent-error.ts';
 import { freeSpaceBytes } from '../base/free-space.ts';
-import { readQuorum } from '../etcd/client/read-quorum.ts';
 import type { AgentStatus } from '../formats/control.ts';
 import { fenceStatusOf } from '../health/assessment/describe-fence.ts';
 import { stopCauseText } from '../health/doctor/find-stop-cause.ts';
 import { readSnapshotAhead } from '../health/doctor/read-snapshot-ahead.ts';
+import { readMember } from '../health/survey/read-member.ts';
 import type { EtcdState } from '../host/supervisor/supervisor.ts';
 import type { AgentParts } from './agent-parts.ts';
 
@@ -121,17 +121,13 @@ async function memberStatus(
   signal: AbortSignal,
 ): Promise<Partial<AgentStatus['etcd']>> {
   try {
-    const status = await etcd.status(signal);
-    const { clusterId, memberId, leaderId, revision, version, dbSizeBytes, isLearner } = status;
+    const { status, member, problem } = await readMember(etcd, signal);
+    const { leaderId, dbSizeBytes } = status;
     return {
-      clusterId,
-      memberId,
+      ...member,
       ...(leaderId === undefined ? {} : { leaderId }),
-      ...(isLearner ? { isLearner } : {}),
-      revision,
-      version,
       dbSizeBytes,
-      ...(await readQuorum(etcd, status, signal)),
+      ...(problem === undefined ? {} : { problem }),
     };
   } catch (error) {
     return { problem: asAgentError(error).message };

@@ -23,6 +23,7 @@ import { planRequest } from './plan-request.ts';
 import { takeoverOrder } from './restore-journal.ts';
 import { operatorRequest } from './restore-messages.ts';
 import { restorePlan, undoPlan } from './restore-plan.ts';
+import { runningMember } from './running-member.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 import {
   pruneResult,
@@ -112,15 +113,10 @@ export const agentStatus = z.object({
     supervisor: z.string(),
     endpoint: z.string(),
     dataDir: z.string(),
-    clusterId: etcdId.optional(),
-    memberId: etcdId.optional(),
+    ...runningMember.partial().shape,
     leaderId: etcdId.optional(),
-    isLearner: z.boolean().optional(),
-    /** Missing if unknown: `problem` has the reason. Also missing for a learner. */
-    hasQuorum: z.boolean().optional(),
-    revision: revision.optional(),
-    version: z.string().optional(),
     dbSizeBytes: sizeBytes.optional(),
+    /** Why etcd is stopped or does not respond, or why it has no quorum or an unknown one. */
     problem: z.string().optional(),
     heldBy: z.string().optional(),
     /** A snapshot on this host with more data than the running cluster, which has lost data. */

@@ -16,6 +16,7 @@ import {
   versionText,
 } from './identifiers.ts';
 import { foundState } from './restore-plan.ts';
+import { runningMember } from './running-member.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 
 const path = z.string().max(4096);
@@ -57,21 +58,8 @@ export const hostFacts = z.object({
   walDir: path.optional(),
   found: foundState,
   /** The state of the running member. Missing if the member does not respond. */
-  etcd: z
-    .object({
-      clusterId: etcdId,
-      memberId: etcdId,
-      revision,
-      version: versionText,
-      members: z.array(memberSeen).max(64),
-      isLearner: z.boolean().optional(),
-      /**
-       * True if a linearizable read succeeded, false if the member has no leader. Missing if unknown: `etcdProblem`
-       * has the reason. Also missing for a learner.
-       */
-      hasQuorum: z.boolean().optional(),
-    })
-    .optional(),
+  etcd: runningMember.extend({ members: z.array(memberSeen).max(64) }).optional(),
+  /** Why `etcd` is missing, or why the member has no quorum or an unknown one. */
   etcdProblem: z.string().max(8192).optional(),
   /** The version of the etcd program that will start. */
   etcdVersion: versionText.optional(),

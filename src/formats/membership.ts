@@ -8,9 +8,10 @@ import {
   isoTime,
   memberName,
   memberUrls,
+  revision,
   sha256Hex,
-  versionText,
 } from './identifiers.ts';
+import { runningMember } from './running-member.ts';
 
 // Rejoin and replacement of a member: the messages between agents, the plan and the record.
 
@@ -22,17 +23,8 @@ export const memberFacts = z.object({
   /** The IDs from the WAL, also available while etcd is stopped. */
   identity: memberIdentity.optional(),
   /** The state of the running member. */
-  etcd: z
-    .object({
-      clusterId: etcdId,
-      memberId: etcdId,
-      version: versionText,
-      isLearner: z.boolean(),
-      revision: z.int().nonnegative().optional(),
-      /** Missing if unknown. */
-      hasQuorum: z.boolean().optional(),
-      members: z.array(memberSeen).max(64),
-    })
+  etcd: runningMember
+    .extend({ isLearner: z.boolean(), revision: revision.optional(), members: z.array(memberSeen).max(64) })
     .optional(),
 });
 export type MemberFacts = z.infer<typeof memberFacts>;

@@ -1,5 +1,6 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { ControlParams, ControlResult } from '../../formats/control.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { decideClean, type CleanChoice, type SetAside } from '../../recovery/restore/decide-clean.ts';
@@ -35,8 +36,7 @@ async function clean(
     requireNoOperation(parts);
     await requireQuorum(parts, signal);
   }
-  const { dataDir, walDir } = config.etcd;
-  const directories = [dataDir, ...(walDir === undefined ? [] : [walDir])];
+  const directories = directoriesOf(config.etcd);
   const found = await findSetAside(directories, signal, parts.operations.known.releasedIds);
   const named = operation === undefined ? {} : { operation };
   const choices = decideClean(found, { ...named, olderThanMs, nowMs: clock.now() });

@@ -1,5 +1,6 @@
 import { listCopies } from '../../backup/offsite/list-copies.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { IdKind } from '../../formats/control.ts';
 import { fenceStatusOf } from '../../health/assessment/describe-fence.ts';
 import { findSetAside } from '../../recovery/restore/set-aside.ts';
@@ -40,8 +41,7 @@ async function snapshotIds({ catalog }: Pick<AgentParts, 'catalog'>): Promise<st
 /** Restores, rejoins, and the owners of a hold, of a fence and of old data. */
 async function operationIds(parts: AgentParts, signal: AbortSignal): Promise<string[]> {
   const { config, fence, joins, operations, supervisor } = parts;
-  const { dataDir, walDir } = config.etcd;
-  const directories = [dataDir, ...(walDir === undefined ? [] : [walDir])];
+  const directories = directoriesOf(config.etcd);
   const heldBy = await supervisor.heldBy();
   const setAside = await findSetAside(directories, signal, operations.known.releasedIds);
   return [

@@ -2,10 +2,10 @@ import { majorityOf } from '../../base/majority.ts';
 import type { FenceStatus } from '../../formats/control.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinRecord } from '../../formats/membership.ts';
+import type { MemberQuorum } from '../../formats/running-member.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import type { HistoryStatus } from '../history/history-status.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand, unfenceCommand } from './commands.ts';
-import type { MemberQuorum } from './member-quorum.ts';
 
 /** The state of this host at the last check of its data against the restore history. */
 export interface FenceView {

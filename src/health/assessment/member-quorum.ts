@@ -1,5 +1,4 @@
-/** Whether a member takes part in a working quorum. */
-export type MemberQuorum = 'yes' | 'no' | 'unknown';
+import type { MemberQuorum } from '../../formats/running-member.ts';
 
 /** The result of asking one member. `hasQuorum` is missing if the member could not be asked. */
 interface AskedMember {

@@ -1,11 +1,13 @@
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import type { EtcdMember } from '../../etcd/client/cluster.ts';
-import { readQuorum } from '../../etcd/client/read-quorum.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { etcdVersion } from '../../host/discovery/etcd-version.ts';
 import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
 import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
+import { quorumOfMember } from '../assessment/member-quorum.ts';
+import { readMember } from '../survey/read-member.ts';
 import type { MemberFacts } from './checks/member.ts';
 import type { DoctorContext } from './context.ts';
 
@@ -22,12 +24,8 @@ export interface EtcdFacts {
 
 export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSignal): Promise<EtcdFacts> {
   const { config, supervisor, searchPath } = subject;
-  const directories = [
-    config.etcd.dataDir,
-    ...(config.etcd.walDir === undefined ? [] : [config.etcd.walDir]),
-  ];
   // Before `etcd --version` runs, because that is also a process with the name etcd.
-  const users = await orError(() => processesUsing(directories));
+  const users = await orError(() => processesUsing(directoriesOf(config.etcd)));
   const [state, member, program] = await Promise.all([
     'unavailable' in supervisor
       ? new AgentError('SUPERVISOR_FAILED', supervisor.unavailable)
@@ -61,7 +59,7 @@ function pidOf(state: EtcdFacts['state'], users: EtcdFacts['users']): number | u
 
 async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): Promise<MemberFacts> {
   try {
-    const status = await etcd.status(signal);
+    const { status, member, problem } = await readMember(etcd, signal);
     const listed = await listedMember(etcd, status.memberId, signal);
     return {
       version: status.version,
@@ -70,7 +68,8 @@ async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): 
       isLearner: status.isLearner,
       errors: status.errors,
       ...(listed === undefined ? {} : { name: listed.name, peerUrls: listed.peerUrls }),
-      quorum: await readQuorum(etcd, status, signal),
+      quorum: quorumOfMember(member),
+      ...(problem === undefined ? {} : { quorumProblem: problem }),
     };
   } catch (thrown) {
     const { message, hint } = asAgentError(thrown);

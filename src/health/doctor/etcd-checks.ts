@@ -8,7 +8,6 @@ import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { quorumOfMember } from '../assessment/member-quorum.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, type Check } from './checks/check.ts';
@@ -81,7 +80,7 @@ async function settingsCheck(
   if (found instanceof AgentError) return fail('etcd.settings', found.message, found.hint);
   const { peerUrls, quorum } = member;
   const listed = peerUrls === undefined ? {} : { listedPeerUrls: peerUrls };
-  const facts = { ...listed, hasQuorum: quorumOfMember(quorum) === 'yes' };
+  const facts = { ...listed, quorum };
   const check =
     found === undefined
       ? skipped('etcd.settings', 'etcd is not running')

@@ -17,7 +17,7 @@ export interface NextStart {
 }
 
 /** The etcd that runs now, or whose data is on this host. */
-export interface PresentEtcd extends Pick<RunningFacts, 'listedPeerUrls' | 'hasQuorum'> {
+export interface PresentEtcd extends Pick<RunningFacts, 'listedPeerUrls' | 'quorum'> {
   /** `undefined` if etcd is stopped or its process is unknown. */
   readonly pid?: number | undefined;
   readonly version?: string | undefined;
@@ -36,7 +36,7 @@ const PRECISION_MS = 2000;
 export async function findStartProblem(
   configured: ConfiguredEtcd,
   { source, etcd }: NextStart,
-  { pid, version, listedPeerUrls, hasQuorum }: PresentEtcd,
+  { pid, version, listedPeerUrls, quorum }: PresentEtcd,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const [program = ''] = etcd.launch.argv;
@@ -48,8 +48,7 @@ export async function findStartProblem(
       : undefined;
   }
   const process = { ...etcd, settings: await withConfiguredPaths(configured, etcd.settings) };
-  const cluster = { listedPeerUrls, ...(hasQuorum === undefined ? {} : { hasQuorum }) };
-  const found = compareSettings(configured, { ...cluster, process });
+  const found = compareSettings(configured, { listedPeerUrls, quorum, process });
   if (found.length > 0)
     return `the configuration does not match the command of ${source}, which starts etcd: ${found.join('; ')}`;
   const problem = await programProblem(etcd.launch.argv, version, signal);

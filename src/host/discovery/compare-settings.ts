@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
+import type { MemberQuorum } from '../../formats/running-member.ts';
 import type { FoundEtcd } from './find-etcd.ts';
 
 /** The settings of etcd that the agent's configuration contains. */
@@ -27,8 +28,8 @@ export interface RunningFacts {
   readonly listedPeerUrls?: readonly string[] | undefined;
   /** Whether another member of the list has the configured peer URLs. The data was then copied from another host. */
   readonly isCopy?: boolean;
-  /** The cluster has quorum, so the URLs in its member list work. */
-  readonly hasQuorum?: boolean;
+  /** With quorum, the URLs in the member list work. */
+  readonly quorum?: MemberQuorum | undefined;
 }
 
 type Key = 'memberName' | 'dataDir' | 'walDir' | 'peerUrls' | 'endpoint';
@@ -107,7 +108,7 @@ function walDirDifference(
  */
 function peerUrlsDifference(
   { peerUrls }: ConfiguredEtcd,
-  { listedPeerUrls, hasQuorum, isCopy }: RunningFacts,
+  { listedPeerUrls, quorum, isCopy }: RunningFacts,
   settings: Partial<Settings>,
 ): string | undefined {
   const actual = listedPeerUrls ?? settings.peerUrls;
@@ -116,7 +117,7 @@ function peerUrlsDifference(
     return `etcd runs on a copy of the data of the member with peer URL ${urlsText(actual)}, but etcd.peerUrls is ${urlsText(peerUrls)}, which belongs to another member`;
   const source = listedPeerUrls === undefined ? 'etcd uses' : 'the member list of the cluster has';
   const found = `etcd.peerUrls is ${urlsText(peerUrls)}, but ${source} ${urlsText(actual)}`;
-  if (listedPeerUrls !== undefined && hasQuorum === true) return found;
+  if (listedPeerUrls !== undefined && quorum === 'yes') return found;
   const { listenPeerUrls } = settings;
   if (listenPeerUrls === undefined || peerUrls.every((url) => isServed(url, listenPeerUrls)))
     return undefined;

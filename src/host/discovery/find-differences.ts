@@ -1,8 +1,9 @@
 import { basename } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
-import { databaseIn, memberDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
+import { databaseIn, directoriesOf, memberDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { KnownMember } from '../../formats/generation.ts';
+import type { MemberQuorum } from '../../formats/running-member.ts';
 import { describeUsers, openPathsOf, processesUsing, type FileUser } from '../procfs/open-files.ts';
 import { sessionOf } from '../procfs/process-identity.ts';
 import { hasProcess, type EtcdState, type Supervisor } from '../supervisor/supervisor.ts';
@@ -27,8 +28,7 @@ export interface MemberResponse {
   readonly answers: boolean;
   readonly memberId?: string;
   readonly version?: string;
-  /** `undefined` means unknown. */
-  readonly hasQuorum?: boolean | undefined;
+  readonly quorum?: MemberQuorum;
   readonly members?: readonly KnownMember[];
   /** The last known members of the cluster, for a member that does not respond. */
   readonly knownMembers?: readonly KnownMember[];
@@ -84,11 +84,11 @@ async function startProblem(
 
 /** Finds other processes that use the data. The stop of etcd would wait for them, and fail. */
 async function foreignUsers(
-  { dataDir, walDir }: ConfiguredEtcd,
+  configured: ConfiguredEtcd,
   etcd: number | undefined,
 ): Promise<string | undefined> {
   if (etcd === undefined) return undefined;
-  const users = await processesUsing(walDir === undefined ? [dataDir] : [dataDir, walDir]);
+  const users = await processesUsing(directoriesOf(configured));
   const session = await sessionOf(etcd);
   const foreign: FileUser[] = [];
   for (const user of users) {
@@ -211,9 +211,9 @@ async function runningFacts(
 /** What the member at `etcd.endpoint` reports, if it is the member of this host. */
 function clusterFacts(
   { memberName, peerUrls }: ConfiguredEtcd,
-  { memberId, members, knownMembers, hasQuorum }: MemberResponse,
+  { memberId, members, knownMembers, quorum = 'unknown' }: MemberResponse,
   data: { readonly memberId: string | undefined; readonly usesDataDir: boolean | undefined },
-): Pick<RunningFacts, 'endpointIsOwn' | 'listedPeerUrls' | 'isCopy' | 'hasQuorum'> {
+): Pick<RunningFacts, 'endpointIsOwn' | 'listedPeerUrls' | 'isCopy' | 'quorum'> {
   const known = urlsOf(knownMembers, ({ name }) => name === memberName);
   if (memberId === undefined) return { listedPeerUrls: known };
   if (data.memberId !== undefined && data.memberId !== memberId) {
@@ -227,7 +227,7 @@ function clusterFacts(
     isCopy:
       members?.some(({ id, peerUrls: urls }) => id !== memberId && urlsText(urls) === urlsText(peerUrls)) ===
       true,
-    hasQuorum: listed !== undefined && hasQuorum === true,
+    quorum: listed === undefined ? 'unknown' : quorum,
   };
 }
 

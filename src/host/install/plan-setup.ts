@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
+import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { Config } from '../config/config-schema.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
 import { accountOfEtcd, canRead, type AgentAccount } from './agent-account.ts';
@@ -84,11 +85,9 @@ function agentUnitOf(configFile: string): string {
 }
 
 function writtenDirectoriesOf({ etcd, snapshots, agent }: Config): string[] {
-  const { dataDir, walDir } = etcd;
   const isOwn = isBelow(snapshots.directory, agent.stateDir);
   return [
-    dataDir,
-    ...(walDir === undefined ? [] : [walDir]),
+    ...directoriesOf(etcd),
     ...(isOwn ? [] : [snapshots.directory]),
     ...(snapshots.offsite?.directory === undefined ? [] : [snapshots.offsite.directory.path]),
   ];

@@ -2,9 +2,9 @@ import { asAgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { Generation, MemberIdentity } from '../../formats/generation.ts';
+import type { MemberQuorum } from '../../formats/running-member.ts';
 import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
 import { isRestoreConfirmed, type FenceView } from '../../health/assessment/describe-fence.ts';
-import type { MemberQuorum } from '../../health/assessment/member-quorum.ts';
 import {
   clustersSince,
   historyStatus,

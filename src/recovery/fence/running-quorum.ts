@@ -1,10 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { isAnswer } from '../../etcd/client/cluster-reads.ts';
-import { readQuorum } from '../../etcd/client/read-quorum.ts';
-import { quorumOfMember, type MemberQuorum } from '../../health/assessment/member-quorum.ts';
+import type { MemberQuorum } from '../../formats/running-member.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { readMember } from '../../health/survey/read-member.ts';
 
-interface RunningMember {
+interface RunningEtcd {
   readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
   /** Throws if the configuration is not that of the running etcd. */
   readonly requireConfigured: (signal: AbortSignal) => Promise<void>;
@@ -19,12 +20,12 @@ const PAUSE_MS = 1000;
  * not respond to clients at all, so silence means "no" if the agent certainly asks the right process.
  */
 export async function quorumOfRunningEtcd(
-  { etcd, requireConfigured, clock }: RunningMember,
+  { etcd, requireConfigured, clock }: RunningEtcd,
   signal: AbortSignal,
 ): Promise<MemberQuorum> {
   for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
     try {
-      return quorumOfMember(await readQuorum(etcd, await etcd.status(signal), signal));
+      return quorumOfMember((await readMember(etcd, signal)).member);
     } catch (error) {
       signal.throwIfAborted();
       if (isAnswer(error)) return 'unknown';

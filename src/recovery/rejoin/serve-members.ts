@@ -1,11 +1,10 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { readMembers } from '../../etcd/client/cluster-reads.ts';
-import { readQuorum } from '../../etcd/client/read-quorum.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { MemberFacts } from '../../formats/membership.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { readListedMember } from '../../health/survey/read-member.ts';
 
 interface ServedMember {
   readonly agent: string;
@@ -52,29 +51,12 @@ export async function factsOfMember(
   signal: AbortSignal,
 ): Promise<MemberFacts> {
   const own = await identity(signal);
-  const status = await readMemberStatus(etcd, signal);
+  const { member } = await readListedMember(etcd, signal);
   return {
     agent,
     ...(own === undefined ? {} : { identity: own }),
-    ...(status === undefined ? {} : { etcd: status }),
+    ...(member === undefined ? {} : { etcd: { ...member, isLearner: member.isLearner === true } }),
   };
-}
-
-async function readMemberStatus(
-  etcd: ServedMember['etcd'],
-  signal: AbortSignal,
-): Promise<MemberFacts['etcd']> {
-  try {
-    const status = await etcd.status(signal);
-    const { clusterId, memberId, version, isLearner, revision } = status;
-    const { problem: _, ...quorum } = await readQuorum(etcd, status, signal);
-    const { members } = await readMembers(etcd, signal);
-    return { clusterId, memberId, version, isLearner, revision, members, ...quorum };
-  } catch (error) {
-    signal.throwIfAborted();
-    if (!(error instanceof AgentError)) throw error;
-    return undefined;
-  }
 }
 
 async function requireQuorum(

@@ -1,20 +1,20 @@
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
-import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { isAnswer, readMembers } from '../../etcd/client/cluster-reads.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
-import { readQuorum } from '../../etcd/client/read-quorum.ts';
 import { memberDirOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-probe.ts';
 import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import type { FoundState } from '../../formats/restore-plan.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
+import { readListedMember } from '../../health/survey/read-member.ts';
 import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
 import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
@@ -54,16 +54,16 @@ export type FindDifferences = (member: MemberResponse, signal: AbortSignal) => P
 /** Collects the facts about this host for a plan. Creates and removes a probe directory only. */
 export async function inspectHost(inspection: Inspection, signal: AbortSignal): Promise<HostFacts> {
   const { host, supervisor, catalog, history, activeOperation } = inspection;
-  const [{ answers, status, ...member }, space, snapshots] = await Promise.all([
-    readMember(inspection, signal),
+  const [{ answers, status, member, problem }, space, snapshots] = await Promise.all([
+    readListedMember(inspection.etcd, signal),
     spaceOf(host),
     inspectSnapshots(catalog, host.dataDir),
   ]);
-  const willRun = await etcdToRun(host, member.etcd?.version, signal);
-  const { remark, ...identity } = await clusterOf(inspection, member.etcd, signal);
+  const willRun = await etcdToRun(host, member?.version, signal);
+  const { remark, ...identity } = await clusterOf(inspection, member, signal);
   const [remarks, data] = await Promise.all([
-    findRemarks({ ...host, etcd: inspection.etcd, version: member.etcd?.version }, signal),
-    readData(inspection, { status, members: member.etcd?.members }, signal),
+    findRemarks({ ...host, etcd: inspection.etcd, version: member?.version }, signal),
+    readData(inspection, { status, members: member?.members }, signal),
   ]);
   return {
     agent: host.agent,
@@ -74,11 +74,12 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     dataDir: host.dataDir,
     ...(host.walDir === undefined ? {} : { walDir: host.walDir }),
     found: await foundState({ supervisor, dataDir: host.dataDir, answers }, signal),
-    ...member,
+    ...(member === undefined ? {} : { etcd: member }),
+    ...(problem === undefined ? {} : { etcdProblem: problem }),
     ...etcdFacts(willRun),
     ...space,
     ...snapshots,
-    problems: await problemsOf(inspection, { answers, ...member.etcd }, signal),
+    problems: await problemsOf(inspection, { answers, ...member, quorum: quorumOfMember(member) }, signal),
     remarks: remark === undefined ? remarks : [...remarks, remark],
     ...(await bootFacts(host, signal)),
     ...(activeOperation === undefined ? {} : { activeOperation }),
@@ -111,36 +112,6 @@ async function clusterOf(
 ): Promise<ClusterOfHost> {
   if (answered !== undefined) return { clusterId: answered.clusterId, memberId: answered.memberId };
   return await clusterOfHost({ ...host, lastSeen: history.record.clusterId }, signal);
-}
-
-/** Reads the state of the local member. Most of it is available without quorum. */
-async function readMember(
-  { etcd }: Inspection,
-  signal: AbortSignal,
-): Promise<Pick<HostFacts, 'etcd' | 'etcdProblem'> & { answers: boolean; status?: MemberStatus }> {
-  let answers = false;
-  try {
-    const status = await etcd.status(signal);
-    answers = true;
-    const { members } = await readMembers(etcd, signal);
-    const { problem, ...quorum } = await readQuorum(etcd, status, signal);
-    return {
-      answers,
-      status,
-      etcd: {
-        clusterId: status.clusterId,
-        memberId: status.memberId,
-        revision: status.revision,
-        version: status.version,
-        ...(status.isLearner ? { isLearner: true } : {}),
-        members,
-        ...quorum,
-      },
-      ...(problem === undefined ? {} : { etcdProblem: problem }),
-    };
-  } catch (error) {
-    return { answers: answers || isAnswer(error), etcdProblem: messageOf(error) };
-  }
 }
 
 /** Reads the data files of the member. A member that responds also reports what it has applied. */

@@ -1,4 +1,4 @@
-import type { QuorumReading } from '../../../etcd/client/read-quorum.ts';
+import type { MemberQuorum } from '../../../formats/running-member.ts';
 import type { EtcdState } from '../../../host/supervisor/supervisor.ts';
 import { HINTS } from '../../assessment/commands.ts';
 import type { StoppedEtcd } from '../../assessment/explain-stopped-etcd.ts';
@@ -7,7 +7,6 @@ import {
   snapshotAheadText,
   type SnapshotAhead,
 } from '../../assessment/find-snapshot-ahead.ts';
-import { quorumOfMember } from '../../assessment/member-quorum.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The status of the member, as read from `etcd.endpoint`. */
@@ -24,7 +23,9 @@ export interface MemberFacts {
   readonly dbSizeBytes?: number;
   readonly isLearner?: boolean;
   /** Whether the member takes part in a working quorum. */
-  readonly quorum?: QuorumReading;
+  readonly quorum?: MemberQuorum;
+  /** Why the member has no quorum, or why that is unknown. */
+  readonly quorumProblem?: string;
   /** A snapshot with more data than the cluster. */
   readonly snapshotAhead?: SnapshotAhead | undefined;
   /** The errors in etcd's status response: alarms, no leader. */
@@ -68,7 +69,7 @@ export function checkMember(facts: MemberFacts, memberName: string, endpoint: st
     );
   }
   const found = `${memberName} at ${endpoint}: etcd ${facts.version ?? 'of unknown version'}, revision ${facts.revision ?? 'unknown'}`;
-  const lost = checkQuorum(facts.quorum, found);
+  const lost = checkQuorum(facts, found);
   if (lost !== undefined) return lost;
   return checkWorkingMember(facts, found);
 }
@@ -101,10 +102,9 @@ function checkWorkingMember(facts: MemberFacts, found: string): Check {
 }
 
 /** Returns a failed check without a proven quorum. A learner cannot tell. */
-function checkQuorum(quorum: QuorumReading | undefined, found: string): Check | undefined {
-  const { problem } = quorum ?? {};
+function checkQuorum({ quorum, quorumProblem: problem }: MemberFacts, found: string): Check | undefined {
   if (problem === undefined) return undefined;
-  return quorumOfMember(quorum) === 'no'
+  return quorum === 'no'
     ? fail('etcd.member', `the cluster has no quorum: ${problem} (${found})`, HINTS.noQuorum)
     : fail(
         'etcd.member',

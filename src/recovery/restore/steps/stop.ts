@@ -1,6 +1,7 @@
 import { AgentError } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { runHook } from '../../../base/run-hook.ts';
+import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
 import { describeUsers, processesUsing, type FileUser } from '../../../host/procfs/open-files.ts';
 import { hasProcess } from '../../../host/supervisor/supervisor.ts';
 import { isServing } from '../expected-cluster.ts';
@@ -133,6 +134,6 @@ export async function requireStopped(context: HostContext, signal: AbortSignal):
 }
 
 async function usersOf({ host }: HostContext): Promise<FileUser[]> {
-  const users = await processesUsing([host.dataDir, ...(host.walDir === undefined ? [] : [host.walDir])]);
+  const users = await processesUsing(directoriesOf(host));
   return users.filter(({ writing }) => writing);
 }

@@ -225,8 +225,12 @@ describe('etcd', () => {
   test.each([
     ['of this host', {}, 'ok'],
     ['of another host', { name: 'm2' }, 'fail'],
-    ['without quorum', { quorum: { hasQuorum: false, problem: 'no leader' } }, 'fail'],
-    ['with an unknown quorum', { quorum: { problem: 'authentication failed' } }, 'fail'],
+    ['without quorum', { quorum: 'no' as const, quorumProblem: 'no leader' }, 'fail'],
+    [
+      'with an unknown quorum',
+      { quorum: 'unknown' as const, quorumProblem: 'authentication failed' },
+      'fail',
+    ],
     ['with an alarm', { errors: ['memberID:1 alarm:NOSPACE'] }, 'warn'],
     ['that is a learner', { isLearner: true }, 'warn'],
     ['that does not answer', { problem: 'ECONNREFUSED' }, 'fail'],

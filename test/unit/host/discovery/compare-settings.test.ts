@@ -64,7 +64,7 @@ describe('the peer URLs', () => {
   const withTls = processWith(['--listen-peer-urls=https://10.0.0.1:2380']);
 
   test('belong to another member if the data was copied from its host', () => {
-    const copy = { listedPeerUrls: ['http://10.0.0.2:2380'], hasQuorum: true, isCopy: true };
+    const copy = { listedPeerUrls: ['http://10.0.0.2:2380'], quorum: 'yes' as const, isCopy: true };
     expect(compareSettings(CONFIGURED, { ...processWith(), ...copy })).toEqual([
       'etcd runs on a copy of the data of the member with peer URL http://10.0.0.2:2380, but etcd.peerUrls is http://10.0.0.1:2380, which belongs to another member',
     ]);
@@ -75,7 +75,7 @@ describe('the peer URLs', () => {
       'etcd.peerUrls is http://10.0.0.1:2380, but the member list of the cluster has https://10.0.0.1:2380',
     ];
     expect(compareSettings(CONFIGURED, { ...withTls, listedPeerUrls: listed })).toEqual(found);
-    expect(compareSettings(CONFIGURED, { listedPeerUrls: listed, hasQuorum: true })).toEqual(found);
+    expect(compareSettings(CONFIGURED, { listedPeerUrls: listed, quorum: 'yes' })).toEqual(found);
     const corrected = { ...CONFIGURED, peerUrls: listed };
     expect(compareSettings(corrected, { ...withTls, listedPeerUrls: listed })).toEqual([]);
     expect(compareSettings(corrected, withTls)).toEqual([]);
@@ -84,7 +84,7 @@ describe('the peer URLs', () => {
   test('can be new ones for a cluster without quorum, if etcd listens on them', () => {
     const moved = { ...processWith(), listedPeerUrls: ['http://10.9.9.9:2380'] };
     expect(compareSettings(CONFIGURED, moved)).toEqual([]);
-    expect(compareSettings(CONFIGURED, { ...moved, hasQuorum: true })).toHaveLength(1);
+    expect(compareSettings(CONFIGURED, { ...moved, quorum: 'yes' })).toHaveLength(1);
   });
 
   test.each([
