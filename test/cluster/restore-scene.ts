@@ -7,8 +7,8 @@ import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
 import { startLab, type LabCluster, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
-/** On a machine that does other things too. */
-export const PATIENT = { timeout: 60_000, interval: 50 };
+/** For a busy machine. A status costs an agent 10 ms of CPU time, so a shorter interval slows all tests. */
+export const PATIENT = { timeout: 60_000, interval: 150 };
 const KEYS_PER_TXN = 100;
 
 export interface Scene extends AsyncDisposable {

@@ -7,8 +7,8 @@ import type { ControlMethod, ControlParams, ControlResult } from '../../src/form
 import { until } from '../support/until.ts';
 import type { LabPlace } from './host-lab.ts';
 
-/** On a machine that does other things too. */
-export const PATIENT = { timeout: 60_000, interval: 50 };
+/** For a busy machine. Each poll starts a command on a host, so a shorter interval slows all tests. */
+export const PATIENT = { timeout: 60_000, interval: 250 };
 const ASK_TIMEOUT_MS = 60_000;
 /** nspawn's word for "boot me again". */
 const REBOOT_REQUESTED = 133;
