@@ -30,3 +30,18 @@ test.each(Object.entries(LAYERS).filter(([, groups]) => groups.length > 0))(
     expect(await foldersIn(`src/${folder}/`)).toEqual(groups.flat().toSorted());
   },
 );
+
+test.each(['unit', 'integration'])('test/%s has only folders that src has', async (project) => {
+  expect(Object.keys(LAYERS)).toEqual(expect.arrayContaining(await foldersIn(`test/${project}/`)));
+});
+
+test('no folder of tests or tools has more than 30 files', async () => {
+  const counts = new Map<string, number>();
+  for (const top of ['test', 'tools']) {
+    for (const entry of await readdir(new URL(top, ROOT), { recursive: true, withFileTypes: true })) {
+      if (entry.isFile()) counts.set(entry.parentPath, (counts.get(entry.parentPath) ?? 0) + 1);
+    }
+  }
+  expect(counts.size).toBeGreaterThan(20);
+  expect([...counts].filter(([, count]) => count > 30)).toEqual([]);
+});
