@@ -3,6 +3,7 @@ import { SnapshotDirectoryReader, type SnapshotEntry } from '../backup/catalog/s
 import { longestWaitOf } from '../backup/schedule/cron-ticker.ts';
 import { systemCodeOf } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
+import { ifPresent } from '../base/files/if-present.ts';
 import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd } from '../etcd/client/client.ts';
@@ -84,12 +85,7 @@ async function openReadOnlySupervisor(
 }
 
 async function storedEntries({ snapshots }: Config): Promise<SnapshotEntry[]> {
-  try {
-    return await new SnapshotDirectoryReader(snapshots.directory).list();
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return [];
-    throw error;
-  }
+  return (await ifPresent(new SnapshotDirectoryReader(snapshots.directory).list())) ?? [];
 }
 
 async function storedSnapshots(config: Config): Promise<SnapshotManifest[]> {

@@ -3,6 +3,7 @@ import { chmod, chown, lstat, mkdir, rm, readFile } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 
 interface SocketFileOptions {
   readonly socketPath: string;
@@ -40,22 +41,13 @@ export async function listenOnSocketFile(server: Server, options: SocketFileOpti
 }
 
 async function clearStaleSocket(socketPath: string): Promise<void> {
-  const found = await lstatIfPresent(socketPath);
+  const found = await ifPresent(lstat(socketPath));
   if (found === undefined) return;
   if (!found.isSocket()) {
     throw new AgentError('CONFIG_INVALID', `agent.controlSocket: ${socketPath} exists and is not a socket`);
   }
   if (await hasListener(socketPath)) throw alreadyRunning(socketPath);
   await rm(socketPath, { force: true });
-}
-
-async function lstatIfPresent(path: string): Promise<Awaited<ReturnType<typeof lstat>> | undefined> {
-  try {
-    return await lstat(path);
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /**

@@ -1,5 +1,4 @@
-import { stat } from 'node:fs/promises';
-import { systemCodeOf } from '../../base/agent-error.ts';
+import { sizeOf } from '../../base/files/if-present.ts';
 import { isSameFileSystem } from '../../base/free-space.ts';
 import { databaseOf, memberDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 
@@ -28,7 +27,7 @@ export async function etcdReserveBytes(
   const holdsLog = await isSameFileSystem(walDirOf({ dataDir, walDir }), snapshotDirectory);
   const logBytes = holdsLog ? 2 * WAL_SEGMENT_BYTES : 0;
   if (!(await isSameFileSystem(memberDirOf(dataDir), snapshotDirectory))) return logBytes;
-  const databaseBytes = await sizeOf(databaseOf(dataDir));
+  const databaseBytes = (await sizeOf(databaseOf(dataDir))) ?? 0;
   // If etcd does not respond, its quota is unknown, and the database can double.
   return logBytes + growthBytes(databaseBytes, await quotaBytes().catch(() => undefined));
 }
@@ -37,13 +36,4 @@ export async function etcdReserveBytes(
 function growthBytes(databaseBytes: number, quotaBytes: number | undefined): number {
   if (quotaBytes === undefined) return databaseBytes;
   return Math.max(0, Math.min(databaseBytes, quotaBytes - databaseBytes));
-}
-
-async function sizeOf(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return 0;
-    throw error;
-  }
 }

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { AgentError, messageOf, systemCodeOf, withFileSystemCode } from '../../base/agent-error.ts';
 import { atPath } from '../../base/file-system-error.ts';
 import { PARTIAL_SUFFIX, syncDirectory } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 
 /** Errors from `link` on file systems without hard links. */
 const LINK_UNSUPPORTED = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'];
@@ -58,12 +59,7 @@ async function moveWithoutReplacing(from: string, to: string): Promise<void> {
 }
 
 async function refuseExisting(path: string): Promise<void> {
-  try {
-    await stat(path);
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return;
-    throw error;
-  }
+  if ((await ifPresent(stat(path))) === undefined) return;
   throw new AgentError('EXPORT_TARGET_EXISTS', `${path} already exists`);
 }
 

@@ -14,6 +14,7 @@ import {
   renameDurably,
   writeTextDurably,
 } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import {
   formatManifest,
   isSnapshotId,
@@ -275,12 +276,7 @@ export class SnapshotDirectory extends SnapshotDirectoryReader {
     // A new random name each time: a leftover of an earlier, failed removal must not block this
     // one.
     const removing = join(this.path, `${id}.${randomBytes(4).toString('hex')}${REMOVING_SUFFIX}`);
-    try {
-      await renameDurably(join(this.path, id), removing);
-    } catch (error) {
-      if (systemCodeOf(error) === 'ENOENT') return;
-      throw error;
-    }
+    await ifPresent(renameDurably(join(this.path, id), removing));
     await removeDurably(removing);
   }
 

@@ -1,5 +1,5 @@
-import { stat } from 'node:fs/promises';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/agent-error.ts';
+import { sizeOf } from '../../base/files/if-present.ts';
 import type { ThreadOptions } from '../../base/threads/run-in-thread.ts';
 import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -96,13 +96,4 @@ function differences(found: VerifiedFacts, manifest: SnapshotManifest): string[]
   if (expected !== undefined && found.hashKv.hash !== expected.hash)
     problems.push(`HashKV is ${found.hashKv.hash}, expected ${expected.hash}`);
   return problems;
-}
-
-async function sizeOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }

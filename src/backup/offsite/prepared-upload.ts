@@ -1,7 +1,7 @@
-import { readdir, stat } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { pathExists } from '../../base/files/directories.ts';
 import { readTextIfPresent, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
+import { sizeOf } from '../../base/files/if-present.ts';
 import { hashFile } from '../../base/hash-file.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import {
@@ -97,6 +97,6 @@ function recordOf(path: string): string {
 async function readPrepared(path: string): Promise<CopyManifest | undefined> {
   const text = await readTextIfPresent(recordOf(path));
   const parsed = text === undefined ? undefined : parseCopyManifest(text);
-  if (parsed?.ok !== true || !(await pathExists(path))) return undefined;
-  return (await stat(path)).size === parsed.manifest.stored.sizeBytes ? parsed.manifest : undefined;
+  if (parsed?.ok !== true) return undefined;
+  return (await sizeOf(path)) === parsed.manifest.stored.sizeBytes ? parsed.manifest : undefined;
 }

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { constants, type Dirent, type Stats } from 'node:fs';
+import { constants, type Dirent } from 'node:fs';
 import { link, lstat, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { AgentError, systemCodeOf, withFileSystemCode } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pathExists, removeIfEmpty } from '../../base/files/directories.ts';
 import { PARTIAL_SUFFIX, renameDurably, syncDirectory, writeDurably } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import { continueCopy } from './continue-copy.ts';
 import { makeDirectoryBelow, requireMounted, requireNoLink } from './mounted-directory.ts';
 import { isRemoteName, requireFewFiles, requireRemoteName, sortedFiles } from './remote-name.ts';
@@ -53,7 +54,7 @@ export class DirectoryStore implements RemoteStore {
   async uploadFile(name: string, path: string, options: UploadOptions): Promise<void> {
     await this.#at(name, options.signal, async (target) => {
       const { size } = await stat(path);
-      if ((await sizeOf(target)) === size) return;
+      if ((await ifPresent(lstat(target)))?.size === size) return;
       await makeDirectoryBelow(this.location, dirname(target));
       const unfinished = join(dirname(target), `.${basename(target)}${PARTIAL_SUFFIX}`);
       await continueCopy(path, unfinished, options);
@@ -61,7 +62,7 @@ export class DirectoryStore implements RemoteStore {
         await renameDurably(unfinished, target);
       } catch (error) {
         // Another host can have finished the same upload.
-        if (systemCodeOf(error) !== 'ENOENT' || (await sizeOf(target)) !== size) throw error;
+        if (systemCodeOf(error) !== 'ENOENT' || (await ifPresent(lstat(target)))?.size !== size) throw error;
       }
     });
   }
@@ -182,7 +183,7 @@ export class DirectoryStore implements RemoteStore {
 
   /** Returns nothing for a file that another host has removed. */
   async #describe(name: string): Promise<RemoteFile[]> {
-    const stats = await statIfPresent(join(this.location, name));
+    const stats = await ifPresent(lstat(join(this.location, name)));
     return stats === undefined ? [] : [{ name, sizeBytes: stats.size, storedAtMs: stats.mtimeMs }];
   }
 }
@@ -203,23 +204,5 @@ async function publishUnlessTaken(written: string, path: string): Promise<boolea
 }
 
 async function entriesOf(directory: string): Promise<Dirent[]> {
-  try {
-    return await readdir(directory, { withFileTypes: true });
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return [];
-    throw error;
-  }
-}
-
-async function sizeOf(path: string): Promise<number | undefined> {
-  return (await statIfPresent(path))?.size;
-}
-
-async function statIfPresent(path: string): Promise<Stats | undefined> {
-  try {
-    return await lstat(path);
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return (await ifPresent(readdir(directory, { withFileTypes: true }))) ?? [];
 }

@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { syncDirectory } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 
 /** The disks of this host. */
 const LOCAL_DIRECTORIES = ['/', '/var', '/var/lib'];
@@ -41,12 +42,7 @@ async function nearestExisting(path: string): Promise<string> {
 }
 
 async function deviceOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).dev;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return (await ifPresent(stat(path)))?.dev;
 }
 
 /**

@@ -33,7 +33,7 @@ export async function copySnapshot(
   const startedMs = clock.now();
   onProgress({ phase: 'connecting', bytes: 0 });
   const status = await statusIfAvailable(context, signal);
-  const totalBytes = await sizeOf(databaseOf(settings.dataDir));
+  const totalBytes = await requireSize(databaseOf(settings.dataDir));
   await makeRoom(context, totalBytes, trigger);
   const draft = await catalog.createDraft();
   try {
@@ -109,7 +109,7 @@ async function statusIfAvailable(
   }
 }
 
-async function sizeOf(path: string): Promise<number> {
+async function requireSize(path: string): Promise<number> {
   try {
     return (await stat(path)).size;
   } catch (cause) {

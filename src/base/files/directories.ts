@@ -3,28 +3,18 @@ import { lstat, mkdir, open, readdir, rename, rmdir, stat } from 'node:fs/promis
 import { dirname, join } from 'node:path';
 import { systemCodeOf } from '../agent-error.ts';
 import { syncDirectory } from './durable-file.ts';
+import { ifPresent } from './if-present.ts';
 
 const DIRECTORY_WITHOUT_LINK = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 
 /** Reports whether the path exists, as a file of any type. Throws all errors except ENOENT. */
 export async function pathExists(path: string): Promise<boolean> {
-  try {
-    await lstat(path);
-    return true;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return false;
-    throw error;
-  }
+  return (await ifPresent(lstat(path))) !== undefined;
 }
 
 /** Returns the sorted names in a directory, or an empty list if the directory does not exist. Throws other errors. */
 export async function namesIn(directory: string): Promise<string[]> {
-  try {
-    return (await readdir(directory)).sort();
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return [];
-    throw error;
-  }
+  return (await ifPresent(readdir(directory)))?.sort() ?? [];
 }
 
 /**

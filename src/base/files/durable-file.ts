@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { AgentError, systemCodeOf } from '../agent-error.ts';
 import { atPath } from '../file-system-error.ts';
+import { ifPresent } from './if-present.ts';
 import { removeTree } from './private-directory.ts';
 
 /** The suffix of incomplete files. The agent ignores them and removes them when it starts. */
@@ -65,11 +66,7 @@ export async function renameDurably(from: string, to: string): Promise<void> {
 /** Removes a file or a directory tree, and syncs its parent. Does nothing if the path does not exist. */
 export async function removeDurably(path: string): Promise<void> {
   await removeTree(path);
-  try {
-    await syncDirectory(dirname(path));
-  } catch (error) {
-    if (systemCodeOf(error) !== 'ENOENT') throw error;
-  }
+  await ifPresent(syncDirectory(dirname(path)));
 }
 
 /**
@@ -102,10 +99,5 @@ export async function writeTextDurably(path: string, text: string): Promise<void
 
 /** Returns the text of a file, or `undefined` if the file does not exist. */
 export async function readTextIfPresent(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return await ifPresent(readFile(path, 'utf8'));
 }

@@ -3,6 +3,7 @@ import { lstat, open, rm, stat, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { AgentError, systemCodeOf } from '../agent-error.ts';
+import { ifPresent } from './if-present.ts';
 
 const REMOVE_TIMEOUT_MS = 10 * 60_000;
 
@@ -80,12 +81,7 @@ function isRoot(): boolean {
 
 /** Returns root for a missing path. */
 async function ownerOf(path: string, read: typeof stat | typeof lstat): Promise<number> {
-  try {
-    return (await read(path)).uid;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return 0;
-    throw error;
-  }
+  return (await ifPresent(read(path)))?.uid ?? 0;
 }
 
 async function openWithoutLink(path: string): Promise<FileHandle | undefined> {

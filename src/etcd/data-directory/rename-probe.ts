@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { systemCodeOf } from '../../base/agent-error.ts';
 import { changeIn } from '../../base/directory-access.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import { removeTree } from '../../base/files/private-directory.ts';
 import { memberDirOf } from './paths.ts';
 
@@ -49,10 +49,6 @@ async function probeNow(
  * renamed.
  */
 export async function isMountPoint(path: string): Promise<boolean> {
-  try {
-    return (await stat(path)).dev !== (await stat(dirname(path))).dev;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return false;
-    throw error;
-  }
+  const found = await ifPresent(stat(path));
+  return found !== undefined && found.dev !== (await stat(dirname(path))).dev;
 }

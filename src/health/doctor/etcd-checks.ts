@@ -1,7 +1,7 @@
-import { stat } from 'node:fs/promises';
 import { etcdReserveBytes } from '../../backup/catalog/etcd-reserve.ts';
 import { chooseSaveMethod } from '../../backup/take/save-method.ts';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { sizeOf } from '../../base/files/if-present.ts';
 import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
 import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
@@ -165,7 +165,7 @@ async function spaceFacts(context: DoctorContext, { member }: EtcdFacts): Promis
   const { dataDir, walDir } = context.config.etcd;
   const snapshotDirectory = context.config.snapshots.directory;
   const newest = (await context.snapshots())[0]?.sizeBytes ?? 0;
-  const database = member.dbSizeBytes ?? (await sizeOf(databaseOf(dataDir)));
+  const database = member.dbSizeBytes ?? (await databaseBytesIn(dataDir));
   return {
     dataDir,
     snapshotDirectory,
@@ -206,11 +206,12 @@ async function retentionCheck(context: DoctorContext, facts: EtcdFacts, signal: 
   });
 }
 
-async function sizeOf(path: string): Promise<number> {
+/** Returns 0 if the database is missing, or if this user may not look at it. */
+async function databaseBytesIn(dataDir: string): Promise<number> {
   try {
-    return (await stat(path)).size;
+    return (await sizeOf(databaseOf(dataDir))) ?? 0;
   } catch (error) {
-    if (['ENOENT', 'EACCES'].includes(systemCodeOf(error) ?? '')) return 0;
+    if (systemCodeOf(error) === 'EACCES') return 0;
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/agent-error.ts';
 import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import type { AuditHead } from '../../formats/audit-record.ts';
 import { auditPath, findAuditFiles } from './audit-files.ts';
 import { BEGINNING } from './audit-line.ts';
@@ -115,11 +116,7 @@ function damageIn({ findings, findingCount }: ChainCheck, problem: string | unde
 
 /** The fingerprint and size of an audit log. They differ from the last ones if another program changed the file. */
 export async function fingerprintOf(path: string): Promise<{ text: string; sizeBytes: number }> {
-  try {
-    const stats = await stat(path, { bigint: true });
-    return { text: fileFingerprint(stats), sizeBytes: Number(stats.size) };
-  } catch (error) {
-    if (systemCodeOf(error) !== 'ENOENT') throw error;
-    return { text: '-', sizeBytes: 0 };
-  }
+  const stats = await ifPresent(stat(path, { bigint: true }));
+  if (stats === undefined) return { text: '-', sizeBytes: 0 };
+  return { text: fileFingerprint(stats), sizeBytes: Number(stats.size) };
 }

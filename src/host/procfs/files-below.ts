@@ -3,6 +3,7 @@ import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { systemCodeOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 
 /** The files in some directories and their subdirectories. */
 export interface FilesBelow {
@@ -41,7 +42,7 @@ export async function listFilesBelow(directories: readonly string[]): Promise<Fi
         waiting.push(inner);
         continue;
       }
-      const stats = await statIfPresent(inner);
+      const stats = await ifPresent(stat(inner));
       if (stats?.isDirectory() === true) {
         const target = await realPathOf(inner);
         if (!isBelow(target, [...roots])) waiting.push(target);
@@ -103,15 +104,6 @@ async function entriesOf(directory: string, isRoot: boolean) {
   } catch (error) {
     const code = systemCodeOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR' || (code === 'EACCES' && !isRoot)) return [];
-    throw error;
-  }
-}
-
-async function statIfPresent(path: string): Promise<Stats | undefined> {
-  try {
-    return await stat(path);
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
     throw error;
   }
 }

@@ -1,11 +1,11 @@
 import { dirname } from 'node:path';
-import { systemCodeOf } from '../../base/agent-error.ts';
 import {
   readTextIfPresent,
   removeDurably,
   syncDirectory,
   writeTextDurably,
 } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 
 const UNKNOWN_OPERATION = 'unknown';
 
@@ -87,11 +87,7 @@ export class HoldFile {
 
   /** Makes the last change durable, in case the agent crashed before it did so. */
   async sync(): Promise<void> {
-    try {
-      await syncDirectory(dirname(this.path));
-    } catch (error) {
-      if (systemCodeOf(error) !== 'ENOENT') throw error;
-    }
+    await ifPresent(syncDirectory(dirname(this.path)));
   }
 
   async #content(): Promise<HoldContent | undefined> {

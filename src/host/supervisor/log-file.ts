@@ -1,5 +1,5 @@
-import { open, rename, stat } from 'node:fs/promises';
-import { systemCodeOf } from '../../base/agent-error.ts';
+import { open, rename } from 'node:fs/promises';
+import { sizeOf } from '../../base/files/if-present.ts';
 
 const ROTATE_ABOVE_BYTES = 64 * 1024 * 1024;
 const TAIL_BYTES = 64 * 1024;
@@ -15,12 +15,7 @@ export async function rotateLog(path: string, aboveBytes = ROTATE_ABOVE_BYTES): 
 
 /** Returns 0 for a missing file. */
 export async function logSizeBytes(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return 0;
-    throw error;
-  }
+  return (await sizeOf(path)) ?? 0;
 }
 
 /** Returns the last 40 lines after `fromByte`, at most 64 KiB. Empty for a missing file. */

@@ -1,6 +1,7 @@
 import { lstat, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { systemCodeOf, AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/agent-error.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
@@ -47,16 +48,13 @@ async function v2Remark({ etcd, version }: RemarkInput, signal: AbortSignal): Pr
 async function walRemark({ dataDir, walDir }: RemarkInput): Promise<string | undefined> {
   if (walDir !== undefined) return undefined;
   const wal = walDirOf({ dataDir });
-  try {
-    const isLink = (await lstat(wal)).isSymbolicLink();
-    const isMount = (await stat(wal)).dev !== (await stat(dirname(wal))).dev;
-    if (!isLink && !isMount) return undefined;
-    const where = isLink ? `a link to ${await realpath(wal)}` : 'a mount point';
-    return `${wal} is ${where}. It stays with the set-aside data, and the new WAL is a plain directory in the data directory`;
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  const found = await ifPresent(stat(wal));
+  if (found === undefined) return undefined;
+  const isLink = (await lstat(wal)).isSymbolicLink();
+  const isMount = found.dev !== (await stat(dirname(wal))).dev;
+  if (!isLink && !isMount) return undefined;
+  const where = isLink ? `a link to ${await realpath(wal)}` : 'a mount point';
+  return `${wal} is ${where}. It stays with the set-aside data, and the new WAL is a plain directory in the data directory`;
 }
 
 interface UnreachableMember {

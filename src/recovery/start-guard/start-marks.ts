@@ -1,12 +1,12 @@
 import { rm, writeFile, lstat, readlink, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCodeOf } from '../../base/agent-error.ts';
 import {
   readTextIfPresent,
   writeTextDurably,
   removeDurably,
   renameDurably,
 } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import { snapDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { memberIdentity, type MemberIdentity } from '../../formats/generation.ts';
 
@@ -104,12 +104,7 @@ export function walLinkPath(stateDir: string): string {
 }
 
 async function hasWalLink(stateDir: string): Promise<boolean> {
-  try {
-    return (await lstat(walLinkPath(stateDir))).isSymbolicLink();
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return false;
-    throw error;
-  }
+  return (await ifPresent(lstat(walLinkPath(stateDir))))?.isSymbolicLink() === true;
 }
 
 /**
