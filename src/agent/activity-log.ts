@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { messageOf } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
-import { readTextIfPresent, renameDurably, writeTextDurably } from '../base/files/durable-file.ts';
+import { writeTextDurably } from '../base/files/durable-file.ts';
+import { readOrSetAside } from '../base/files/state-file.ts';
 import type { Log } from '../base/log/log.ts';
 import { OneAtATime } from '../base/one-at-a-time.ts';
 import { activityRecord, type ActivityPeriod } from '../formats/timeline.ts';
@@ -28,17 +29,10 @@ export class ActivityLog {
   /** Renames a damaged file and starts with an empty one, because no decision depends on it. */
   static async open(options: ActivityLogOptions): Promise<ActivityLog> {
     const opened = new ActivityLog(options);
-    const text = await readTextIfPresent(opened.#path);
-    if (text === undefined) return opened;
-    try {
-      opened.#periods = activityRecord.parse(JSON.parse(text)).periods;
-    } catch (error) {
-      options.log.warn(
-        { problem: messageOf(error), path: opened.#path },
-        'the record of snapshots is damaged',
-      );
-      await renameDurably(opened.#path, `${opened.#path}.damaged`);
-    }
+    const { value, problem } = await readOrSetAside(opened.#path, activityRecord);
+    if (problem !== undefined)
+      options.log.warn({ problem, path: opened.#path }, 'the record of snapshots is damaged');
+    opened.#periods = value?.periods ?? [];
     return opened;
   }
 

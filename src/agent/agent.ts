@@ -102,7 +102,7 @@ async function open(
   const running = { ...base, operations, mesh, ...membership, call: methods.call, verifyStateWritable };
   const parts = await openServices(options, running, opened);
   methods.serve({ ...doctorMethods(parts, options.environment), ...summaryMethods(parts) });
-  const plans = await openPlanStore(stateDir, base.clock);
+  const plans = await openPlanStore(stateDir, base.clock, log);
   const backgroundSaves = new BackgroundSaves(parts);
   opened.onClose('background saves', () => backgroundSaves.close());
   backgroundSaves.resume();

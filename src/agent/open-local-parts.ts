@@ -6,9 +6,9 @@ import { SnapshotDirectory } from '../backup/catalog/snapshot-directory.ts';
 import { VerificationQueue } from '../backup/catalog/verification-queue.ts';
 import { openVerifier } from '../backup/catalog/verifier.ts';
 import { createBackup, type Backup, type BackupOptions } from '../backup/take/take-snapshot.ts';
-import { AgentError } from '../base/agent-error.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import { readTextIfPresent, writeTextDurably } from '../base/files/durable-file.ts';
+import { startWithout, stateDamaged } from '../base/files/state-file.ts';
 import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
@@ -182,5 +182,6 @@ async function readJournalId(stateDir: string): Promise<string> {
   }
   const id = text.trim();
   if (UUID.test(id)) return id;
-  throw new AgentError('STATE_DAMAGED', `${path} does not contain a valid id`);
+  const wayOut = `${startWithout(path)}. The host gets a new id, so it cannot continue an unfinished restore`;
+  throw stateDamaged(path, { state: 'damaged', problem: 'the file does not contain a valid id' }, wayOut);
 }

@@ -56,8 +56,8 @@ async function ownEvidence(
 ): Promise<string | undefined> {
   const { clusterId } = known.history.record;
   if (clusterId !== undefined) return `this host was in cluster ${clusterId}`;
-  const last = await known.startMarks.lastMember();
-  if (last !== undefined) return `this host had member ${last.memberId} of cluster ${last.clusterId}`;
+  const marked = await known.startMarks.evidenceOfData();
+  if (marked !== undefined) return marked;
   if (await isChanged(agent.stateDir)) return 'a restore or a rejoin has changed this host';
   let stored: SnapshotManifest[];
   try {

@@ -123,7 +123,7 @@ export const ERROR_CODES = {
   STATE_DAMAGED: {
     retryable: false,
     exitStatus: 5,
-    hint: 'Move the file away only when you know what it contained. The agent did not change it.',
+    hint: 'The agent did not change the file. Follow the advice in the message, or see "A damaged state file" in the runbook.',
   },
   INSTALL_REFUSED: {
     retryable: false,

@@ -5,7 +5,7 @@ import { snapshotManifest } from './snapshot-manifest.ts';
  * Describes a copy of the database that is durable, but not verified yet: `copy.json` beside the
  * file. After a restart, the agent continues with the verification.
  */
-const durableCopy = z.strictObject({
+export const durableCopy = z.strictObject({
   version: z.literal(1),
   /** The size of the database, without the hash at the end. The rest of the file is incomplete. */
   bodyBytes: z.int().nonnegative(),
@@ -25,13 +25,4 @@ export type DurableCopy = z.infer<typeof durableCopy>;
 
 export function formatDurableCopy(copy: DurableCopy): string {
   return `${JSON.stringify(durableCopy.parse(copy), undefined, 2)}\n`;
-}
-
-/** Returns `undefined` for a damaged record. Its copy cannot be used. */
-export function parseDurableCopy(text: string): DurableCopy | undefined {
-  try {
-    return durableCopy.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
 }

@@ -56,6 +56,9 @@ export type KnownMember = z.infer<typeof knownMember>;
 export const memberIdentity = z.object({ clusterId: etcdId, memberId: etcdId });
 export type MemberIdentity = z.infer<typeof memberIdentity>;
 
+/** `guard-start`: the last member of a host, or `{}` if the agent has not seen one. */
+export const startMark = z.union([memberIdentity, z.strictObject({}).transform(() => undefined)]);
+
 /** Parameters and result of `generation.exchange`: the generations that each side knows. */
 export const generationExchange = z.object({
   generations: z.array(generation).max(256),

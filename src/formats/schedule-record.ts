@@ -1,5 +1,4 @@
 import * as z from 'zod';
-import { AgentError, messageOf } from '../base/agent-error.ts';
 
 const count = z.int().nonnegative();
 const instant = z.iso.datetime();
@@ -16,7 +15,7 @@ const run = z.strictObject({
   error: z.strictObject({ code: z.string(), message: z.string() }).exactOptional(),
 });
 
-const scheduleRecord = z.strictObject({
+export const scheduleRecord = z.strictObject({
   version: z.literal(1),
   /**
    * The next due time when the record was written. If it has passed when the agent starts, a run
@@ -43,18 +42,4 @@ export type ScheduledRun = z.output<typeof run>;
 
 export function formatScheduleRecord(record: ScheduleRecord): string {
   return `${JSON.stringify(scheduleRecord.parse(record), undefined, 2)}\n`;
-}
-
-/** @throws {AgentError} `STATE_DAMAGED` if the record is invalid or from an unknown version. */
-export function parseScheduleRecord(text: string, path: string): ScheduleRecord {
-  try {
-    return scheduleRecord.parse(JSON.parse(text));
-  } catch (cause) {
-    const reason =
-      cause instanceof z.ZodError ? z.prettifyError(cause).replaceAll('\n', ' ') : messageOf(cause);
-    throw new AgentError('STATE_DAMAGED', `${path} is not a valid schedule record: ${reason}`, {
-      cause,
-      details: { path },
-    });
-  }
 }

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { parseStoredJson, type Schema } from '../base/stored-json.ts';
 import { alarm, etcdId, isoTime, memberName, sha256Hex, versionText } from './identifiers.ts';
 
 /**
@@ -121,19 +122,9 @@ export function parseManifest(text: string): ParsedManifest {
 }
 
 /** Like `parseManifest`, for a manifest with more fields. */
-export function parseManifestAs<S extends z.ZodType>(schema: S, text: string): ParsedManifest<z.output<S>> {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return { ok: false, problem: `the manifest is not JSON (${text.length} characters)` };
-  }
-  const parsed = schema.safeParse(value);
-  if (parsed.success) return { ok: true, manifest: parsed.data };
-  const problems = parsed.error.issues.map(
-    (issue) => `${issue.path.join('.') || 'manifest'}: ${issue.message}`,
-  );
-  return { ok: false, problem: problems.slice(0, 5).join('; ') };
+export function parseManifestAs<T>(schema: Schema<T>, text: string): ParsedManifest<T> {
+  const found = parseStoredJson(text, schema, 'manifest');
+  return found.state === 'read' ? { ok: true, manifest: found.value } : { ok: false, problem: found.problem };
 }
 
 /** Formats a manifest as readable JSON. Throws if the manifest is invalid. */

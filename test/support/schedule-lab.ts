@@ -8,7 +8,7 @@ import {
 } from '../../src/backup/schedule/start-schedule.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log/log.ts';
-import { parseScheduleRecord, type ScheduleRecord } from '../../src/formats/schedule-record.ts';
+import { scheduleRecord, type ScheduleRecord } from '../../src/formats/schedule-record.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -58,7 +58,7 @@ export async function openScheduleLab(now: Date): Promise<ScheduleLab> {
     },
     recordOnDisk: async () => {
       await until(async () => (await readFile(recordPath, 'utf8').catch(() => '')) !== '');
-      return parseScheduleRecord(await readFile(recordPath, 'utf8'), recordPath);
+      return scheduleRecord.parse(JSON.parse(await readFile(recordPath, 'utf8')));
     },
     [Symbol.asyncDispose]: async () => {
       for (const schedule of schedules) await schedule.close();

@@ -2,10 +2,13 @@ import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
-import { readTextIfPresent, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
+import { PARTIAL_SUFFIX, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
+import { examineStateFile, requireStateFile, stateDamaged } from '../../base/files/state-file.ts';
+import type { Log } from '../../base/log/log.ts';
 import { formatDuration } from '../../base/units.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import { operationPlan, type OperationPlan } from '../../formats/restore-plan.ts';
+import { PLAN_COMMAND } from '../../health/assessment/commands.ts';
 
 /** Plans that the operator can confirm. Stored in `<stateDir>/plans/<hash>.json`. */
 export interface PlanStore {
@@ -25,24 +28,33 @@ const MAX_PLANS = 16;
 /** The operator confirms what the plan shows, so the plan must be recent. */
 const PLAN_VALID_MS = 15 * 60_000;
 
-export async function openPlanStore(stateDir: string, clock: Clock): Promise<PlanStore> {
+const PLAN_AGAIN = `Make a new plan with \`${PLAN_COMMAND}\``;
+
+/** Removes the incomplete files that a crash left. */
+export async function openPlanStore(stateDir: string, clock: Clock, log: Log): Promise<PlanStore> {
   const directory = join(stateDir, 'plans');
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  const pathOf = (hash: string): string => join(directory, `${hash}.json`);
+  for (const name of await readdir(directory)) {
+    if (name.endsWith(PARTIAL_SUFFIX)) await removeDurably(join(directory, name));
+  }
   return {
     keep: async (plan) => {
-      await writeTextDurably(pathOf(plan.hash), JSON.stringify(plan));
-      await removeOldest(directory);
+      await writeTextDurably(pathOf(directory, plan.hash), JSON.stringify(plan));
+      await removeUnneeded(directory, log);
     },
     take: async (beginning) => {
       const hash = await findHash(directory, beginning);
-      const text = await readTextIfPresent(pathOf(hash));
-      if (text === undefined)
+      const path = pathOf(directory, hash);
+      const plan = await requireStateFile(path, operationPlan, PLAN_AGAIN);
+      if (plan === undefined)
         throw new AgentError('PLAN_UNKNOWN', `plan ${hash} was not made by this agent, or has already run`);
-      const plan = parsePlan(text);
-      if (plan?.hash !== hash)
-        throw new AgentError('STATE_DAMAGED', `the plan in ${pathOf(hash)} does not match its hash`);
-      await removeDurably(pathOf(hash));
+      if (plan.hash !== hash || canonicalSha256(plan.decided) !== hash)
+        throw stateDamaged(
+          path,
+          { state: 'damaged', problem: 'the plan does not match its hash' },
+          PLAN_AGAIN,
+        );
+      await removeDurably(path);
       // The age is negative if the clock was set back since.
       if (Math.abs(clock.now() - Date.parse(plan.measured.at)) <= PLAN_VALID_MS) return plan;
       throw new AgentError(
@@ -55,26 +67,32 @@ export async function openPlanStore(stateDir: string, clock: Clock): Promise<Pla
 
 /** Returns `beginning` if no plan has it. */
 async function findHash(directory: string, beginning: string): Promise<string> {
-  const hashes = (await readdir(directory)).flatMap((name) => /^([0-9a-f]{64})\.json$/.exec(name)?.[1] ?? []);
-  const matches = hashes.filter((hash) => hash.startsWith(beginning));
+  const matches = (await storedHashes(directory)).filter((hash) => hash.startsWith(beginning));
   if (matches.length <= 1) return matches[0] ?? beginning;
   throw new AgentError('ID_AMBIGUOUS', `several plans begin with ${beginning}: ${matches.join(', ')}`);
 }
 
-function parsePlan(text: string): OperationPlan | undefined {
-  const parsed = operationPlan.safeParse(JSON.parse(text));
-  return parsed.success && canonicalSha256(parsed.data.decided) === parsed.data.hash
-    ? parsed.data
-    : undefined;
+function pathOf(directory: string, hash: string): string {
+  return join(directory, `${hash}.json`);
 }
 
-async function removeOldest(directory: string): Promise<void> {
-  const plans = await Promise.all(
-    (await readdir(directory)).map(async (name) => {
-      const text = (await readTextIfPresent(join(directory, name))) ?? '{}';
-      return { name, at: parsePlan(text)?.measured.at ?? '' };
-    }),
-  );
+/** Ignores all other files, for example a plan that is being written. */
+async function storedHashes(directory: string): Promise<string[]> {
+  return (await readdir(directory)).flatMap((name) => /^([0-9a-f]{64})\.json$/.exec(name)?.[1] ?? []);
+}
+
+/** Removes the oldest plans, and those that cannot be used. The operator can always make a new one. */
+async function removeUnneeded(directory: string, log: Log): Promise<void> {
+  const plans: { readonly path: string; readonly at: string }[] = [];
+  for (const hash of await storedHashes(directory)) {
+    const path = pathOf(directory, hash);
+    const found = await examineStateFile(path, operationPlan);
+    if (found.state === 'read') plans.push({ path, at: found.value.measured.at });
+    else if (found.state !== 'absent') {
+      log.warn({ path, problem: found.problem }, 'removing a plan that cannot be used');
+      await removeDurably(path);
+    }
+  }
   plans.sort((a, b) => (a.at < b.at ? 1 : -1));
-  for (const { name } of plans.slice(MAX_PLANS)) await removeDurably(join(directory, name));
+  for (const { path } of plans.slice(MAX_PLANS)) await removeDurably(path);
 }

@@ -1,12 +1,13 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
-import { readTextIfPresent, renameDurably, writeTextDurably } from '../../base/files/durable-file.ts';
+import { writeTextDurably } from '../../base/files/durable-file.ts';
+import { readOrSetAside } from '../../base/files/state-file.ts';
 import type { Log } from '../../base/log/log.ts';
 import {
+  formatScheduleRecord,
+  scheduleRecord,
   type ScheduledRun,
   type ScheduleRecord,
-  formatScheduleRecord,
-  parseScheduleRecord,
 } from '../../formats/schedule-record.ts';
 import { startTicker, type CronTicker } from './cron-ticker.ts';
 import * as tally from './run-tally.ts';
@@ -68,9 +69,12 @@ export async function startSchedule(options: ScheduleOptions): Promise<Schedule>
   if (timeZone !== 'UTC') {
     log.warn({ timeZone }, 'the schedule does not use UTC, daylight saving changes can skip runs');
   }
-  const found = await readRecord(options.recordPath);
-  if (found.damage !== undefined) {
-    log.warn({ err: found.damage }, 'schedule record was damaged and renamed, one extra run is possible');
+  const found = await readOrSetAside(options.recordPath, scheduleRecord);
+  if (found.problem !== undefined) {
+    log.warn(
+      { path: options.recordPath, problem: found.problem },
+      'schedule record was damaged and renamed, one extra run is possible',
+    );
   }
   return new Schedule(options, found);
 }
@@ -103,7 +107,7 @@ export class Schedule {
     });
     this.#longestWaitMs = this.#ticker.longestWaitMs();
     this.#expectedMs = this.#ticker.next().getTime();
-    this.#record = found.record ?? tally.firstRecord(this.#expectedMs);
+    this.#record = found.value ?? tally.firstRecord(this.#expectedMs);
     this.#catchUp(found);
     this.#watching = this.#watchClock();
   }
@@ -152,7 +156,7 @@ export class Schedule {
     this.#record = tally.withInterruptedRun(this.#record, nowMs);
     this.#noteEnd(this.#record);
     if (pending.missedMs !== undefined) this.#record = tally.withCount(this.#record, 'missed');
-    const isUnknown = found.damage !== undefined || isFromFuture;
+    const isUnknown = found.problem !== undefined || isFromFuture;
     const dueMs = pending.missedMs ?? (isUnknown ? nowMs : pending.interruptedMs);
     if (catchUp && dueMs !== undefined) this.#begin(dueMs, true);
     // Do not update the record before the late run starts. Otherwise, a crash now would lose that
@@ -262,22 +266,9 @@ export class Schedule {
 }
 
 interface FoundRecord {
-  readonly record?: ScheduleRecord;
-  /** The problem in a damaged file, which was renamed to `path.damaged`. */
-  readonly damage?: AgentError;
-}
-
-/** Reads the record. Renames a damaged record, so that it does not prevent snapshots. */
-async function readRecord(path: string): Promise<FoundRecord> {
-  const text = await readTextIfPresent(path);
-  if (text === undefined) return {};
-  try {
-    return { record: parseScheduleRecord(text, path) };
-  } catch (error) {
-    if (!(error instanceof AgentError)) throw error;
-    await renameDurably(path, `${path}.damaged`);
-    return { damage: error };
-  }
+  readonly value?: ScheduleRecord;
+  /** The problem in a damaged file. The file was set aside, so that it does not prevent snapshots. */
+  readonly problem?: string;
 }
 
 async function writeRecord(path: string, record: ScheduleRecord): Promise<void> {

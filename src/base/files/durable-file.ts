@@ -1,4 +1,4 @@
-import { open, readFile, rename, rm, type FileHandle } from 'node:fs/promises';
+import { open, readFile, rename, rm, unlink, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { AgentError, systemCodeOf } from '../agent-error.ts';
@@ -6,7 +6,7 @@ import { atPath } from '../file-system-error.ts';
 import { ifPresent } from './if-present.ts';
 import { removeTree } from './private-directory.ts';
 
-/** The suffix of incomplete files. The agent ignores them and removes them when it starts. */
+/** The suffix of incomplete files. Readers ignore them. The next write or the next start of the agent removes them. */
 export const PARTIAL_SUFFIX = '.partial';
 
 /** Errors of file systems that lack an operation. SMB shares cannot sync a directory. */
@@ -70,13 +70,23 @@ export async function removeDurably(path: string): Promise<void> {
 }
 
 /**
+ * Returns the temporary name for a new version of `path`. Removes a leftover with that name: it can belong to another user,
+ * have another mode or be a link.
+ */
+export async function freePartialOf(path: string): Promise<string> {
+  const partial = path + PARTIAL_SUFFIX;
+  await ifPresent(unlink(partial));
+  return partial;
+}
+
+/**
  * Creates or replaces a file atomically, with mode 0600. Writes and syncs `path.partial`, renames it to `path` and syncs
  * the directory. On failure, removes the partial file and leaves `path` unchanged.
  *
  * @param fill - Writes the content.
  */
 export async function writeDurably(path: string, fill: (file: FileHandle) => Promise<void>): Promise<void> {
-  const partial = path + PARTIAL_SUFFIX;
+  const partial = await freePartialOf(path);
   const file = await open(partial, 'w', 0o600);
   try {
     try {

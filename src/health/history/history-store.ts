@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Lineage } from '../../backup/catalog/ranking.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
+import { writeTextDurably } from '../../base/files/durable-file.ts';
+import { copyFromPeer, requireStateFile, setAsideCommand } from '../../base/files/state-file.ts';
 import {
   lineageRecord,
   type Generation,
@@ -32,16 +32,13 @@ export class HistoryStore {
     this.#record = record;
   }
 
-  /** @throws {AgentError} `STATE_DAMAGED` if the file exists but cannot be read. */
+  /** @throws {AgentError} `STATE_DAMAGED` as `requireStateFile`. */
   static async open(stateDir: string): Promise<HistoryStore> {
     const path = join(stateDir, 'lineage.json');
-    const text = await readTextIfPresent(path);
-    if (text === undefined) return new HistoryStore(path, { version: 1, generations: [] });
-    try {
-      return new HistoryStore(path, lineageRecord.parse(JSON.parse(text)));
-    } catch (cause) {
-      throw new AgentError('STATE_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
-    }
+    // Without the history, the agent would lift the fence of a superseded member.
+    const wayOut = `${copyFromPeer(path)}. If there is no other host, run ${setAsideCommand(path)}, and name the snapshot in the next restore`;
+    const record = await requireStateFile(path, lineageRecord, wayOut);
+    return new HistoryStore(path, record ?? { version: 1, generations: [] });
   }
 
   get record(): LineageRecord {

@@ -1,5 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { readTextIfPresent } from '../../base/files/durable-file.ts';
+import { readStateFile } from '../../base/files/state-file.ts';
 import { auditHead, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
 import { auditHeadPath } from './audit-files.ts';
 import { readRawLines } from './audit-line.ts';
@@ -23,10 +23,9 @@ export async function* readAudit(files: readonly string[], check: ChainCheck): A
  */
 export async function readAuditHead(stateDir: string): Promise<AuditHead | undefined> {
   const path = auditHeadPath(stateDir);
-  const text = await readTextIfPresent(path);
-  if (text === undefined) return undefined;
-  const parsed = auditHead.safeParse(parseJson(text));
-  if (parsed.success) return parsed.data;
+  const found = await readStateFile(path, auditHead);
+  if (found.state === 'absent') return undefined;
+  if (found.state === 'read') return found.value;
   throw new AgentError(
     'AUDIT_BROKEN',
     `${path} is damaged: it does not contain the last line of the audit log`,
@@ -34,13 +33,4 @@ export async function readAuditHead(stateDir: string): Promise<AuditHead | undef
       details: { path },
     },
   );
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    // The schema rejects `undefined`.
-    return undefined;
-  }
 }

@@ -12,7 +12,7 @@ import {
   updateAgent,
   type KnownAgent,
 } from './known-agents.ts';
-import { identityFiles, readIdentity, writeAgents } from './own-identity.ts';
+import { identityFiles, readIdentity, requireIntactKey, writeAgents } from './own-identity.ts';
 
 export interface NewIdentity {
   /** `agent.stateDir`. Must exist, and belong to the user that calls. */
@@ -33,14 +33,15 @@ export interface NewIdentity {
  * failure, also with another URL.
  *
  * @returns The fingerprint of the certificate: SHA-256 in lower-case hex.
- * @throws {AgentError} `CONFIG_INVALID` if the host has a certificate for another name, or if `formerAgents` is not a
- *   list of agents.
+ * @throws {AgentError} `CONFIG_INVALID` if the host has a damaged key or a certificate for another name, or if
+ *   `formerAgents` is not a list of agents.
  */
 export async function createIdentity(wanted: NewIdentity): Promise<{ readonly fingerprint: string }> {
   const { stateDir, name, url } = wanted;
   const { certFile, keyFile } = identityFiles(stateDir);
   await mkdir(dirname(keyFile), { recursive: true, mode: 0o700 });
   await syncDirectory(stateDir);
+  await requireIntactKey(stateDir, name);
   const key = (await readTextIfPresent(keyFile)) ?? (await writeNewKey(keyFile));
   const certificate = (await readTextIfPresent(certFile)) ?? (await writeCertificate(certFile, key, name));
   const problem = certificateProblem(new X509Certificate(certificate), name);

@@ -1,6 +1,9 @@
-import { join } from 'node:path';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { dirname, join } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
+import { copyFromPeer, setAsideCommand, stateDamaged } from '../../base/files/state-file.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { formatAgents, parseAgents, type KnownAgent } from './known-agents.ts';
 
 /** The key of an agent and the agents that it knows, without a CA. */
@@ -37,9 +40,38 @@ export async function readIdentity(stateDir: string): Promise<OwnIdentity | unde
   const text = await readTextIfPresent(files.caFile);
   if (text === undefined) return undefined;
   try {
+    // A stored list always contains this host.
+    if (text === '') throw new Error('the file is empty');
     return { files, agents: parseAgents(text) };
   } catch (cause) {
-    throw new AgentError('STATE_DAMAGED', `${files.caFile}: ${messageOf(cause)}`, { cause });
+    const wayOut = `${copyFromPeer(files.caFile)}. If there is no other host, run ${setAsideCommand(files.caFile)} and \`lifeboat init\``;
+    throw stateDamaged(files.caFile, { state: 'damaged', problem: messageOf(cause) }, wayOut);
+  }
+}
+
+/**
+ * Checks the key and the certificate of this host. Accepts that they are missing.
+ *
+ * @throws {AgentError} `CONFIG_INVALID` with the damaged file and the way to a new key.
+ */
+export async function requireIntactKey(stateDir: string, name: string): Promise<void> {
+  const { keyFile, certFile } = identityFiles(stateDir);
+  const parsers = [
+    [keyFile, (text: string) => createPrivateKey(text)],
+    [certFile, (text: string) => new X509Certificate(text)],
+  ] as const;
+  for (const [path, parse] of parsers) {
+    const text = await readTextIfPresent(path);
+    try {
+      if (text !== undefined) parse(text);
+    } catch (cause) {
+      // `lifeboat join` skips the token while this host still knows the agent that issued it.
+      const wayOut =
+        `Run ${setAsideCommand(dirname(path))}. On another host, run \`lifeboat invite ${name} --replace-key\`, and run the printed command here. ` +
+        `If there is no other host, run only \`rm ${shellWord(keyFile)} ${shellWord(certFile)}\` and \`lifeboat init\``;
+      const message = `${path} is damaged (${messageOf(cause)}), so this host needs a new key. ${wayOut}`;
+      throw new AgentError('CONFIG_INVALID', message, { cause, details: { path } });
+    }
   }
 }
 

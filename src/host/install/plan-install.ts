@@ -1,5 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
+import { requireStateFile, setAsideCommand } from '../../base/files/state-file.ts';
 import { installedRecord, type InstalledRecord } from '../../formats/installed-record.ts';
 import { installedPrefixOf } from './adapt-unit.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
@@ -55,13 +56,8 @@ export function changesAnything(plan: InstallPlan): boolean {
 /** @throws {AgentError} `STATE_DAMAGED` if the record is invalid. */
 export async function readRecord(prefix: string): Promise<InstalledRecord | undefined> {
   const path = recordPath(prefix);
-  const text = await readTextIfPresent(path);
-  if (text === undefined) return undefined;
-  try {
-    return installedRecord.parse(JSON.parse(text));
-  } catch (cause) {
-    throw new AgentError('STATE_DAMAGED', `${path} is not a valid installation record`, { cause });
-  }
+  const wayOut = `Run ${setAsideCommand(path)}, then run \`lifeboat install\` with the same options as before`;
+  return await requireStateFile(path, installedRecord, wayOut);
 }
 
 /** Without this check, the drop-in of the other unit would be removed. That etcd could then start during a restore. */

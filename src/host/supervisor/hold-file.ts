@@ -1,11 +1,8 @@
 import { dirname } from 'node:path';
-import {
-  readTextIfPresent,
-  removeDurably,
-  syncDirectory,
-  writeTextDurably,
-} from '../../base/files/durable-file.ts';
+import { removeDurably, syncDirectory, writeTextDurably } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { keepIfDamaged, readStateFile } from '../../base/files/state-file.ts';
+import { holdRecord, type HoldRecord } from '../../formats/supervisor-records.ts';
 
 const UNKNOWN_OPERATION = 'unknown';
 
@@ -20,12 +17,6 @@ export interface Fence {
    * longer needed.
    */
   readonly stopped?: boolean;
-}
-
-interface HoldContent {
-  readonly operation?: string;
-  readonly since?: string;
-  readonly fence?: Fence;
 }
 
 /**
@@ -90,45 +81,17 @@ export class HoldFile {
     await ifPresent(syncDirectory(dirname(this.path)));
   }
 
-  async #content(): Promise<HoldContent | undefined> {
-    const text = await readTextIfPresent(this.path);
-    return text === undefined ? undefined : parseContent(text);
+  /** Any other content, for example an empty file that an operator created, is a hold by `unknown`. */
+  async #content(): Promise<HoldRecord | undefined> {
+    const found = await readStateFile(this.path, holdRecord);
+    if (found.state === 'absent') return undefined;
+    return found.state === 'read' ? found.value : { operation: UNKNOWN_OPERATION };
   }
 
   /** Removes the file when neither a hold nor a fence remains. */
-  async #write(content: HoldContent): Promise<void> {
+  async #write(content: HoldRecord): Promise<void> {
+    await keepIfDamaged(this.path, holdRecord);
     if (content.operation === undefined && content.fence === undefined) await removeDurably(this.path);
     else await writeTextDurably(this.path, `${JSON.stringify(content)}\n`);
-  }
-}
-
-/**
- * Any other content, for example an empty file that an operator created, is a hold by `unknown`.
- */
-function parseContent(text: string): HoldContent {
-  const { operation, since, fence: fenceValue } = parseJsonObject(text);
-  const fence = parseFence(fenceValue);
-  if (typeof operation !== 'string')
-    return fence === undefined ? { operation: UNKNOWN_OPERATION } : { fence };
-  return {
-    operation,
-    ...(typeof since === 'string' ? { since } : {}),
-    ...(fence === undefined ? {} : { fence }),
-  };
-}
-
-function parseFence(value: unknown): Fence | undefined {
-  if (typeof value !== 'object' || value === null) return undefined;
-  const { by, since, stopped } = value as Readonly<Record<string, unknown>>;
-  if (typeof by !== 'string' || typeof since !== 'string') return undefined;
-  return { by, since, ...(stopped === true ? { stopped } : {}) };
-}
-
-function parseJsonObject(text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
-  } catch {
-    return {};
   }
 }

@@ -14,7 +14,7 @@ import {
   withoutPeer,
   type KnownAgent,
 } from '../../host/identity/known-agents.ts';
-import { readIdentity, writeAgents } from '../../host/identity/own-identity.ts';
+import { readIdentity, requireIntactKey, writeAgents } from '../../host/identity/own-identity.ts';
 import { Invitations } from './invitations.ts';
 import { formatToken } from './token-text.ts';
 
@@ -55,12 +55,13 @@ export class AgentList {
     this.#agents = agents;
   }
 
-  /** @throws {AgentError} `STATE_DAMAGED`; `CONFIG_INVALID` if this host has no key of its own. */
+  /** @throws {AgentError} `STATE_DAMAGED`; `CONFIG_INVALID` if this host has no intact key of its own. */
   static async open(options: AgentListOptions): Promise<AgentList> {
     const { self, stateDir, clock } = options;
     const identity = await readIdentity(stateDir);
     if (identity?.agents.some(({ name }) => name === self) !== true)
       throw new AgentError('CONFIG_INVALID', `this host has no key for the agent ${self}`);
+    await requireIntactKey(stateDir, self);
     return new AgentList(options, await Invitations.open(stateDir, clock), identity.agents);
   }
 

@@ -1,8 +1,8 @@
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { join } from 'node:path';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
-import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
+import { writeTextDurably } from '../../base/files/durable-file.ts';
+import { requireStateFile, startWithout } from '../../base/files/state-file.ts';
 import { invitationFile, type Invitation } from '../../formats/new-host.ts';
 
 const VALID_MS = 3_600_000;
@@ -33,13 +33,9 @@ export class Invitations {
   /** @throws {AgentError} `STATE_DAMAGED` */
   static async open(stateDir: string, clock: Clock): Promise<Invitations> {
     const path = join(stateDir, 'identity', 'invitations.json');
-    const text = await readTextIfPresent(path);
-    try {
-      const all = text === undefined ? [] : invitationFile.parse(JSON.parse(text)).invitations;
-      return new Invitations(path, clock, all);
-    } catch (cause) {
-      throw new AgentError('STATE_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
-    }
+    const wayOut = `${startWithout(path)}. The tokens that this host issued then no longer work`;
+    const stored = await requireStateFile(path, invitationFile, wayOut);
+    return new Invitations(path, clock, stored?.invitations ?? []);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
+import { writeTextDurably } from '../../base/files/durable-file.ts';
+import { requireStateFile, startWithout } from '../../base/files/state-file.ts';
 import { joinRecord, type JoinRecord } from '../../formats/membership.ts';
 
 /**
@@ -16,16 +16,11 @@ export class JoinStore {
     this.#record = record;
   }
 
-  /** @throws {AgentError} `STATE_DAMAGED` if the file exists but cannot be read. */
+  /** @throws {AgentError} `STATE_DAMAGED` as `requireStateFile`. */
   static async open(stateDir: string): Promise<JoinStore> {
     const path = join(stateDir, 'join.json');
-    const text = await readTextIfPresent(path);
-    if (text === undefined) return new JoinStore(path, undefined);
-    try {
-      return new JoinStore(path, joinRecord.parse(JSON.parse(text)));
-    } catch (cause) {
-      throw new AgentError('STATE_DAMAGED', `${path}: ${messageOf(cause)}`, { cause });
-    }
+    const wayOut = `${startWithout(path)}. It does not continue an unfinished rejoin, and \`lifeboat status\` shows whether etcd runs`;
+    return new JoinStore(path, await requireStateFile(path, joinRecord, wayOut));
   }
 
   /** The rejoin that has not ended, if any. */

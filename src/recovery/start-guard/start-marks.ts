@@ -1,14 +1,15 @@
 import { rm, writeFile, lstat, readlink, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
+  freePartialOf,
   readTextIfPresent,
-  writeTextDurably,
-  removeDurably,
   renameDurably,
+  writeTextDurably,
 } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { readStateFile } from '../../base/files/state-file.ts';
 import { snapDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { memberIdentity, type MemberIdentity } from '../../formats/generation.ts';
+import { startMark, type MemberIdentity } from '../../formats/generation.ts';
 
 interface MarkDirectories {
   readonly stateDir: string;
@@ -48,14 +49,14 @@ export class StartMarks {
    * @returns Whether the drop-in could have blocked a start on this data before.
    */
   async recordData(member: MemberIdentity): Promise<boolean> {
-    const isNews = await this.#write(`${JSON.stringify(member)}\n`);
+    const isNews = await this.#write(member);
     await this.permitEmptyStart(false);
     return isNews;
   }
 
-  /** Blocks starts without data. Keeps the record of the last member. */
+  /** Blocks starts without data. Keeps the record of the last member, also a damaged one. */
   async guardStart(): Promise<void> {
-    await this.#write(`${JSON.stringify((await this.lastMember()) ?? {})}\n`);
+    await this.#write((await this.#read()).member);
   }
 
   async permitEmptyStart(isPermitted: boolean): Promise<void> {
@@ -64,35 +65,45 @@ export class StartMarks {
     else await rm(this.#permit, { force: true });
   }
 
-  /** Returns the last member whose data the agent saw on this host. */
-  async lastMember(): Promise<MemberIdentity | undefined> {
-    for (const directory of this.#directories) {
-      const member = parseMember(await readTextIfPresent(join(directory, 'guard-start')));
-      if (member !== undefined) return member;
-    }
-    return undefined;
+  /** Returns why the marks forbid a start without data. A damaged mark can have named a member. */
+  async evidenceOfData(): Promise<string | undefined> {
+    const { member, damaged } = await this.#read();
+    if (member !== undefined) return `this host had member ${member.memberId} of cluster ${member.clusterId}`;
+    return damaged === undefined
+      ? undefined
+      : `it is unknown whether this host had data, because ${damaged} is damaged`;
   }
 
-  /** Writes the link first, so that the drop-in never blocks existing data. */
-  async #write(text: string): Promise<boolean> {
+  /** Returns the last member whose data the agent saw on this host. If no mark names one, returns the path of a damaged mark. */
+  async #read(): Promise<{ readonly member?: MemberIdentity; readonly damaged?: string }> {
+    let damaged: string | undefined;
+    for (const path of this.#directories.map(markPath)) {
+      const found = await readStateFile(path, startMark);
+      if (found.state === 'absent') continue;
+      if (found.state !== 'read') damaged ??= path;
+      else if (found.value !== undefined) return { member: found.value };
+    }
+    return damaged === undefined ? {} : { damaged };
+  }
+
+  /** Writes the link first, so that the drop-in never blocks existing data. Only a member replaces an existing mark. */
+  async #write(member: MemberIdentity | undefined): Promise<boolean> {
     let isNewLink = false;
     for (const directory of this.#directories) {
       if (await updateWalLink(directory, this.#data)) isNewLink = true;
     }
-    for (const directory of this.#directories) {
-      const path = join(directory, 'guard-start');
-      if ((await readTextIfPresent(path)) !== text) await writeTextDurably(path, text);
+    const text = `${JSON.stringify(member ?? {})}\n`;
+    for (const path of this.#directories.map(markPath)) {
+      const before = await readTextIfPresent(path);
+      if (before === undefined || (member !== undefined && before !== text))
+        await writeTextDurably(path, text);
     }
     return isNewLink;
   }
 }
 
-function parseMember(text = ''): MemberIdentity | undefined {
-  try {
-    return memberIdentity.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+function markPath(directory: string): string {
+  return join(directory, 'guard-start');
 }
 
 /** Leads to the root directory from any path, because the parent of `/` is `/`. */
@@ -115,8 +126,7 @@ async function hasWalLink(stateDir: string): Promise<boolean> {
 export async function updateWalLink(stateDir: string, places: DataDirectories): Promise<boolean> {
   const [link, target] = [walLinkPath(stateDir), targetOf(places)];
   if ((await hasWalLink(stateDir)) && (await readlink(link)) === target) return false;
-  const partial = `${link}.partial`;
-  await removeDurably(partial);
+  const partial = await freePartialOf(link);
   await symlink(target, partial);
   await renameDurably(partial, link);
   return true;

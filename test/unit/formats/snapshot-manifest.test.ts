@@ -13,7 +13,7 @@ test('formats and parses a manifest', () => {
 
 test.each([
   ['a cut file', '{"version": 1, "id"', 'is not JSON'],
-  ['a newer version', JSON.stringify({ ...sampleManifest(), version: 2 }), 'version: '],
+  ['a newer version', JSON.stringify({ ...sampleManifest(), version: 2 }), 'has version 2'],
   ['an unknown key', JSON.stringify({ ...sampleManifest(), colour: 'red' }), 'colour'],
   ['a missing hash', JSON.stringify({ ...sampleManifest(), sha256: undefined }), 'sha256: '],
   ['an ID with a path', JSON.stringify({ ...sampleManifest(), id: '../../etc' }), 'id: '],

@@ -1,4 +1,4 @@
-import { readdir, stat } from 'node:fs/promises';
+import { lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import { pathExists } from '../../../base/files/directories.ts';
@@ -42,7 +42,10 @@ export async function removeLeftovers(directory: string, clock: Clock): Promise<
 /** Also removes an unfinished manifest from a complete snapshot. */
 async function isLeftover(directory: string, name: string): Promise<boolean> {
   if (name.endsWith(REMOVING_SUFFIX)) return true;
-  if (name.endsWith(PARTIAL_SUFFIX)) return !(await pathExists(join(directory, name, COPY_FILE)));
+  if (name.endsWith(PARTIAL_SUFFIX)) {
+    const isDraft = (await lstat(join(directory, name))).isDirectory();
+    return !isDraft || !(await pathExists(join(directory, name, COPY_FILE)));
+  }
   if (!isSnapshotId(name)) return false;
   const unfinishedManifest = join(directory, name, `${MANIFEST_FILE}${PARTIAL_SUFFIX}`);
   if (await pathExists(unfinishedManifest)) await removeDurably(unfinishedManifest);

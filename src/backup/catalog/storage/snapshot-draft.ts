@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { AgentError, systemCodeOf } from '../../../base/agent-error.ts';
 import {
   PARTIAL_SUFFIX,
-  readTextIfPresent,
   removeDurably,
   renameDurably,
   syncDirectory,
   writeTextDurably,
 } from '../../../base/files/durable-file.ts';
-import { formatDurableCopy, parseDurableCopy, type DurableCopy } from '../../../formats/durable-copy.ts';
+import { readStateFile } from '../../../base/files/state-file.ts';
+import { durableCopy, formatDurableCopy, type DurableCopy } from '../../../formats/durable-copy.ts';
 import { formatManifest, type SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import { COPY_FILE, MANIFEST_FILE } from './remove-leftovers.ts';
 
@@ -50,13 +50,13 @@ export class SnapshotDraft {
    */
   static async findKept(snapshotDirectory: string): Promise<KeptDraft[]> {
     const kept: KeptDraft[] = [];
-    for (const name of await readdir(snapshotDirectory)) {
-      if (!name.endsWith(PARTIAL_SUFFIX)) continue;
+    for (const entry of await readdir(snapshotDirectory, { withFileTypes: true })) {
+      const { name } = entry;
+      if (!name.endsWith(PARTIAL_SUFFIX) || !entry.isDirectory()) continue;
       const draft = new SnapshotDraft(snapshotDirectory, join(snapshotDirectory, name));
-      const text = await readTextIfPresent(join(snapshotDirectory, name, COPY_FILE));
-      const copy = text === undefined ? undefined : parseDurableCopy(text);
-      if (copy !== undefined) kept.push({ draft, copy });
-      else if (text !== undefined) await draft.discard();
+      const found = await readStateFile(join(snapshotDirectory, name, COPY_FILE), durableCopy);
+      if (found.state === 'read') kept.push({ draft, copy: found.value });
+      else if (found.state !== 'absent') await draft.discard();
     }
     return kept;
   }

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
 import { readTextIfPresent, removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
+import { readStateFile } from '../../../base/files/state-file.ts';
+import { processRecord } from '../../../formats/supervisor-records.ts';
 import type { ProcessIdentity } from '../../procfs/process-identity.ts';
 
 /** An etcd that an agent started. */
@@ -23,8 +25,8 @@ export class ProcessRecord {
 
   /** Returns `undefined` also for an invalid file. The process is then found by its open files. */
   async process(): Promise<RecordedProcess | undefined> {
-    const text = await readTextIfPresent(this.#processPath);
-    return text === undefined ? undefined : processIn(text);
+    const found = await readStateFile(this.#processPath, processRecord);
+    return found.state === 'read' ? found.value : undefined;
   }
 
   async keepProcess({ pid, startTicks, bootId, command }: RecordedProcess): Promise<void> {
@@ -47,19 +49,5 @@ export class ProcessRecord {
 
   async unmarkStopped(): Promise<void> {
     await removeDurably(this.#stoppedPath);
-  }
-}
-
-function processIn(text: string): RecordedProcess | undefined {
-  try {
-    const { pid, startTicks, bootId, command } = JSON.parse(text) as Partial<
-      Record<keyof RecordedProcess, unknown>
-    >;
-    const isValid = Number.isInteger(pid) && Number.isInteger(startTicks) && typeof bootId === 'string';
-    if (!isValid) return undefined;
-    const identity = { pid: Number(pid), startTicks: Number(startTicks), bootId };
-    return Array.isArray(command) ? { ...identity, command: command.map(String) } : identity;
-  } catch {
-    return undefined;
   }
 }

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { AgentError } from '../../../base/agent-error.ts';
+import { parseStoredJson } from '../../../base/stored-json.ts';
 import { journalLine, type JournalEntry } from '../../../formats/restore-journal.ts';
 
 /** Fills the unused part of the file. A line never starts with this byte. */
@@ -64,22 +65,13 @@ function hasValidLine(bytes: Buffer, fromBytes: number): boolean {
 }
 
 function entriesOf(json: string, path: string, line: number): JournalEntry[] {
-  const parsed = journalLine.safeParse(parseJson(json));
-  if (parsed.success) return parsed.data;
+  const found = parseStoredJson(json, journalLine, 'line');
+  if (found.state === 'read') return found.value;
   throw new AgentError(
     'JOURNAL_DAMAGED',
-    `${path}: this release cannot read line ${line}: ${parsed.error.issues[0]?.message ?? ''}`,
+    `${path}: this release cannot read line ${line}: ${found.problem}`,
     { details: { path } },
   );
-}
-
-function parseJson(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    // The schema rejects this value.
-    return undefined;
-  }
 }
 
 /**
@@ -87,7 +79,7 @@ function parseJson(json: string): unknown {
  */
 export function parseOpening(bytes: Buffer): Extract<JournalEntry, { type: 'opened' }> | undefined {
   const json = validJson(bytes.subarray(0, Math.max(0, bytes.indexOf(LINE_END))));
-  const line = journalLine.safeParse(json === undefined ? undefined : parseJson(json));
-  const first = line.success ? line.data[0] : undefined;
+  const line = parseStoredJson(json ?? '', journalLine);
+  const first = line.state === 'read' ? line.value[0] : undefined;
   return first?.type === 'opened' ? first : undefined;
 }

@@ -3,7 +3,8 @@ import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { atPath } from '../../../base/file-system-error.ts';
-import { syncDirectory } from '../../../base/files/durable-file.ts';
+import { pathExists } from '../../../base/files/directories.ts';
+import { freePartialOf, renameDurably, syncDirectory } from '../../../base/files/durable-file.ts';
 import { OneAtATime } from '../../../base/one-at-a-time.ts';
 import type { JournalEntry } from '../../../formats/restore-journal.ts';
 import { EMPTY, lineOf, parseLines } from './journal-lines.ts';
@@ -43,22 +44,28 @@ export class Journal {
   }
 
   /**
-   * Creates the journal with its first entries. If that fails, throws the file system's error and
-   * removes the file.
+   * Creates the journal with its first entries. The file gets its name only when they are synced, so a
+   * crash never leaves an empty journal. If that fails, throws the file system's error and removes
+   * the file.
+   *
+   * @throws {AgentError} `JOURNAL_UNWRITABLE`, also if the journal exists. It does not change then.
    */
   static async create(path: string, first: readonly JournalEntry[]): Promise<Journal> {
+    if (await pathExists(path))
+      throw new AgentError('JOURNAL_UNWRITABLE', `${path} already exists`, { details: { path } });
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    const file = await open(path, 'wx+', 0o600);
+    const partial = await freePartialOf(path);
+    const file = await open(partial, 'wx+', 0o600);
     try {
       await atPath(path, file.writeFile(Buffer.alloc(PREALLOCATED_BYTES, EMPTY)));
       const journal = new Journal(path, file, 0);
       await journal.append(first);
-      await syncDirectory(dirname(path));
+      await renameDurably(partial, path);
       await syncDirectory(dirname(dirname(path)));
       return journal;
     } catch (error) {
       await file.close();
-      await rm(path, { force: true });
+      for (const name of [partial, path]) await rm(name, { force: true });
       throw error;
     }
   }
@@ -66,14 +73,23 @@ export class Journal {
   /**
    * Opens an existing journal and returns its entries.
    *
-   * @throws {AgentError} `JOURNAL_DAMAGED` as `parseLines` does, or the file system's error. The
-   *   file does not change then.
+   * @param hasEnded - Whether the entries show the end of the operation on this host. Only then may the
+   *   reserved space be missing. Otherwise the file was cut off, and later entries are unknown.
+   * @throws {AgentError} `JOURNAL_DAMAGED` if the journal is empty or cut off, and as `parseLines` does.
+   *   Also throws the file system's error. The file does not change then.
    */
-  static async open(path: string): Promise<{ journal: Journal; entries: readonly JournalEntry[] }> {
+  static async open(
+    path: string,
+    hasEnded: (entries: readonly JournalEntry[]) => boolean,
+  ): Promise<{ journal: Journal; entries: readonly JournalEntry[] }> {
     const file = await open(path, 'r+');
     try {
       const bytes = await file.readFile();
       const { entries, endBytes } = parseLines(bytes, path);
+      if (entries.length === 0 || (bytes.length < PREALLOCATED_BYTES && !hasEnded(entries))) {
+        const found = entries.length === 0 ? 'has no complete line' : 'is cut off';
+        throw new AgentError('JOURNAL_DAMAGED', `${path}: the journal ${found}`, { details: { path } });
+      }
       // Overwrite an incomplete last line, so that the next append does not continue it. Sync, so
       // that a power failure cannot remove the entries that were just read.
       await file.write(Buffer.alloc(Math.max(0, bytes.length - endBytes), EMPTY), 0, undefined, endBytes);

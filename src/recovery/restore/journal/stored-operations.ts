@@ -1,10 +1,13 @@
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { asAgentError, systemCodeOf } from '../../../base/agent-error.ts';
-import { readTextIfPresent, removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
+import { AgentError, asAgentError } from '../../../base/agent-error.ts';
+import { removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
+import { ifPresent } from '../../../base/files/if-present.ts';
+import { keepIfDamaged, readStateFile } from '../../../base/files/state-file.ts';
 import { releaseRecord, type ReleaseRecord } from '../../../formats/host-release.ts';
 import { operationId } from '../../../formats/identifiers.ts';
 import type { JournalEntry } from '../../../formats/restore-journal.ts';
+import { isClosed } from '../phases.ts';
 import { parseOpening } from './journal-lines.ts';
 import { Journal } from './journal.ts';
 import { ReleasedOperation } from './released-operation.ts';
@@ -28,7 +31,7 @@ export function journalPath(stateDir: string, operation: string): string {
 
 /**
  * Returns every operation that this host took part in, oldest first. Removes operations that never
- * started, because the first line of the journal was not written completely. Ignores directories
+ * started, because a crash left them without a journal. Ignores directories
  * whose name is not an operation ID, for example those that the operator set aside.
  */
 export async function readStoredOperations(
@@ -41,7 +44,7 @@ export async function readStoredOperations(
   for (const name of (await readdir(root)).sort()) {
     if (!operationId.safeParse(name).success) continue;
     const stored =
-      (await readRelease(releasePath(stateDir, name))) ??
+      (await readRelease(stateDir, name)) ??
       (await readOperation(name, journalPath(stateDir, name), graceMs));
     if (stored !== undefined) found.push(stored);
   }
@@ -55,18 +58,24 @@ function releasePath(stateDir: string, operation: string): string {
 /** Records the release of this host. From then on, no start of the agent reads the journal again. */
 export async function storeRelease(stateDir: string, record: ReleaseRecord): Promise<void> {
   const path = releasePath(stateDir, record.operation);
+  await keepIfDamaged(path, releaseRecord);
   await writeTextDurably(path, `${JSON.stringify(record, undefined, 2)}\n`);
 }
 
-/** Ignores a damaged record: the journal counts then, and the operator can release the host again. */
-async function readRelease(path: string): Promise<ReleasedOperation | undefined> {
-  const text = await readTextIfPresent(path);
-  if (text === undefined) return undefined;
-  try {
-    return new ReleasedOperation(releaseRecord.parse(JSON.parse(text)));
-  } catch {
-    return undefined;
-  }
+/**
+ * With a damaged record, the journal must not count: the agent would continue an operation that the
+ * operator ended. The operator can release the host again.
+ */
+async function readRelease(
+  stateDir: string,
+  id: string,
+): Promise<ReleasedOperation | UnreadableOperation | undefined> {
+  const path = releasePath(stateDir, id);
+  const found = await readStateFile(path, releaseRecord);
+  if (found.state === 'absent') return undefined;
+  if (found.state === 'read') return new ReleasedOperation(found.value);
+  const cause = new AgentError('JOURNAL_DAMAGED', found.problem);
+  return new UnreadableOperation(id, path, cause, await readOpening(journalPath(stateDir, id)));
 }
 
 /** Removes the journal of an ended operation. Keeps the set-aside data. */
@@ -79,24 +88,16 @@ async function readOperation(
   path: string,
   graceMs: number,
 ): Promise<StoredOperation | UnreadableOperation | undefined> {
-  let journal: Journal | undefined;
+  const hasEnded = (entries: readonly JournalEntry[]): boolean =>
+    isClosed(foldJournal(entries, graceMs).participant.phase);
+  let opened: Omit<StoredOperation, 'folded'> | undefined;
   try {
-    const opened = await Journal.open(path);
-    journal = opened.journal;
-    const { entries } = opened;
-    if (entries.length > 0) return { journal, folded: foldJournal(entries, graceMs), entries };
+    opened = await ifPresent(Journal.open(path, hasEnded));
+    if (opened !== undefined) return { ...opened, folded: foldJournal(opened.entries, graceMs) };
   } catch (error) {
-    await journal?.close();
-    if (systemCodeOf(error) !== 'ENOENT') {
-      return new UnreadableOperation(
-        id,
-        path,
-        asAgentError(error, 'JOURNAL_DAMAGED'),
-        await readOpening(path),
-      );
-    }
+    await opened?.journal.close();
+    return new UnreadableOperation(id, path, asAgentError(error, 'JOURNAL_DAMAGED'), await readOpening(path));
   }
-  await journal?.close();
   await removeDurably(dirname(path));
   return undefined;
 }

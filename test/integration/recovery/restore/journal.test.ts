@@ -18,7 +18,7 @@ function step(name: string): JournalEntry {
 }
 
 async function readBack(path: string): Promise<readonly JournalEntry[]> {
-  const { journal, entries } = await Journal.open(path);
+  const { journal, entries } = await Journal.open(path, () => true);
   await journal.close();
   return entries;
 }
@@ -61,7 +61,7 @@ test('after a torn write the journal goes on where the last whole line ended', a
   await first.close();
   await truncate(path, (await stat(path)).size - 3);
 
-  const { journal, entries } = await Journal.open(path);
+  const { journal, entries } = await Journal.open(path, () => true);
   expect(entries).toEqual([opening, step('whole')]);
   await journal.append([step('next')]);
   await journal.close();
@@ -72,7 +72,9 @@ test('a journal is never begun over another, which stays as it is', async () => 
   await using directory = await temporaryDirectory();
   const path = join(directory.path, 'operations', OPERATION, 'journal');
   await (await Journal.create(path, [opening])).close();
-  await expect(Journal.create(path, [opening, step('other')])).rejects.toMatchObject({ code: 'EEXIST' });
+  await expect(Journal.create(path, [opening, step('other')])).rejects.toMatchObject({
+    code: 'JOURNAL_UNWRITABLE',
+  });
   expect(await readBack(path)).toEqual([opening]);
   expect(await readdir(join(path, '..'))).toEqual(['journal']);
 });

@@ -164,6 +164,10 @@ test('a renamed data directory during a restore blocks new operations, and the s
 test.each([
   ['in the middle', (bytes: Buffer) => bytes.fill(0, bytes.indexOf('"phase"'), bytes.indexOf('"phase"') + 9)],
   ['in its first line', (bytes: Buffer) => bytes.fill(0, 20, 30)],
+  ['so that it is empty', () => Buffer.alloc(0)],
+  ['so that it contains only zeros', (bytes: Buffer) => bytes.fill(0)],
+  ['by a cut in a line', (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('"aborting"'))],
+  ['by a cut after a line', (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('\n') + 1)],
 ])(
   'a journal damaged %s keeps the hold, is shown as stuck with its path, and blocks new operations',
   async (_where, spoil) => {
@@ -201,10 +205,10 @@ test('a journal that was moved aside does not block new operations', async () =>
   expect(operations.views()).toEqual([]);
 });
 
-test('an operation without a complete first journal line is removed', async () => {
+test('an operation whose journal was never completely created is removed', async () => {
   await using host = await stateOfHost();
   for (const [number, bytes] of [Buffer.alloc(0), Buffer.alloc(4096), Buffer.from('0123')].entries()) {
-    const path = host.journalOf(operationNumber(number));
+    const path = `${host.journalOf(operationNumber(number))}.partial`;
     await mkdir(join(path, '..'), { recursive: true });
     await writeFile(path, bytes);
   }

@@ -27,7 +27,7 @@ async function openJournal(directory: string): Promise<{ path: string; journal: 
 }
 
 async function typesIn(path: string): Promise<string[]> {
-  const { journal, entries } = await Journal.open(path);
+  const { journal, entries } = await Journal.open(path, () => true);
   await journal.close();
   return entries.map(({ type }) => type);
 }

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { localIdentity } from '../../../../src/etcd/data-directory/local-identity.ts';
 import { EmptyStartGuard } from '../../../../src/recovery/start-guard/empty-start-guard.ts';
 import { markChanged, reasonNotToStart } from '../../../../src/recovery/start-guard/start-guard.ts';
-import { updateWalLink, walLinkPath } from '../../../../src/recovery/start-guard/start-marks.ts';
+import { StartMarks, updateWalLink, walLinkPath } from '../../../../src/recovery/start-guard/start-marks.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
@@ -66,4 +66,17 @@ test('the link follows a moved data directory, and leftovers of a crash do not p
     expect(await updateWalLink(stateDir, { dataDir: join(stateDir, name) })).toBe(false);
     expect(await readlink(walLinkPath(stateDir))).toBe(join(stateDir, name, 'member/snap') + '/../wal');
   }
+});
+
+test('a damaged mark forbids a start without data, until the agent sees a member', async () => {
+  await using state = await temporaryDirectory();
+  const marks = new StartMarks({ dataDir: join(state.path, 'etcd') }, { stateDir: state.path });
+  await marks.guardStart();
+  expect(await marks.evidenceOfData()).toBeUndefined();
+  const path = join(state.path, 'guard-start');
+  await writeFile(path, '{"clusterId":"cd');
+  await marks.guardStart();
+  expect(await marks.evidenceOfData()).toContain(`${path} is damaged`);
+  await marks.recordData({ clusterId: OTHER, memberId: OTHER });
+  expect(await marks.evidenceOfData()).toContain(`this host had member ${OTHER}`);
 });

@@ -15,7 +15,7 @@ test('the file contains the operation that holds etcd, and the time', async () =
   expect(JSON.parse(await readFile(hold.path, 'utf8'))).toEqual({ operation: 'op-1', since: SINCE });
 });
 
-test.each(['', 'not JSON', 'null', '{"operation":7}'])(
+test.each(['', 'not JSON', 'null', '{"operation":7}', '{"operation":"op-1","fence":7}'])(
   'a file with the content %j is a hold by an unknown operation',
   async (text) => {
     await using directory = await temporaryDirectory();
@@ -60,4 +60,13 @@ test('lifting a missing fence does not change a hold file that an operator creat
   await writeFile(path, '');
   await new HoldFile(path).liftFence();
   expect(await readFile(path, 'utf8')).toBe('');
+});
+
+test('a new hold keeps the content of a damaged one', async () => {
+  await using directory = await temporaryDirectory();
+  const hold = new HoldFile(join(directory.path, 'hold'));
+  await writeFile(hold.path, '{"fence":{"by');
+  await hold.place('op-1', SINCE);
+  expect(await hold.heldBy()).toBe('op-1');
+  expect(await readFile(`${hold.path}.damaged`, 'utf8')).toBe('{"fence":{"by');
 });

@@ -179,7 +179,7 @@ describe.skipIf(WHY_NOT !== undefined)(
       await marks.guardStart();
       await expectRefused(manager, supervisor);
       expect(await supervisor.state(NEVER)).toMatchObject({ state: 'stopped', isStartRefused: true });
-      expect(await marks.lastMember()).toBeUndefined();
+      expect(await marks.evidenceOfData()).toBeUndefined();
 
       await marks.permitEmptyStart(true);
       await supervisor.start(NEVER);
@@ -189,7 +189,7 @@ describe.skipIf(WHY_NOT !== undefined)(
       await supervisor.stop(NEVER);
       expect(await startedByHand(manager)).toBe(true);
       await marks.guardStart();
-      expect(await marks.lastMember()).toEqual(MEMBER);
+      expect(await marks.evidenceOfData()).toContain(MEMBER.memberId);
     });
 
     test('systemd does not restart etcd when its data is missing', async () => {

@@ -1,0 +1,114 @@
+import { link, rm } from 'node:fs/promises';
+import { AgentError, messageOf } from '../agent-error.ts';
+import { atPath } from '../file-system-error.ts';
+import { shellWord } from '../shell-word.ts';
+import { parseStoredJson, type Schema, type StoredText, type UnusableText } from '../stored-json.ts';
+import { readTextIfPresent, renameDurably } from './durable-file.ts';
+import { sizeOf } from './if-present.ts';
+
+/** What a reader finds. Only `absent` means that there is no such state. */
+export type StateFile<T> = { readonly state: 'absent' } | StoredText<T>;
+
+/** The file system refused the read, so the content is unknown. */
+interface Unreadable {
+  readonly state: 'unreadable';
+  readonly problem: string;
+  readonly cause: unknown;
+}
+
+/** Reads a JSON file that the agent keeps. Changes nothing, and does not throw. */
+export async function examineStateFile<T>(
+  path: string,
+  schema: Schema<T>,
+  noun?: string,
+): Promise<StateFile<T> | Unreadable> {
+  let text: string | undefined;
+  try {
+    text = await atPath(path, readTextIfPresent(path));
+  } catch (cause) {
+    return { state: 'unreadable', problem: messageOf(cause), cause };
+  }
+  return text === undefined ? { state: 'absent' } : parseStoredJson(text, schema, noun);
+}
+
+/** Like `examineStateFile`, but throws the file system's error if the file cannot be read. */
+export async function readStateFile<T>(
+  path: string,
+  schema: Schema<T>,
+  noun?: string,
+): Promise<StateFile<T>> {
+  const found = await examineStateFile(path, schema, noun);
+  if (found.state === 'unreadable') throw found.cause;
+  return found;
+}
+
+/**
+ * Reads a file that decisions depend on. Returns `undefined` only if the file is absent.
+ *
+ * @param wayOut - Tells the operator what to do about a damaged file.
+ * @throws {AgentError} `STATE_DAMAGED`. Also throws the file system's error. The file does not change.
+ */
+export async function requireStateFile<T>(
+  path: string,
+  schema: Schema<T>,
+  wayOut: string,
+): Promise<T | undefined> {
+  const found = await readStateFile(path, schema);
+  if (found.state === 'absent') return undefined;
+  if (found.state === 'read') return found.value;
+  throw stateDamaged(path, found, wayOut);
+}
+
+/**
+ * Reads a file that no decision depends on. Renames it to `damagedPathOf(path)` if it cannot be used.
+ *
+ * @returns The value, or the problem for the caller's log, or neither if the file is absent.
+ */
+export async function readOrSetAside<T>(
+  path: string,
+  schema: Schema<T>,
+): Promise<{ readonly value?: T; readonly problem?: string }> {
+  const found = await examineStateFile(path, schema);
+  if (found.state === 'absent') return {};
+  if (found.state === 'read') return { value: found.value };
+  await renameDurably(path, damagedPathOf(path));
+  return { problem: found.problem };
+}
+
+/**
+ * Call this before a file is replaced or removed. Keeps damaged content as `damagedPathOf(path)`. Uses a hard link, so the
+ * file never disappears, and a full disk does not matter.
+ */
+export async function keepIfDamaged<T>(path: string, schema: Schema<T>): Promise<void> {
+  const { state } = await examineStateFile(path, schema);
+  if ((state !== 'damaged' && state !== 'other-version') || (await sizeOf(path)) === 0) return;
+  await rm(damagedPathOf(path), { force: true });
+  await link(path, damagedPathOf(path));
+}
+
+/** The error for a state file that cannot be used. It names the file and the way out. */
+export function stateDamaged(path: string, { state, problem }: UnusableText, wayOut: string): AgentError {
+  const first = state === 'other-version' ? ' Use the release that wrote it. If you cannot:' : '';
+  return new AgentError('STATE_DAMAGED', `${path}: ${problem}.${first} ${wayOut}`, { details: { path } });
+}
+
+/** Where a damaged file is kept. The agent never reads it there. */
+function damagedPathOf(path: string): string {
+  return `${path}.damaged`;
+}
+
+/** The command with which the operator sets a damaged file or directory aside, in backticks. It keeps earlier ones. */
+export function setAsideCommand(path: string): string {
+  return `\`mv -T --backup=numbered ${shellWord(path)} ${shellWord(damagedPathOf(path))}\``;
+}
+
+/** The way out for a file without which the agent can start. */
+export function startWithout(path: string): string {
+  return `Run ${setAsideCommand(path)}, then start the agent`;
+}
+
+/** The way out for a file whose content all hosts share. */
+export function copyFromPeer(path: string): string {
+  const word = shellWord(path);
+  return `Copy it from a current member of the cluster with \`scp HOST:${word} ${word}\`, then start the agent`;
+}
