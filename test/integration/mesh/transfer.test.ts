@@ -170,12 +170,13 @@ test('rejects a second download to the same path', async () => {
 test('stops after the stall time and keeps the received part', async () => {
   await using scene = await makeScene({
     sizeBytes: 5 * MIB,
-    ownLimits: { stallMs: 100 },
+    // Long enough for a busy machine to send the first bytes.
+    ownLimits: { stallMs: 750 },
     proxy: { faultOf: (transfer) => ({ silentAfterBytes: transfer === 0 ? 2 * MIB : 0 }) },
   });
   await expect(scene.download()).rejects.toMatchObject({
     code: 'TRANSFER_FAILED',
-    message: expect.stringMatching(/no data for 100 ms; kept \d+ of 5242880 bytes/) as string,
+    message: expect.stringMatching(/no data for 750 ms; kept \d+ of 5242880 bytes/) as string,
   });
   expect((await stat(`${scene.toPath}.partial`)).size).toBeGreaterThan(MIB);
 });

@@ -222,7 +222,7 @@ async function seenByNobody(path: string, wrapper: readonly string[] = []): Prom
   const outfile = join(directory.path, 'list-processes.mjs');
   await build({
     stdin: {
-      contents: `import { processesUsing } from './src/procfs/open-files.ts';
+      contents: `import { processesUsing } from './src/host/procfs/open-files.ts';
         try { console.log(JSON.stringify(await processesUsing([process.argv[2]]))); }
         catch (error) { console.log(error.code); }`,
       resolveDir: fileURLToPath(new URL('../../../..', import.meta.url)),
