@@ -1,4 +1,4 @@
-import { keepFetchingCopies, newestSnapshots, type CopyOptions } from '../backup/peers/fetch-copies.ts';
+import { keepFetchingCopies, newestSnapshots, type PeerCopyOptions } from '../backup/peers/fetch-copies.ts';
 import { AgentError } from '../base/agent-error.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
@@ -15,7 +15,7 @@ export function openCopies(
   { catalog, clock, history, mesh, methods, operations }: Parts,
   opened: ShutdownStack,
 ): void {
-  const options: CopyOptions = {
+  const options: PeerCopyOptions = {
     self: config.agent.name,
     peers: config.mesh.peers.map(({ name }) => name),
     copies: config.snapshots.copies,

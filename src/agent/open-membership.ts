@@ -40,7 +40,7 @@ interface Running {
   readonly mesh: Mesh;
 }
 
-export interface Membership {
+export interface MembershipParts {
   readonly fence: FenceController;
   readonly joins: JoinRunner;
 }
@@ -54,7 +54,7 @@ export function openMembership(
   base: LocalParts & Pick<AgentParts, 'agentList'>,
   running: Running,
   opened: ShutdownStack,
-): Membership {
+): MembershipParts {
   const { config, log } = options;
   const { audit, clock, history, supervisor, etcd } = base;
   const { operations, methods } = running;

@@ -58,7 +58,7 @@ const check = z.object({
   message: z.string(),
 });
 /** The result of one check of a probe. */
-export type Check = z.infer<typeof check>;
+export type ReadinessCheck = z.infer<typeof check>;
 
 const fenceStatus = z.object({
   /**

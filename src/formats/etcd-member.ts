@@ -18,7 +18,7 @@ const etcdDowngrade = object({
 });
 
 /** A member in an etcd database. */
-export interface EtcdMember {
+export interface StoredMember {
   /** Empty if the member was added but never started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -33,7 +33,7 @@ export interface EtcdDowngrade {
 }
 
 /** Parses a member. Returns `undefined` if the text is invalid. */
-export function parseEtcdMember(text: string): EtcdMember | undefined {
+export function parseEtcdMember(text: string): StoredMember | undefined {
   const parsed = safeParse(etcdMember, jsonOf(text)).data;
   if (parsed === undefined) return undefined;
   const { name, peerURLs, clientURLs, isLearner } = parsed;

@@ -1,23 +1,23 @@
 import type { IncomingMessage } from 'node:http';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { Check } from '../../formats/control.ts';
+import type { ReadinessCheck } from '../../formats/control.ts';
 import type { Subscribe } from './event-stream.ts';
 
 /** The data for the monitoring listener. Each method must limit its own duration. */
 export interface MonitoringView {
   /** Checks whether the agent works. */
-  health(): Promise<readonly Check[]>;
+  health(): Promise<readonly ReadinessCheck[]>;
   /** Checks whether this host can start a restore. */
-  readiness(): Promise<readonly Check[]>;
+  readiness(): Promise<readonly ReadinessCheck[]>;
   metrics(): Promise<{ readonly contentType: string; readonly text: string }>;
   /** The files of the page, by path. */
-  readonly page: ReadonlyMap<string, PageFile>;
+  readonly page: ReadonlyMap<string, WebFile>;
   /** The states of the cluster as JSON, for the page. */
   readonly subscribe: Subscribe;
 }
 
-export interface PageFile {
+export interface WebFile {
   readonly contentType: string;
   readonly body: Buffer;
 }
@@ -79,7 +79,7 @@ export async function handleMonitoringRequest(
   }
 }
 
-function pageRoute(file: PageFile | undefined): Route | undefined {
+function pageRoute(file: WebFile | undefined): Route | undefined {
   if (file === undefined) return undefined;
   return () => Promise.resolve({ status: 200, ...file, headers: PAGE_HEADERS });
 }
@@ -114,7 +114,7 @@ interface MonitoringResponse {
  */
 function reportChecks(
   probe: 'healthz' | 'readyz',
-  checks: readonly Check[],
+  checks: readonly ReadinessCheck[],
   form: { readonly verbose: boolean; readonly json: boolean },
 ): MonitoringResponse {
   const passed = checks.every((check) => check.passed);
@@ -129,7 +129,7 @@ function plainText(status: MonitoringResponse['status'], text: string): Monitori
   return { status, contentType: 'text/plain; charset=utf-8', body: `${text}\n` };
 }
 
-function verbose(probe: string, passed: boolean, checks: readonly Check[]): string {
+function verbose(probe: string, passed: boolean, checks: readonly ReadinessCheck[]): string {
   const lines = checks.map((check) => `${check.passed ? '[+]' : '[-]'}${check.check}: ${check.message}`);
   return [...lines, `${probe} check ${passed ? 'passed' : 'failed'}`].join('\n');
 }

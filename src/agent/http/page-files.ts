@@ -1,5 +1,5 @@
 import { gunzipSync } from 'node:zlib';
-import type { PageFile } from './monitoring-request.ts';
+import type { WebFile } from './monitoring-request.ts';
 
 /** Defined by the bundler, because the built program is a single file: see packaging/bundle-page.ts. */
 declare const LIFEBOAT_PAGE: string | undefined;
@@ -8,7 +8,7 @@ declare const LIFEBOAT_PAGE: string | undefined;
  * Returns the files of the web page by their URL path, with `/` for the page itself. Empty if the program runs from
  * source, because browsers cannot run TypeScript.
  */
-export function readPageFiles(): ReadonlyMap<string, PageFile> {
+export function readPageFiles(): ReadonlyMap<string, WebFile> {
   if (typeof LIFEBOAT_PAGE !== 'string') return new Map();
   const text = gunzipSync(Buffer.from(LIFEBOAT_PAGE, 'base64')).toString('utf8');
   return new Map(

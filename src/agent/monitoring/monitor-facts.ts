@@ -1,5 +1,5 @@
 import type { FileSystemSpace } from '../../base/free-space.ts';
-import type { AgentStatus, Check } from '../../formats/control.ts';
+import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
 import type { DoctorCheck } from '../../formats/doctor-report.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { AuditState } from '../../host/audit/audit-log.ts';
@@ -21,7 +21,7 @@ export interface MonitorFacts {
 /** Reads the health of the agent. Every call has a time limit, and expensive results are cached. */
 export interface Monitor {
   facts(): Promise<MonitorFacts>;
-  checks(status: Pick<AgentStatus, 'peers' | 'snapshots' | 'etcd' | 'fence'>): Promise<Check[]>;
+  checks(status: Pick<AgentStatus, 'peers' | 'snapshots' | 'etcd' | 'fence'>): Promise<ReadinessCheck[]>;
   /** The problems that nobody notices before the next boot or restore. Empty if they cannot be read in time. */
   earlyProblems(): Promise<readonly DoctorCheck[]>;
   /** Stops the programs that a check has started. */

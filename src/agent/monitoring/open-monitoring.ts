@@ -1,7 +1,7 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { sleepUnlessAborted, withTimeLimit } from '../../base/time-limit.ts';
 import { withinTime } from '../../base/within-time.ts';
-import type { Check } from '../../formats/control.ts';
+import type { ReadinessCheck } from '../../formats/control.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { readClusterStatus, readFingerprints, readOperation } from '../control/cluster-handlers.ts';
 import type { MonitoringView } from '../http/monitoring-request.ts';
@@ -120,11 +120,11 @@ async function statusWithin(parts: AgentParts, signal: AbortSignal): ReturnType<
   );
 }
 
-function loopCheck(): Check {
+function loopCheck(): ReadinessCheck {
   return { check: 'loop', passed: true, message: 'the event loop is running' };
 }
 
-async function stateCheck(verify: () => Promise<void>): Promise<Check> {
+async function stateCheck(verify: () => Promise<void>): Promise<ReadinessCheck> {
   try {
     await verify();
     return { check: 'state', passed: true, message: 'the state directory is writable' };

@@ -1,7 +1,7 @@
 import { freshnessOf } from '../../backup/catalog/dates.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatDuration } from '../../base/units.ts';
-import type { AgentStatus, Check } from '../../formats/control.ts';
+import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
 import { fenceText } from '../../health/assessment/describe-fence.ts';
 import type { CertificateExpiry } from './certificate-expiry.ts';
 
@@ -60,7 +60,7 @@ const CHECKS: Readonly<Record<string, (facts: ReadinessFacts) => Promise<string>
 };
 
 /** Runs all checks, also if some of them fail. */
-export async function checkReadiness(facts: ReadinessFacts): Promise<Check[]> {
+export async function checkReadiness(facts: ReadinessFacts): Promise<ReadinessCheck[]> {
   const checks = Object.entries(CHECKS).map(async ([check, run]) => {
     try {
       return { check, passed: true, message: await run(facts) };

@@ -8,7 +8,7 @@ import type { Catalog } from '../catalog/catalog.ts';
 import type { Lineage } from '../catalog/ranking.ts';
 import { chooseCopy, isWorthCopying, type HostSnapshots, type MissingCopy } from './choose-copy.ts';
 
-export interface CopyOptions {
+export interface PeerCopyOptions {
   readonly self: string;
   readonly peers: readonly string[];
   /** Number of other hosts that get a copy of the newest snapshot. 0: none. */
@@ -41,14 +41,14 @@ const MAX_SNAPSHOTS = 8;
 export async function newestSnapshots({
   catalog,
   lineage,
-}: Pick<CopyOptions, 'catalog' | 'lineage'>): Promise<SnapshotManifest[]> {
+}: Pick<PeerCopyOptions, 'catalog' | 'lineage'>): Promise<SnapshotManifest[]> {
   const stored = await catalog.list();
   return stored.filter((manifest) => isWorthCopying(manifest, lineage)).slice(0, MAX_SNAPSHOTS);
 }
 
 /** Asks all peers for their newest snapshots. Leaves out the peers that do not respond. */
 export async function askForSnapshots(
-  { peers, call }: Pick<CopyOptions, 'peers' | 'call'>,
+  { peers, call }: Pick<PeerCopyOptions, 'peers' | 'call'>,
   signal: AbortSignal,
 ): Promise<HostSnapshots[]> {
   const answers = await Promise.all(
@@ -65,7 +65,7 @@ export async function askForSnapshots(
  * Fetches copies of the newest snapshot of the cluster for this host, until `signal` aborts. All
  * hosts look at the same times, so that they choose the same snapshot.
  */
-export async function keepFetchingCopies(options: CopyOptions, signal: AbortSignal): Promise<void> {
+export async function keepFetchingCopies(options: PeerCopyOptions, signal: AbortSignal): Promise<void> {
   const { clock, copies, log, peers } = options;
   if (copies === 0 || peers.length === 0) return;
   for (let look = 0; ; look += 1) {
@@ -89,7 +89,7 @@ export async function keepFetchingCopies(options: CopyOptions, signal: AbortSign
  * @throws {AgentError} `NO_SPACE`, `CANCELLED`, and the errors of the download and of
  *   `Catalog.adoptFile`. The next call continues an interrupted download.
  */
-async function fetchMissingCopy(options: CopyOptions, signal: AbortSignal): Promise<string | undefined> {
+async function fetchMissingCopy(options: PeerCopyOptions, signal: AbortSignal): Promise<string | undefined> {
   const { catalog, self, log } = options;
   const hosts = [
     { agent: self, snapshots: await newestSnapshots(options) },
@@ -108,7 +108,7 @@ async function fetchMissingCopy(options: CopyOptions, signal: AbortSignal): Prom
 
 /** @returns The host that sent the file. */
 async function fetchFromHolders(
-  { catalog, mesh }: CopyOptions,
+  { catalog, mesh }: PeerCopyOptions,
   { manifest, holders }: MissingCopy,
   signal: AbortSignal,
 ): Promise<string> {

@@ -20,7 +20,7 @@ export interface StateToCopy extends KeptState {
   readonly isReadNext: boolean;
 }
 
-export interface HashedFile {
+export interface HashedCopy {
   /** Including the trailer. */
   readonly sizeBytes: number;
   /** Of the complete file, in lower-case hex. */
@@ -33,7 +33,7 @@ export interface StateCopy {
   /** Without the trailer. */
   readonly bodyBytes: number;
   /** Missing for a clone, which has no trailer yet: see `appendTrailer`. */
-  readonly hashed?: HashedFile;
+  readonly hashed?: HashedCopy;
 }
 
 /** Small enough to stay in the cache of a core between read, hash and write. */
@@ -104,7 +104,7 @@ export interface FileToHash {
  * @throws {AgentError} `COPY_TORN` if the file is shorter, `NO_SPACE` and other codes of the file
  *   system.
  */
-async function appendTrailer({ path, bodyBytes }: FileToHash, onBytes: OnBytes): Promise<HashedFile> {
+async function appendTrailer({ path, bodyBytes }: FileToHash, onBytes: OnBytes): Promise<HashedCopy> {
   try {
     await using file = await open(path, 'r+');
     const hash = createHash('sha256');
@@ -129,7 +129,7 @@ async function copyBlocks(
   target: FileHandle,
   { from, to, metaPages, sizeBytes, isReadNext }: StateToCopy,
   onBytes: OnBytes,
-): Promise<HashedFile> {
+): Promise<HashedCopy> {
   const hash = createHash('sha256');
   using writer = new DirectWriter(to, { usesCache: isReadNext });
   for (const { bytes, end } of blocksOf({ path: from, file: source, until: sizeBytes })) {
@@ -141,7 +141,7 @@ async function copyBlocks(
   return await finish(target, hash, sizeBytes);
 }
 
-async function finish(file: FileHandle, hash: Hash, bodyBytes: number): Promise<HashedFile> {
+async function finish(file: FileHandle, hash: Hash, bodyBytes: number): Promise<HashedCopy> {
   // Removes an incomplete trailer from before a crash.
   await file.truncate(bodyBytes);
   const trailer = hash.copy().digest();

@@ -9,7 +9,7 @@ import type { SnapshotStream } from '../../etcd/client/snapshot-stream.ts';
 import {
   cloneState,
   type FileToHash,
-  type HashedFile,
+  type HashedCopy,
   type StateCopy,
   type StateToCopy,
 } from './copy-state.ts';
@@ -79,8 +79,8 @@ export async function copyPinned<T>(
  *
  * @throws {AgentError} `SNAPSHOT_STALLED`, `CANCELLED`, and the errors of the job.
  */
-export async function appendTrailer(file: FileToHash, options: PinnedCopyOptions): Promise<HashedFile> {
-  return (await runJob({ job: 'append-trailer', params: file }, options)) as HashedFile;
+export async function appendTrailer(file: FileToHash, options: PinnedCopyOptions): Promise<HashedCopy> {
+  return (await runJob({ job: 'append-trailer', params: file }, options)) as HashedCopy;
 }
 
 async function runJob(job: ThreadJob, options: PinnedCopyOptions): Promise<unknown> {

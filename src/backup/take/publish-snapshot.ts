@@ -7,7 +7,7 @@ import { requireSound } from '../catalog/check-structure.ts';
 import { verifiedFacts, type VerifiedFacts } from '../catalog/database-facts.ts';
 import type { BackupContext, SnapshotRequest } from './backup-context.ts';
 import { composeManifest, type TakenSnapshot } from './compose-manifest.ts';
-import type { HashedFile } from './copy-state.ts';
+import type { HashedCopy } from './copy-state.ts';
 import { appendTrailer } from './pinned-copy.ts';
 import { verifyTaken } from './verify-taken.ts';
 
@@ -19,7 +19,7 @@ export interface WrittenFile {
   /** The size of the database, without the trailer. */
   readonly bodyBytes: number;
   /** Missing if the file has no trailer yet. */
-  readonly hashed?: HashedFile;
+  readonly hashed?: HashedCopy;
   /** Missing if the file was not verified yet. */
   readonly keyspace?: KeyspaceVerification | undefined;
 }
@@ -98,7 +98,7 @@ async function hashedFile(
   { settings, clock, threadProgram }: BackupContext,
   { hashed, draft, bodyBytes }: WrittenSnapshot,
   { signal, onProgress }: Pick<SnapshotRequest, 'signal' | 'onProgress'>,
-): Promise<HashedFile> {
+): Promise<HashedCopy> {
   if (hashed !== undefined) return hashed;
   const onBytes = (bytes: number): void => {
     onProgress({ phase: 'hashing', bytes, totalBytes: bodyBytes });

@@ -12,7 +12,7 @@ import { joinCluster } from '../../mesh/invitation/join-cluster.ts';
 import { parseToken } from '../../mesh/invitation/token-text.ts';
 
 /** The arguments of `lifeboat join`. */
-export interface Invitation {
+export interface JoinArguments {
   /** `host:port` of the agent that issued the token. */
   readonly address: string;
   readonly token: string;
@@ -22,7 +22,7 @@ interface IdentityInput {
   readonly config: Config;
   readonly configFile: string;
   readonly account: AgentAccount;
-  readonly invitation: Invitation | undefined;
+  readonly invitation: JoinArguments | undefined;
 }
 
 /**
@@ -74,7 +74,7 @@ async function knownAgents(stateDir: string): Promise<string | undefined> {
 }
 
 /** A token expires, but the same command must also work later. */
-async function hasJoined(stateDir: string, { token }: Invitation): Promise<boolean> {
+async function hasJoined(stateDir: string, { token }: JoinArguments): Promise<boolean> {
   const { fingerprint } = parseToken(token);
   const agents = (await readIdentity(stateDir))?.agents ?? [];
   return agents.some(

@@ -14,7 +14,7 @@ import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confir
 import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-config.ts';
 import { takeFirstSnapshot } from './first-snapshot.ts';
 import { hostsWithoutAgent, inviteAll } from './invite.ts';
-import { prepareIdentity, type Invitation } from './prepare-identity.ts';
+import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
 import { planText, resultText, type SetupResult } from './setup-text.ts';
 
 export interface SetupOptions extends ConfigOptions {
@@ -33,7 +33,7 @@ export interface SetupOptions extends ConfigOptions {
  */
 export async function setUpHost(
   session: Session,
-  { invitation, ...options }: SetupOptions & { readonly invitation?: Invitation },
+  { invitation, ...options }: SetupOptions & { readonly invitation?: JoinArguments },
   signal: AbortSignal,
 ): Promise<number> {
   requireRoot(session);

@@ -11,7 +11,7 @@ import { paintFor, type Paint } from '../terminal/colour.ts';
 import { writeLines } from '../terminal/write-lines.ts';
 import { keyFacts, keyFields } from './key-document.ts';
 import type { KeysInput } from './keys.ts';
-import { lookInto, type OpenSnapshot, showReading, type Reading } from './open-snapshot.ts';
+import { lookInto, type OpenSnapshot, showReading, type SnapshotReading } from './open-snapshot.ts';
 
 /** Both snapshots share the memory budget. */
 const SIDE_BYTES = BUDGET_BYTES / 2;
@@ -33,7 +33,7 @@ export async function diffSnapshots(
   return await lookInto(session, words, async ([before, after], signal) => {
     if (before === undefined || after === undefined) return 0;
     const ranges = prefix === undefined ? {} : { ranges: [rangeOfPrefix(prefix)] };
-    const readings: Reading[] = [];
+    const readings: SnapshotReading[] = [];
     const keysOf = (snapshot: OpenSnapshot): ReturnType<typeof liveKeys> => {
       const reading = showReading(session, snapshot);
       readings.push(reading);

@@ -40,14 +40,14 @@ export async function lookInto(
   }
 }
 
-export interface Reading {
+export interface SnapshotReading {
   readonly onBytes: OnBytes;
   /** Clears the progress. Call it before printing anything else. */
   readonly onRead: () => void;
 }
 
 /** Shows the reading progress, because a large snapshot takes a while before its first key. */
-export function showReading(session: Session, { name, file }: OpenSnapshot): Reading {
+export function showReading(session: Session, { name, file }: OpenSnapshot): SnapshotReading {
   const display = session.openProgress();
   return {
     onBytes: (bytes) => display?.show({ phase: `reading ${name}`, bytes, totalBytes: file.sizeBytes }),

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
-import type { RunningCluster, Lineage, SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
+import type { RunningCluster, Comparability, SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
 import type { KeyPlan, RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
 import type { Selection } from '../../recovery/keys/selection.ts';
 import type { SkippedKey, WriteReport } from '../../recovery/keys/write-planned.ts';
@@ -124,7 +124,7 @@ interface RestoreKeysHeading {
     readonly problems: readonly string[];
   };
   readonly cluster: RunningCluster & { readonly endpoint: string };
-  readonly lineage: Lineage;
+  readonly lineage: Comparability;
 }
 
 interface RestoreKeysView {

@@ -6,7 +6,7 @@ import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { RestoreKeysNote } from '../../formats/audit-record.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { loadConfig } from '../../host/config/load-config.ts';
-import { lineageOf, type Lineage } from '../../recovery/keys/compare-history.ts';
+import { comparabilityOf, type Comparability } from '../../recovery/keys/compare-history.ts';
 import { planRestoreKeys, type RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
 import { readCluster } from '../../recovery/keys/read-cluster.ts';
 import type { Selection } from '../../recovery/keys/selection.ts';
@@ -81,7 +81,7 @@ async function planAndWrite(
   // Read the cluster first: without it, verifying the snapshot would be wasted time.
   const cluster = await readCluster(etcd, signals.planning);
   using snapshot = await openRestoreKeysSnapshot(session, input, signals.planning);
-  const lineage = lineageOf(snapshot.origin, cluster);
+  const lineage = comparabilityOf(snapshot.origin, cluster);
   const { endpoint } = config.etcd;
   const output = openRestoreKeysOutput(session, {
     input,
@@ -110,7 +110,7 @@ interface Task {
 
 async function showPlan(
   { session, input, etcd, snapshot, output }: Task,
-  { comparable }: Lineage,
+  { comparable }: Comparability,
   signal: AbortSignal,
 ): Promise<RestoreKeysPlan> {
   const display = session.openProgress();

@@ -9,13 +9,13 @@ import { exactNumber, idToHex, signedIdOf } from './wire-numbers.ts';
 /** A key or value. Strings are UTF-8. */
 export type Bytes = Buffer | string;
 
-export interface KeyRange {
+export interface RequestedRange {
   readonly key: Bytes;
   /** Exclusive. One zero byte: all keys from `key` on. `undefined`: only `key`. */
   readonly rangeEnd?: Bytes;
 }
 
-export interface RangeQuery extends KeyRange {
+export interface RangeQuery extends RequestedRange {
   readonly limit?: number;
   readonly revision?: number;
   readonly countOnly?: boolean;
@@ -78,7 +78,7 @@ export function putRequest(order: PutOrder): PutRequest {
   };
 }
 
-export function deleteRangeRequest(range: KeyRange): DeleteRangeRequest {
+export function deleteRangeRequest(range: RequestedRange): DeleteRangeRequest {
   return { key: bytesOf(range.key), rangeEnd: bytesOf(range.rangeEnd) };
 }
 

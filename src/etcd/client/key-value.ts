@@ -5,7 +5,7 @@ import {
   putRequest,
   rangeRequest,
   rangeResult,
-  type KeyRange,
+  type RequestedRange,
   type PutOrder,
   type RangeQuery,
   type RangeResult,
@@ -26,7 +26,7 @@ export interface KeyValueCalls {
   range(query: RangeQuery, signal: AbortSignal): Promise<RangeResult>;
   /** @throws {AgentError} `ETCD_NO_SPACE` while the cluster has the NOSPACE alarm. */
   put(order: PutOrder, signal: AbortSignal): Promise<{ revision: number }>;
-  deleteRange(range: KeyRange, signal: AbortSignal): Promise<{ revision: number; deleted: number }>;
+  deleteRange(range: RequestedRange, signal: AbortSignal): Promise<{ revision: number; deleted: number }>;
   txn(transaction: Transaction, signal: AbortSignal): Promise<TransactionResult>;
   /**
    * Removes the history before `revision`. With `physical`, it resolves when the pages are free,

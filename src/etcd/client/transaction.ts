@@ -15,7 +15,7 @@ import {
   rangeRequest,
   rangeResult,
   type Bytes,
-  type KeyRange,
+  type RequestedRange,
   type PutOrder,
   type RangeQuery,
   type RangeResult,
@@ -37,7 +37,7 @@ export type Comparison = {
 export type Operation =
   | ({ readonly kind: 'put' } & PutOrder)
   | ({ readonly kind: 'range' } & RangeQuery)
-  | ({ readonly kind: 'deleteRange' } & KeyRange);
+  | ({ readonly kind: 'deleteRange' } & RequestedRange);
 
 export interface Transaction {
   /** All conditions must be true. An empty list is true. */

@@ -6,7 +6,7 @@ import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile } from '../bbolt/page-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
-import { copyRequests, type LogEnd } from '../wal/copy-requests.ts';
+import { copyRequests, type UnappliedEntries } from '../wal/copy-requests.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
 import type { LogPosition } from '../wal/record-data.ts';
 import { writeLog } from '../wal/write-log.ts';
@@ -25,7 +25,7 @@ export interface MemberToBuild {
   /** See `RestoredContent`. */
   readonly raiseRevisionTo?: number | undefined;
   /** Entries that etcd applies to the snapshot at its first start. */
-  readonly log?: LogEnd | undefined;
+  readonly log?: UnappliedEntries | undefined;
 }
 
 /** Facts about the new database. They do not include the entries of `MemberToBuild.log`. */

@@ -2,7 +2,7 @@ import {
   parseEtcdDowngrade,
   parseEtcdMember,
   type EtcdDowngrade,
-  type EtcdMember,
+  type StoredMember,
 } from '../../formats/etcd-member.ts';
 import { findBucket, readValue, rootBucket, type Bucket } from '../bbolt/bucket.ts';
 import { entries } from '../bbolt/cursor.ts';
@@ -11,7 +11,7 @@ import { damagedKeyspace, shownBytes } from './damaged-keyspace.ts';
 
 /** The members in the database. Empty after a restore with a 3.4 tool, until etcd has started. */
 export interface Membership {
-  readonly members: readonly (EtcdMember & { readonly id: string })[];
+  readonly members: readonly (StoredMember & { readonly id: string })[];
   /** etcd never accepts a member with one of these IDs again. */
   readonly removedMemberIds: readonly string[];
   /** Since etcd 3.5. */

@@ -6,7 +6,7 @@ import { requestForNewCluster } from './request-for-new-cluster.ts';
 import type { AddRequests } from './write-log.ts';
 
 /** The entries of a log that a database does not contain. */
-export interface LogEnd {
+export interface UnappliedEntries {
   /** `member/wal` of the data directory, or etcd's `--wal-dir`. */
   readonly directory: string;
   /** The last raft index that the database contains. */
@@ -21,7 +21,7 @@ export interface LogEnd {
  * @throws {AgentError} `WAL_DAMAGED` if entries are missing, and the errors of `readWal`.
  */
 export async function copyRequests(
-  { directory, afterIndex }: LogEnd,
+  { directory, afterIndex }: UnappliedEntries,
   add: Parameters<AddRequests>[0],
   signal: AbortSignal,
 ): Promise<LogPosition> {

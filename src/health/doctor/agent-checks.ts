@@ -10,10 +10,10 @@ import { checkAudit, checkConfig, checkSocketGroup, checkState, type StateFacts 
 import { fail, ok, skipped, type Check } from './checks/check.ts';
 import { checkOffsite } from './checks/offsite.ts';
 import { checkListener, checkSchedule } from './checks/snapshots.ts';
-import { ownUser, type Step, type DoctorContext } from './context.ts';
+import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 
 /** Checks of the agent itself, its configuration and its state directory. */
-export function agentSteps(context: DoctorContext): Step[] {
+export function agentSteps(context: DoctorContext): CheckGroup[] {
   const { config, agent } = context;
   const by = agent === undefined ? 'command' : 'agent';
   return [

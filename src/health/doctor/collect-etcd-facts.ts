@@ -8,7 +8,7 @@ import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts'
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
 import { readMember } from '../survey/read-member.ts';
-import type { MemberFacts } from './checks/member.ts';
+import type { ExaminedMember } from './checks/member.ts';
 import type { DoctorContext } from './context.ts';
 
 /** Facts about etcd that several checks use. An error stands for a fact that could not be read. */
@@ -17,7 +17,7 @@ export interface EtcdFacts {
   /** The process that writes to the data directory, or the process that the supervisor reports. */
   readonly pid: number | undefined;
   readonly users: readonly FileUser[] | AgentError;
-  readonly member: MemberFacts;
+  readonly member: ExaminedMember;
   readonly program: { readonly version: string | undefined; readonly problem?: string };
   readonly process: FoundEtcd | AgentError | undefined;
 }
@@ -57,7 +57,7 @@ function pidOf(state: EtcdFacts['state'], users: EtcdFacts['users']): number | u
   return state instanceof AgentError || !hasProcess(state) ? undefined : state.pid;
 }
 
-async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): Promise<MemberFacts> {
+async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): Promise<ExaminedMember> {
   try {
     const { status, member, problem } = await readMember(etcd, signal);
     const listed = await listedMember(etcd, status.memberId, signal);

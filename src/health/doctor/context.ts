@@ -76,7 +76,7 @@ export function ownUser(): string {
 }
 
 /** A function that produces the results of one or more checks. */
-export interface Step {
+export interface CheckGroup {
   /** The checks that this step produces. All of them fail if the step throws. */
   readonly ids: readonly CheckId[];
   run(signal: AbortSignal): Promise<readonly Check[]>;

@@ -5,7 +5,7 @@ import { skipped, type Check, type CheckId } from './checks/check.ts';
 import { checkQuota, checkV2Keys } from './checks/database.ts';
 import { checkSharing } from './checks/snapshots.ts';
 import { checkBoot } from './checks/supervisor.ts';
-import type { Step } from './context.ts';
+import type { CheckGroup } from './context.ts';
 
 interface EarlyCheckHost {
   readonly config: Pick<Config, 'agent' | 'etcd' | 'supervisor' | 'snapshots'>;
@@ -18,7 +18,7 @@ interface EarlyCheckHost {
  * Checks for problems that nobody notices before the next boot or restore. `lifeboat doctor` shows all
  * results. `lifeboat status` shows the problems, so these checks must be fast and write nothing.
  */
-export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost): Step[] {
+export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost): CheckGroup[] {
   return [
     stepWithEtcd('etcd.quota', async (signal) => {
       const [{ dbSizeBytes }, quotaBytes] = await Promise.all([etcd.status(signal), etcd.quotaBytes(signal)]);
@@ -44,7 +44,7 @@ export async function findEarlyProblems(host: EarlyCheckHost, signal: AbortSigna
 }
 
 /** `etcd.member` reports an etcd that does not respond. */
-function stepWithEtcd(id: CheckId, check: (signal: AbortSignal) => Promise<Check>): Step {
+function stepWithEtcd(id: CheckId, check: (signal: AbortSignal) => Promise<Check>): CheckGroup {
   return {
     ids: [id],
     run: async (signal) => {

@@ -18,14 +18,14 @@ import { checkFiles, checkFreshness, checkMethod } from './checks/snapshots.ts';
 import { checkRetention, mostKept, checkSpace, type SpaceFacts } from './checks/space.ts';
 import { checkHold, checkVisibility } from './checks/supervisor.ts';
 import type { EtcdFacts } from './collect-etcd-facts.ts';
-import { ownUser, type Step, type DoctorContext } from './context.ts';
+import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 import { findStopCause } from './find-stop-cause.ts';
 import { probeDirectory } from './probe-directory.ts';
 import { readCertificate } from './read-certificate.ts';
 import { readSnapshotAhead } from './read-snapshot-ahead.ts';
 
 /** Checks of etcd on this host: its process, its data, and what a restore needs. */
-export function etcdSteps(context: DoctorContext, facts: EtcdFacts): Step[] {
+export function etcdSteps(context: DoctorContext, facts: EtcdFacts): CheckGroup[] {
   return [
     step('etcd.process', () => processCheck(context, facts)),
     step('etcd.settings', (signal) => settingsCheck(context, facts, signal)),
@@ -51,7 +51,7 @@ export function etcdSteps(context: DoctorContext, facts: EtcdFacts): Step[] {
   ];
 }
 
-function step(id: Check['id'], run: (signal: AbortSignal) => Promise<Check> | Check): Step {
+function step(id: Check['id'], run: (signal: AbortSignal) => Promise<Check> | Check): CheckGroup {
   return { ids: [id], run: async (signal) => [await run(signal)] };
 }
 

@@ -4,7 +4,7 @@ import type { HostReport } from '../../formats/doctor-report.ts';
 import { agentSteps } from './agent-checks.ts';
 import { CHECK_IDS, fail, skipped, type Check } from './checks/check.ts';
 import { collectEtcdFacts } from './collect-etcd-facts.ts';
-import { ownUser, type Step, type DoctorContext } from './context.ts';
+import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 import { earlySteps } from './early-checks.ts';
 import { etcdSteps } from './etcd-checks.ts';
 import { peerSteps } from './peer-checks.ts';
@@ -37,7 +37,11 @@ export async function examineHost(context: DoctorContext, signal: AbortSignal): 
   };
 }
 
-async function runStep(step: Step, { clock }: DoctorContext, signal: AbortSignal): Promise<readonly Check[]> {
+async function runStep(
+  step: CheckGroup,
+  { clock }: DoctorContext,
+  signal: AbortSignal,
+): Promise<readonly Check[]> {
   try {
     return await withinTime(step.run(signal), {
       clock,

@@ -4,11 +4,11 @@ import type { Clock } from '../../base/clock.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';
 import { checkClock, checkMembers, type ClockSample, checkPeers } from './checks/peers.ts';
-import type { Step, DoctorContext, RunningAgent } from './context.ts';
+import type { CheckGroup, DoctorContext, RunningAgent } from './context.ts';
 import { readCertificate } from './read-certificate.ts';
 
 /** Checks of the links to the other agents. */
-export function peerSteps(context: DoctorContext): Step[] {
+export function peerSteps(context: DoctorContext): CheckGroup[] {
   const { agent, release, clock } = context;
   const why = 'only a running agent has links to peers';
   return [

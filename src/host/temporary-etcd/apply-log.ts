@@ -5,7 +5,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { BuildMember, KeepMembership } from '../../etcd/data-directory/member-builder.ts';
 import { databaseOf, snapDirOf, walDirOf } from '../../etcd/data-directory/paths.ts';
-import type { LogEnd } from '../../etcd/wal/copy-requests.ts';
+import type { UnappliedEntries } from '../../etcd/wal/copy-requests.ts';
 import { LogTail } from '../../etcd/wal/log-tail.ts';
 import { followWal } from '../../etcd/wal/read-wal.ts';
 import type { LogPosition } from '../../etcd/wal/record-data.ts';
@@ -32,7 +32,7 @@ interface LogToApply {
   readonly database: string;
   /** The original database of the member. */
   readonly memberDatabase: string;
-  readonly log: LogEnd;
+  readonly log: UnappliedEntries;
   /** A directory on the file system of `database`, see `scratchRoot`. */
   readonly scratchRoot: string;
   /** The version of the member, if it responds. */

@@ -3,7 +3,7 @@ const FILE_ID = /^(?!\.)[A-Za-z0-9._-]{1,128}$/;
 const FILES_PATH = '/v1/files/';
 
 /** The part of the file to send, or the status of the rejection. */
-export type RangeResult =
+export type ServedRange =
   | { readonly status: 200 | 206; readonly firstByte: number }
   | { readonly status: 412 }
   | { readonly status: 416 };
@@ -37,7 +37,7 @@ export function etagOf(sha256: string): string {
 export function resolveRange(
   headers: { readonly range?: string | undefined; readonly 'if-match'?: string | undefined },
   file: { readonly sizeBytes: number; readonly sha256: string },
-): RangeResult {
+): ServedRange {
   const wanted = headers['if-match'];
   if (wanted !== undefined && wanted !== '*' && wanted !== etagOf(file.sha256)) return { status: 412 };
   const range = /^bytes=(\d{1,15})-$/.exec(headers.range ?? '');

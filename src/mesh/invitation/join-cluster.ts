@@ -12,7 +12,7 @@ import { identityFiles, readIdentity, writeAgents } from '../../host/identity/ow
 import { JOIN_PATH } from '../serve-join.ts';
 import { parseToken } from './token-text.ts';
 
-export interface JoinInput {
+export interface NewHostInput {
   /** `host:port` of the agent that issued the token. */
   readonly address: string;
   readonly token: string;
@@ -37,7 +37,7 @@ const NOT_LISTENING = ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'];
  * @throws {AgentError} `USAGE` for an incomplete token or address. `JOIN_REFUSED` with the reason. `PEER_REFUSED` if the
  *   address belongs to another host than the one that issued the token: nothing was sent to it then. `PEER_UNREACHABLE`.
  */
-export async function joinCluster(input: JoinInput): Promise<{ readonly peers: readonly string[] }> {
+export async function joinCluster(input: NewHostInput): Promise<{ readonly peers: readonly string[] }> {
   const { self, stateDir } = input;
   const { secret, fingerprint } = parseToken(input.token);
   await createIdentity({ stateDir, ...self });
@@ -58,7 +58,7 @@ interface Wanted {
   readonly fingerprint: string;
 }
 
-async function askUntilListening(input: JoinInput, wanted: Wanted): Promise<string> {
+async function askUntilListening(input: NewHostInput, wanted: Wanted): Promise<string> {
   const endMs = systemClock.now() + RETRY_FOR_MS;
   for (;;) {
     try {
@@ -75,7 +75,7 @@ async function askUntilListening(input: JoinInput, wanted: Wanted): Promise<stri
   }
 }
 
-async function ask(input: JoinInput, { secret, fingerprint }: Wanted): Promise<string> {
+async function ask(input: NewHostInput, { secret, fingerprint }: Wanted): Promise<string> {
   const signal = AbortSignal.any([input.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const socket = await connectTo(input, signal);
   try {
@@ -109,7 +109,7 @@ function parseAddress(address: string): { readonly host: string; readonly port: 
   return { host, port: Number(port) };
 }
 
-async function connectTo({ address, stateDir }: JoinInput, signal: AbortSignal): Promise<TLSSocket> {
+async function connectTo({ address, stateDir }: NewHostInput, signal: AbortSignal): Promise<TLSSocket> {
   const { certFile, keyFile } = identityFiles(stateDir);
   const [cert, key] = await Promise.all([readFile(certFile), readFile(keyFile)]);
   // The fingerprint in the token replaces the usual checks. TLS 1.3 hides the own certificate from listeners.

@@ -15,14 +15,15 @@ export interface RunningCluster {
 }
 
 /** Whether the revisions of snapshot and cluster belong to the same history. */
-export type Lineage = { readonly comparable: true } | { readonly comparable: false; readonly why: string };
+export type Comparability =
+  { readonly comparable: true } | { readonly comparable: false; readonly why: string };
 
 /**
  * Checks whether revisions of snapshot and cluster can be compared. They cannot if the cluster was
  * restored since: it then has a new cluster ID and new member IDs. They also cannot if the cluster
  * has a lower revision than the snapshot.
  */
-export function lineageOf(snapshot: SnapshotOrigin, cluster: RunningCluster): Lineage {
+export function comparabilityOf(snapshot: SnapshotOrigin, cluster: RunningCluster): Comparability {
   const why = differentOrigin(snapshot, cluster);
   if (why !== undefined) return { comparable: false, why };
   if (cluster.revision < snapshot.revision) {

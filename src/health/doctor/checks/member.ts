@@ -10,7 +10,7 @@ import {
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The status of the member, as read from `etcd.endpoint`. */
-export interface MemberFacts {
+export interface ExaminedMember {
   /** Why the status request failed. */
   readonly problem?: string;
   readonly hint?: string;
@@ -52,7 +52,7 @@ export function stoppedProcess(state: EtcdState['state'], stopped: StoppedEtcd):
 }
 
 /** Checks that `etcd.endpoint` is the member of this host, and that the member works. */
-export function checkMember(facts: MemberFacts, memberName: string, endpoint: string): Check {
+export function checkMember(facts: ExaminedMember, memberName: string, endpoint: string): Check {
   const id = 'etcd.member';
   if (facts.problem !== undefined) {
     return fail(
@@ -75,7 +75,7 @@ export function checkMember(facts: MemberFacts, memberName: string, endpoint: st
 }
 
 /** Checks a member with quorum. */
-function checkWorkingMember(facts: MemberFacts, found: string): Check {
+function checkWorkingMember(facts: ExaminedMember, found: string): Check {
   const id = 'etcd.member';
   if (facts.snapshotAhead !== undefined) {
     return fail(
@@ -102,7 +102,7 @@ function checkWorkingMember(facts: MemberFacts, found: string): Check {
 }
 
 /** Returns a failed check without a proven quorum. A learner cannot tell. */
-function checkQuorum({ quorum, quorumProblem: problem }: MemberFacts, found: string): Check | undefined {
+function checkQuorum({ quorum, quorumProblem: problem }: ExaminedMember, found: string): Check | undefined {
   if (problem === undefined) return undefined;
   return quorum === 'no'
     ? fail('etcd.member', `the cluster has no quorum: ${problem} (${found})`, HINTS.noQuorum)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import {
-  lineageOf,
+  comparabilityOf,
   type RunningCluster,
   type SnapshotOrigin,
 } from '../../../../src/recovery/keys/compare-history.ts';
@@ -52,7 +52,7 @@ test.each<[string, SnapshotOrigin, string | undefined]>([
   ['of a bare file without members', { revision: 90, memberIds: [] }, 'does not contain'],
   ['of a future of this cluster', { revision: 101, clusterId: 'c1', memberIds: [] }, 'lower than'],
 ])('a snapshot %s counts the same revisions, or says why not', (_, origin, why) => {
-  const lineage = lineageOf(origin, CLUSTER);
+  const lineage = comparabilityOf(origin, CLUSTER);
   expect(lineage.comparable).toBe(why === undefined);
   expect('why' in lineage ? lineage.why : '').toContain(why ?? '');
 });
