@@ -46,7 +46,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} knows no new copy outside of the hosts'
+          summary: '{{ $labels.instance }} knows no new off-site copy'
           description: 'If all hosts are lost now, the writes since the last copy are lost. `lifeboat status` shows why no copy was stored.'
           runbook_url: docs/operations.md#lifeboatoffsitecopystale
 

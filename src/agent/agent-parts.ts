@@ -27,7 +27,7 @@ import type { ActivityLog } from './activity-log.ts';
 import type { ListenerState, Monitor } from './monitoring/monitor-facts.ts';
 import type { ConfigInForce } from './reload/config-in-force.ts';
 
-/** The copies outside of the hosts. */
+/** The off-site copies. */
 export interface Offsite {
   readonly context: OffsiteContext;
   /** Which copies of the cluster to keep. */
@@ -64,7 +64,7 @@ export interface AgentParts {
   readonly agentList: AgentList | undefined;
   /** Calls a method of any agent, including this one. */
   readonly call: CallAgent;
-  /** The copies outside of the hosts. `undefined` if none are configured. */
+  /** The off-site copies. `undefined` if none are configured. */
   readonly offsite: Offsite | undefined;
   readonly schedule: Schedule | undefined;
   /** The schedule of the test restores. */

@@ -215,7 +215,7 @@ function runningWork(
   if (joins.isRunning) return 'a rejoin';
   if (backup.isRunning) return 'a snapshot';
   if (testRestores.isRunning) return 'a test restore';
-  if (offsite?.state.running !== undefined) return 'a copy outside of the hosts';
+  if (offsite?.state.running !== undefined) return 'an off-site copy';
   // Who follows an operation that has stopped can wait for ever.
   const method = control.runningMethods.find((name) => name !== 'restore.watch');
   return method === undefined ? undefined : `the request ${method}`;

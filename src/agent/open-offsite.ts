@@ -50,7 +50,7 @@ export function openOffsite(
   };
   const stopping = new AbortController();
   const ended = keepCopyNew({ ...context, log }, schedule, { state, signal: stopping.signal });
-  opened.onClose('copies outside of the hosts', async () => {
+  opened.onClose('off-site copies', async () => {
     stopping.abort();
     await ended;
   });

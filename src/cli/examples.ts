@@ -36,10 +36,10 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   'snapshot import': [['Import a file from another backup tool', 'snapshot import /mnt/backup/etcd.db']],
   'snapshot list': [
     ['List the snapshots on this host', 'snapshot list'],
-    ['List the copies outside of the hosts', 'snapshot list --offsite'],
+    ['List the off-site copies', 'snapshot list --offsite'],
   ],
   'snapshot push': [
-    ['Store a copy of the latest snapshot outside of the hosts', 'snapshot push'],
+    ['Store a copy of the latest snapshot off-site', 'snapshot push'],
     ['Do it as fast as possible, even if this delays etcd', 'snapshot push --full-speed'],
   ],
   'snapshot fetch': [
@@ -56,10 +56,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   'snapshot prune': [
     ['Show which snapshots would be removed, and why the others stay', 'snapshot prune --dry-run'],
     ['Remove them now', 'snapshot prune'],
-    [
-      'Remove expired copies outside of the hosts',
-      'snapshot prune --offsite --credentials-file pruner.credentials',
-    ],
+    ['Remove expired off-site copies', 'snapshot prune --offsite --credentials-file pruner.credentials'],
   ],
   'snapshot pin': [
     ['Keep a snapshot for good', `snapshot pin ${SNAPSHOT} --reason 'before the upgrade'`],

@@ -136,7 +136,7 @@ export const auditEvent = z.discriminatedUnion('event', [
     requestedBy: requestedBy.optional(),
     /** True if it was the newest verified snapshot. */
     force: z.boolean(),
-    /** True for a copy outside of the hosts. */
+    /** True for an off-site copy. */
     offsite: z.literal(true).optional(),
   }),
   /** An operator pinned a snapshot. Without a reason, the pin was removed. */
@@ -145,7 +145,7 @@ export const auditEvent = z.discriminatedUnion('event', [
     snapshot: snapshotId,
     requestedBy,
     reason: reason.optional(),
-    /** True for a copy outside of the hosts. */
+    /** True for an off-site copy. */
     offsite: z.literal(true).optional(),
   }),
   restoreKeysEvent,

@@ -28,7 +28,7 @@ export const hostSummary = z.object({
     .array(z.enum(['verified', 'booted', 'offsite']))
     .max(3)
     .optional(),
-  /** The time of the data in the newest copy outside of the hosts. */
+  /** The time of the data in the newest off-site copy. */
   offsiteDataAt: isoTime.optional(),
   /** The snapshots that this host took, by hour and day. */
   activity: activity.optional(),

@@ -128,7 +128,7 @@ export const agentStatus = z.object({
    */
   fence: fenceStatus.optional(),
   snapshots: storedSnapshots.extend({ running: progress.optional() }),
-  /** Copies outside of the hosts. Missing if none are configured. */
+  /** Off-site copies. Missing if none are configured. */
   offsite: z
     .object({
       /** When the newest copy was stored, or last had all data of this host. */
@@ -202,7 +202,7 @@ const cleanResult = z.object({
   ),
 });
 
-/** `snapshots-anywhere`: also the newest ones on other hosts. `copies`: those outside of the hosts. */
+/** `snapshots-anywhere`: also the newest ones on other hosts. `copies`: the off-site ones. */
 export const idKind = z.enum(['snapshots', 'snapshots-anywhere', 'copies', 'operations']);
 export type IdKind = z.infer<typeof idKind>;
 

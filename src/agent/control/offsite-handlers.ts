@@ -33,7 +33,7 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
     'snapshot.fetch': async ({ id: which, identities }, options) => {
       const fetched = await fetchCopy(open(), { which, identities }, options);
       const { id } = fetched.manifest;
-      log.info({ id }, 'fetched a copy from outside of the hosts');
+      log.info({ id }, 'fetched an off-site copy');
       return { ...fetched, path: catalog.pathOf(id) };
     },
   };
@@ -67,7 +67,7 @@ function retentionHandlers(
       const onRemoved = async ({ id, sha256, sizeBytes }: CopyManifest): Promise<void> => {
         const removed = { snapshot: id, sha256, sizeBytes, force: false, offsite: true } as const;
         await audit.append({ event: 'snapshot-deleted', ...removed, requestedBy });
-        log.info({ id }, 'removed an expired copy outside of the hosts');
+        log.info({ id }, 'removed an expired off-site copy');
       };
       const store = openStore(credentials);
       const pruned = await pruneCopies({ ...context, store }, { keep, dryRun, onRemoved }, signal);

@@ -11,7 +11,7 @@ import type { Offsite } from '../agent-parts.ts';
 const LOOK_TIMEOUT_MS = 10_000;
 
 /**
- * Makes a restore plan, and looks for newer data outside of the hosts meanwhile. Adds the command that fetches it to
+ * Makes a restore plan, and looks for newer off-site data meanwhile. Adds the command that fetches it to
  * the plan, or to the error if no host has a snapshot.
  *
  * @throws {AgentError} The error of `makePlan`.

@@ -68,11 +68,11 @@ export const METRICS = {
   },
   etcd_lifeboat_newest_offsite_copy_timestamp_seconds: {
     type: 'gauge',
-    help: 'Time of the newest verified copy outside of the hosts, or when this host last saw that the copy has all of its data. Missing if there is none.',
+    help: 'Time of the newest verified off-site copy, or when this host last saw that the copy has all of its data. Missing if there is none.',
   },
   etcd_lifeboat_offsite_copy_stale_after_seconds: {
     type: 'gauge',
-    help: 'Age at which the newest copy outside of the hosts counts as stale: twice snapshots.offsite.everyMinutes. Missing if no copies are configured.',
+    help: 'Age at which the newest off-site copy counts as stale: twice snapshots.offsite.everyMinutes. Missing if no copies are configured.',
   },
   etcd_lifeboat_failed_verifications_total: {
     type: 'counter',

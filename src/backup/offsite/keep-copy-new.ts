@@ -82,10 +82,7 @@ export async function keepCopyNew(
       const nowMs = clock.now();
       const since = state.waiting?.since ?? isoTime(nowMs);
       state.waiting = { problem: `${code}: ${message}`, since, nextAttemptAt: isoTime(nowMs + waitMs) };
-      log.warn(
-        { code, message, waitMs },
-        'the copies outside of the hosts could not be updated. The agent tries again',
-      );
+      log.warn({ code, message, waitMs }, 'the off-site copies could not be updated. The agent tries again');
     }
     delete state.running;
     await clock.sleep(waitMs, signal).catch(() => undefined);
@@ -155,7 +152,7 @@ async function upload(
   state.dataAt = dataTimeOf(manifest);
   delete state.waiting;
   run.onProgress({ phase: 'marking expired copies' });
-  log.info({ id: manifest.id, revision: manifest.revision, isNew }, 'a copy is stored outside of the hosts');
+  log.info({ id: manifest.id, revision: manifest.revision, isNew }, 'a copy is stored off-site');
   await markExpired(context, keep, run.signal);
   return Math.max(isNew ? 0 : UNCHANGED_MS, Date.parse(manifest.stored.at) + everyMs - clock.now());
 }

@@ -37,6 +37,6 @@ export async function markExpired(
   const text = `${JSON.stringify({ by: identity.self, at: new Date(clock.now()).toISOString() })}\n`;
   const texts = expired.map((id) => ({ name: nameIn(id, EXPIRED_NAME), text }));
   await store.publishFiles({ texts }, { signal });
-  log.info({ expired }, 'marked expired copies outside of the hosts');
+  log.info({ expired }, 'marked expired off-site copies');
   return expired;
 }

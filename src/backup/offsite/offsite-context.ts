@@ -7,7 +7,7 @@ import type { Lineage } from '../catalog/ranking.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
 import type { WriteThrottle } from './throttle-during-writes.ts';
 
-/** What copies outside of the hosts need from the agent. */
+/** What off-site copies need from the agent. */
 export interface OffsiteContext {
   readonly store: RemoteCalls;
   readonly catalog: Catalog;

@@ -26,7 +26,7 @@ const uploads = new OneAtATime();
 let fullSpeedCalls = 0;
 
 /**
- * Stores a copy of a snapshot outside of the hosts: compressed, encrypted, and signed by this host.
+ * Stores a copy of a snapshot off-site: compressed, encrypted, and signed by this host.
  * The copy is listed when it is complete. After a failure or a crash, the same call continues the
  * upload. Waits for other uploads of this process.
  *

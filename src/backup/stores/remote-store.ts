@@ -23,7 +23,7 @@ export interface ByteRange {
 }
 
 /**
- * A place outside of this host that keeps copies of snapshots: a bucket or a mounted directory.
+ * An off-site place that keeps copies of snapshots: a bucket or a mounted directory.
  *
  * A file is complete or absent. No method changes a published file, so several hosts can use one
  * store at the same time. Errors are `AgentError`s: `REMOTE_UNAVAILABLE` if the store does not respond or has

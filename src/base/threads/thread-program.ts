@@ -19,7 +19,7 @@ export function threadProgram(programUrl: string): ThreadProgram {
   return { code: new URL('./thread.ts', programUrl) };
 }
 
-/** Returns the code for the threads that make and store copies outside of the hosts: see `threadProgram`. */
+/** Returns the code for the threads that make and store off-site copies: see `threadProgram`. */
 export function remoteThreadProgram(programUrl: string): ThreadProgram {
   if (typeof LIFEBOAT_REMOTE_THREAD === 'string') return unpackedAtUse(LIFEBOAT_REMOTE_THREAD);
   return { code: new URL('./remote-thread.ts', programUrl) };

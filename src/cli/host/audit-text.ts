@@ -125,5 +125,5 @@ function oneLine(text: string): string {
 }
 
 function offsiteText(offsite: true | undefined): string {
-  return offsite === undefined ? '' : 'copy outside of the hosts: ';
+  return offsite === undefined ? '' : 'off-site copy: ';
 }

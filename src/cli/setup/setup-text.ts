@@ -56,9 +56,7 @@ export function resultText(result: SetupResult): string[] {
   return [
     AGENT[agent],
     snapshotText(snapshot),
-    ...(recoveryFile.isNew
-      ? [`Store ${recoveryFile.path} outside of the hosts. It contains no secrets.`]
-      : []),
+    ...(recoveryFile.isNew ? [`Store ${recoveryFile.path} off-site. It contains no secrets.`] : []),
     ...(silentPeers.length === 0 ? [] : [`Not connected yet: ${silentPeers.join(', ')}.`]),
     ...(joins.length === 0 ? [] : ['', ...joinText(joins)]),
     '',

@@ -64,7 +64,7 @@ function addKeeping(snapshot: Command, run: RunInSession): void {
   snapshot
     .command('list')
     .description('List the snapshots on this host, newest data first')
-    .option('--offsite', 'list the copies outside of the hosts instead')
+    .option('--offsite', 'list the off-site copies instead')
     .action(({ offsite = false }: { offsite?: boolean }, command: Command) =>
       run(command, async (session) => {
         const nowMs = session.surroundings.clock.now();

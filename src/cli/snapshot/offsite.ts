@@ -11,7 +11,7 @@ import { readSecretFile } from './read-secret-file.ts';
 export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
   snapshot
     .command('push')
-    .description('Store an encrypted copy of a snapshot outside of the hosts')
+    .description('Store an encrypted copy of a snapshot off-site')
     .argument('[id]', 'snapshot ID, or latest', 'latest')
     .option('--full-speed', 'do not slow down while clients write to etcd')
     .action((id: string, options: { fullSpeed?: true }, command: Command) =>
@@ -23,7 +23,7 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     );
   snapshot
     .command('fetch')
-    .description('Fetch a copy from outside of the hosts; works on an empty host')
+    .description('Fetch an off-site copy; works on an empty host')
     .argument('[copy]', 'snapshot ID, or latest', 'latest')
     .option('--identity-file <path>', 'file with the secret key of age; - reads it from standard input')
     .action((id: string, { identityFile }: { identityFile?: string }, command: Command) =>

@@ -37,10 +37,7 @@ export function addRetentionCommands(snapshot: Command, run: RunInSession): void
     .command('prune')
     .description('Remove the snapshots that the rules in `snapshots.keep` do not keep')
     .option('--dry-run', 'only show what would be removed, and why the others stay')
-    .option(
-      '--offsite',
-      'remove copies outside of the hosts instead, by the rules in `snapshots.offsite.keep`',
-    )
+    .option('--offsite', 'remove off-site copies instead, by the rules in `snapshots.offsite.keep`')
     .option(...CREDENTIALS_OPTION)
     .option('--yes', 'do not prompt; without a terminal, there is no prompt')
     .action((options: PruneOptions, command: Command) => run(command, (session) => prune(session, options)));
@@ -49,7 +46,7 @@ export function addRetentionCommands(snapshot: Command, run: RunInSession): void
     .description('Keep a snapshot until its pin is removed')
     .argument('<id>', 'snapshot ID')
     .requiredOption('--reason <text>', 'why the snapshot must stay; shown in lists')
-    .option('--offsite', 'keep its copy outside of the hosts instead')
+    .option('--offsite', 'keep its off-site copy instead')
     .action((typed: string, { reason, offsite }: { reason: string; offsite?: boolean }, command: Command) =>
       run(command, async (session) => {
         const { requestedBy } = session.surroundings;
@@ -63,7 +60,7 @@ export function addRetentionCommands(snapshot: Command, run: RunInSession): void
     .command('unpin')
     .description('Remove the pin of a snapshot')
     .argument('<id>', 'snapshot ID')
-    .option('--offsite', 'remove the pin of its copy outside of the hosts instead')
+    .option('--offsite', 'remove the pin of its off-site copy instead')
     .option(...CREDENTIALS_OPTION)
     .action((typed: string, options: OffsiteOptions, command: Command) =>
       run(command, async (session) => {
@@ -101,7 +98,7 @@ async function prune(session: Session, options: PruneOptions): Promise<number> {
     if (removable.length === 0) return 0;
     const consequences = {
       action: `Delete ${countText(removable)}`,
-      hosts: offsite ? 'none: the copies are outside of the hosts' : await session.thisHost(),
+      hosts: offsite ? 'none: the copies are off-site' : await session.thisHost(),
       lost: 'these snapshots, which no rule keeps',
     };
     await confirmChange(session, { consequences, question: 'Delete them?', yes });

@@ -33,7 +33,7 @@ export const agentSignature = z.discriminatedUnion('method', [
 export type AgentSignature = z.infer<typeof agentSignature>;
 
 /**
- * The manifest of a copy outside of the hosts: the manifest of the snapshot, and facts about the
+ * The manifest of an off-site copy: the manifest of the snapshot, and facts about the
  * stored file.
  */
 export const copyManifest = snapshotManifest.extend({

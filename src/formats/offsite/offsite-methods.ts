@@ -18,7 +18,7 @@ const credentials = z
   })
   .optional();
 
-/** The methods of the control socket for copies outside of the hosts. */
+/** The methods of the control socket for off-site copies. */
 export const OFFSITE_METHODS = {
   'snapshot.list-offsite': {
     params: z.strictObject({}),

@@ -8,7 +8,7 @@ export type NewestCopy = { readonly newest: SnapshotManifest | undefined } | { r
 export function recommendCopy(plan: RestorePlan, found: NewestCopy): RestorePlan {
   const { decided, measured, hash } = plan;
   if ('problem' in found) {
-    const warning = `The copies outside of the hosts could not be listed. One of them can be newer than this snapshot. ${found.problem}`;
+    const warning = `The off-site copies could not be listed. One of them can be newer than this snapshot. ${found.problem}`;
     return { ...plan, measured: { ...measured, warnings: [...measured.warnings, warning] } };
   }
   const { newest } = found;
@@ -23,7 +23,7 @@ export function recommendCopy(plan: RestorePlan, found: NewestCopy): RestorePlan
 export function fetchProposal({ id, revision, takenAt }: SnapshotManifest): Proposal {
   return {
     ...{ action: 'restore', hosts: [] },
-    what: `fetch the copy ${id} from outside of the hosts (revision ${revision}, taken at ${takenAt}), and plan again`,
+    what: `fetch the off-site copy ${id} (revision ${revision}, taken at ${takenAt}), and plan again`,
     loss: `the writes after revision ${revision}`,
     command: `lifeboat snapshot fetch ${id} --identity-file PATH`,
   };

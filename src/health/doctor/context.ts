@@ -54,7 +54,7 @@ export interface RunningAgent {
   readonly activeOperation: string | undefined;
   /** The other agents that use the snapshot directory. */
   readonly otherSnapshotUsers: () => Promise<readonly string[]>;
-  /** Looks at the store for copies outside of the hosts. `undefined` if none is configured. */
+  /** Looks at the store for off-site copies. `undefined` if none is configured. */
   readonly offsiteAccess: ((signal: AbortSignal) => Promise<StoreAccess>) | undefined;
   /** Why a restore would refuse the running or the next etcd: it differs from the configuration. */
   readonly settingsProblem: (signal: AbortSignal) => Promise<string | undefined>;

@@ -1,6 +1,7 @@
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import type { KnownAgent } from './known-agents.ts';
 
+// The reader finds its parts by these two texts, so they must never change.
 const FIRST_LINE = '# Recovery file of ';
 const AGENTS = '# Certificates of all agents. They show who signed the copies outside of the hosts:';
 /** Ends at the last certificate, because an operator can add settings below it. */
@@ -20,7 +21,7 @@ export function isUpToDate(recovery: string, config: string, agents: readonly Kn
 /** The result is a valid configuration: everything else is in comments. */
 export function recoveryText(name: string, config: string, agents: string): string {
   const head = [
-    `${FIRST_LINE}${name}. Store it outside of the hosts. It contains no secrets.`,
+    `${FIRST_LINE}${name}. Store it off-site. It contains no secrets.`,
     '# If the host is lost: install etcd and etcd-lifeboat on a new one, copy this file to',
     `# ${CONFIG_DIRECTORY}/config.yaml, and run \`lifeboat init\`. See "All hosts are gone" in docs/runbook.md.`,
     '',

@@ -75,7 +75,7 @@ test('the list of snapshots fits on a terminal with long host names', () => {
   expect(widest(lines)).toBeLessThanOrEqual(80);
 });
 
-test('the list of copies outside of the hosts fits on a terminal with long host names', () => {
+test('the list of off-site copies fits on a terminal with long host names', () => {
   const stored = {
     ...{ sizeBytes: 288_490_188, sha256: 'ab'.repeat(32), at: '2026-11-23T14:31:00.000Z', by: HOST },
     encoding: ['zstd', 'age'] as ['zstd', 'age'],

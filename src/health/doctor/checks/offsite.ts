@@ -18,7 +18,7 @@ export interface OffsiteFacts {
   readonly isSigned: boolean;
 }
 
-/** Checks the place for copies outside of the hosts. It is reachable, and this host may write there. */
+/** Checks the place for off-site copies. It is reachable, and this host may write there. */
 export function checkOffsite(facts: OffsiteFacts): Check {
   const id = 'snapshots.offsite';
   const { location, isBucket, canRemove, clockOffsetMs, isEncrypted, isSigned } = facts;
@@ -32,7 +32,7 @@ export function checkOffsite(facts: OffsiteFacts): Check {
     {
       applies: !isSigned,
       found: `this host cannot sign the copies in ${location}, so no host can fetch them`,
-      hint: 'Set `mesh.secretFile`, also on a cluster with one host. Keep a copy of the file outside of the hosts.',
+      hint: 'Set `mesh.secretFile`, also on a cluster with one host. Keep a copy of the file off-site.',
     },
     {
       applies: isBucket && canRemove,
@@ -47,7 +47,7 @@ export function checkOffsite(facts: OffsiteFacts): Check {
     {
       applies: facts.outdatedRecoveryFile !== undefined,
       found: `${facts.outdatedRecoveryFile ?? ''} lacks the present settings or the key of an agent`,
-      hint: 'New hosts need both to fetch the copies. Run `lifeboat init`, and store the new file outside of the hosts.',
+      hint: 'New hosts need both to fetch the copies. Run `lifeboat init`, and store the new file off-site.',
     },
     {
       applies: Math.abs(clockOffsetMs) > MAX_CLOCK_OFFSET_MS,

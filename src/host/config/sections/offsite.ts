@@ -105,4 +105,4 @@ export const offsiteSection = z
   .refine(({ s3: bucket, directory: mounted }) => (bucket === undefined) !== (mounted === undefined), {
     error: 'must have either `s3` or `directory`',
   })
-  .describe('Copies of snapshots outside of the hosts, which survive the loss of all hosts.');
+  .describe('Off-site copies of snapshots, which survive the loss of all hosts.');

@@ -63,7 +63,7 @@ tests:
         eval_time: 30m
         exp_alerts:
           - { exp_labels: { job: 'etcd-lifeboat', instance: 'h1:7401', severity: 'warning' } }
-  - name: a host whose copies outside of the hosts stop, and one without any
+  - name: a host whose off-site copies stop, and one without any
     interval: 1m
     input_series:
       - {

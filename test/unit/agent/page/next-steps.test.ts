@@ -8,7 +8,7 @@ import type { Proposal } from '../../../../src/formats/restore-plan.ts';
 const HEALTHY: ClusterStatus = {
   at: '2026-12-23T03:00:00Z',
   headline: 'The cluster works: 3 of 3 members serve.',
-  offsite: 'No copy outside of the hosts is known.',
+  offsite: 'No off-site copy is known.',
   quorum: 'yes',
   hosts: [],
   silent: [],
