@@ -33,12 +33,14 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
       const snapshot = await snapshotOf(parts, request, context);
       onProgress({ phase: 'collecting facts from all hosts' });
       const input = { ...inputOf(request), snapshot };
+      refuseUnreadableOperation(parts);
       const plan = await withNewerCopy(parts, () => planOperation(planner(parts), input, signal), signal);
       await plans.keep(plan);
       return plan;
     },
     'restore.undo.plan': async (input, { signal, onProgress }) => {
       onProgress({ phase: 'collecting facts from all hosts' });
+      refuseUnreadableOperation(parts);
       const plan = await planUndo(planner(parts), input, signal);
       await plans.keep(plan);
       return plan;
@@ -212,4 +214,15 @@ async function follow(
     else show();
   });
   return await withActualLoss(parts, ended);
+}
+
+/** The plan would be refused anyway, but the facts of a host do not have the file and the way out. */
+function refuseUnreadableOperation({ operations }: AgentParts): void {
+  const { boundBy } = operations;
+  const unreadable = boundBy === undefined ? undefined : operations.known.unreadable(boundBy);
+  if (unreadable === undefined) return;
+  throw new AgentError(
+    'OPERATION_IN_PROGRESS',
+    `this host cannot continue operation ${unreadable.id}: ${unreadable.error.message}. See on the other hosts how it ended. Then run \`lifeboat restore release ${unreadable.id}\` here`,
+  );
 }

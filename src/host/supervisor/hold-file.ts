@@ -4,7 +4,8 @@ import { ifPresent } from '../../base/files/if-present.ts';
 import { keepIfDamaged, readStateFile } from '../../base/files/state-file.ts';
 import { holdRecord, type HoldRecord } from '../../formats/supervisor-records.ts';
 
-const UNKNOWN_OPERATION = 'unknown';
+/** The owner of a hold whose file cannot be understood. */
+export const UNKNOWN_OPERATION = 'unknown';
 
 /** The reason why a member is kept stopped outside of operations. */
 export interface Fence {

@@ -210,14 +210,15 @@ async function expectStuckUntilReleased(written: ReadonlyMap<string, Buffer>): P
   const [[path, bytes] = ['', Buffer.alloc(0)]] = written;
   await scene.lab.startAgent(host);
   const refusal = await refused(scene, host, 'restore', 'plan', '--discard-current');
-  expect(refusal.hint).toContain('`lifeboat restore status`');
+  expect(refusal.message).toContain(path);
   const view = await viewAt(scene, host, operation);
   expect(view).toMatchObject({ phase: 'stuck', failure: { code: 'JOURNAL_DAMAGED' } });
   expect(view?.failure?.message).toContain(path);
   expect(await readFile(path)).toEqual(bytes);
 
-  const [command = ''] = view?.next.at(-1)?.split('#') ?? [];
-  await scene.lab.json(host, ...command.trim().split(' ').slice(1), '--yes');
+  const command = commandIn(refusal.message, 'lifeboat restore release');
+  expect(view?.next.at(-1)).toContain(command);
+  await scene.lab.json(host, ...command.split(' ').slice(1), '--yes');
   await expectWorking();
 }
 

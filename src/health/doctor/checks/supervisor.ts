@@ -1,5 +1,5 @@
 import type { FileUser } from '../../../host/procfs/open-files.ts';
-import type { Fence } from '../../../host/supervisor/hold-file.ts';
+import { UNKNOWN_OPERATION, type Fence } from '../../../host/supervisor/hold-file.ts';
 import { HINTS } from '../../assessment/commands.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
@@ -45,6 +45,13 @@ export function checkHold(
     );
   }
   if (heldBy === undefined) return ok(id, 'no hold prevents etcd from starting');
+  if (heldBy === UNKNOWN_OPERATION) {
+    return fail(
+      id,
+      'the file `hold` in the state directory holds etcd, and its content is damaged or from an operator',
+      'If no restore is running (`lifeboat status --all`), remove the hold: `lifeboat restore release`.',
+    );
+  }
   if (heldBy === activeOperation) {
     return warn(
       id,

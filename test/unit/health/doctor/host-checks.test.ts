@@ -251,6 +251,7 @@ describe('etcd', () => {
     expect(checkHold(undefined, undefined, undefined).status).toBe('ok');
     expect(checkHold('op', 'op', undefined).status).toBe('warn');
     expect(checkHold('op', undefined, undefined).status).toBe('fail');
+    expect(checkHold('unknown', undefined, undefined).hint).toContain('`lifeboat restore release`');
   });
 
   test('reports a fence with the command that ends it, unless a restore holds etcd', () => {
