@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { moveEntries, pathExists } from '../../base/files/directories.ts';

@@ -14,7 +14,7 @@ import type { FoundState } from '../../formats/restore-plan.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
-import { readListedMember } from '../../health/survey/read-member.ts';
+import { readListedMember, type ListedMemberReading } from '../../health/survey/read-member.ts';
 import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
 import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
@@ -54,11 +54,12 @@ export type FindDifferences = (member: MemberResponse, signal: AbortSignal) => P
 /** Collects the facts about this host for a plan. Creates and removes a probe directory only. */
 export async function inspectHost(inspection: Inspection, signal: AbortSignal): Promise<HostFacts> {
   const { host, supervisor, catalog, history, activeOperation } = inspection;
-  const [{ answers, status, member, problem }, space, snapshots] = await Promise.all([
+  const [reading, space, snapshots] = await Promise.all([
     readListedMember(inspection.etcd, signal),
     spaceOf(host),
     inspectSnapshots(catalog, host.dataDir),
   ]);
+  const { answers, status, member } = reading;
   const willRun = await etcdToRun(host, member?.version, signal);
   const { remark, ...identity } = await clusterOf(inspection, member, signal);
   const [remarks, data] = await Promise.all([
@@ -74,8 +75,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     dataDir: host.dataDir,
     ...(host.walDir === undefined ? {} : { walDir: host.walDir }),
     found: await foundState({ supervisor, dataDir: host.dataDir, answers }, signal),
-    ...(member === undefined ? {} : { etcd: member }),
-    ...(problem === undefined ? {} : { etcdProblem: problem }),
+    ...runningFacts(reading),
     ...etcdFacts(willRun),
     ...space,
     ...snapshots,
@@ -88,6 +88,13 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     knownMembers: [...(history.record.members ?? [])],
     peerMembers: Object.entries(history.record.peers ?? {}).map(([agent, member]) => ({ agent, ...member })),
     generations: [...history.record.generations],
+  };
+}
+
+function runningFacts({ member, problem }: ListedMemberReading): Pick<HostFacts, 'etcd' | 'etcdProblem'> {
+  return {
+    ...(member === undefined ? {} : { etcd: member }),
+    ...(problem === undefined ? {} : { etcdProblem: problem }),
   };
 }
 
