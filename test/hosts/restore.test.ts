@@ -33,7 +33,8 @@ const STOP_WAITS = '/run/etcd-stop-waits';
 const reason = whyNoHosts();
 let scene: HostScene;
 let packages: readonly [string, string, string];
-let failed = false;
+/** The name of the test that failed, until it passes at its second attempt. */
+let failedTest: string | undefined;
 
 describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reason)}`, () => {
   beforeAll(async () => {
@@ -44,12 +45,13 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     await scene[Symbol.asyncDispose]();
   });
   // The tests are one story on one set of hosts.
-  beforeEach(({ skip }) => {
-    skip(failed, 'a test before it failed on these hosts');
+  beforeEach(({ skip, task }) => {
+    skip(failedTest !== undefined && failedTest !== task.name, 'a test before it failed on these hosts');
   });
   afterEach(async ({ task }) => {
+    if (task.result?.state === 'pass') failedTest = undefined;
     if (task.result?.state !== 'fail') return;
-    failed = true;
+    failedTest = task.name;
     for (const host of scene.hosts)
       process.stderr.write(`--- journal of ${host.name}\n${await host.journal()}\n`);
   });
