@@ -26,12 +26,15 @@ export class ActivityLog {
     this.#path = join(options.stateDir, 'activity.json');
   }
 
-  /** Renames a damaged file and starts with an empty one, because no decision depends on it. */
+  /** Renames a file that it cannot use, and starts with an empty one, because no decision depends on it. */
   static async open(options: ActivityLogOptions): Promise<ActivityLog> {
     const opened = new ActivityLog(options);
     const { value, problem } = await readOrSetAside(opened.#path, activityRecord);
     if (problem !== undefined)
-      options.log.warn({ problem, path: opened.#path }, 'the record of snapshots is damaged');
+      options.log.warn(
+        { problem, path: opened.#path },
+        'the record of snapshots cannot be used, and was renamed',
+      );
     opened.#periods = value?.periods ?? [];
     return opened;
   }

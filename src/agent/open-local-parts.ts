@@ -8,7 +8,7 @@ import { openVerifier } from '../backup/catalog/verifier.ts';
 import { createBackup, type Backup, type BackupOptions } from '../backup/take/take-snapshot.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import { readTextIfPresent, writeTextDurably } from '../base/files/durable-file.ts';
-import { startWithout, stateDamaged } from '../base/files/state-file.ts';
+import { startWithout, unusableState } from '../base/files/state-file.ts';
 import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
@@ -183,5 +183,5 @@ async function readJournalId(stateDir: string): Promise<string> {
   const id = text.trim();
   if (UUID.test(id)) return id;
   const wayOut = `${startWithout(path)}. The host gets a new id, so it cannot continue an unfinished restore`;
-  throw stateDamaged(path, { state: 'damaged', problem: 'the file does not contain a valid id' }, wayOut);
+  throw unusableState(path, { state: 'damaged', problem: 'the file does not contain a valid id' }, wayOut);
 }

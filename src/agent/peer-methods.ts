@@ -3,7 +3,10 @@ import { parseMessage } from '../formats/parse-message.ts';
 import { isPeerMethod, PEER_METHODS, type PeerHandlers, type PeerResult } from '../formats/peer-methods.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 import type { Mesh } from '../mesh/mesh.ts';
+import { PeerProtocols } from '../mesh/peer-protocols.ts';
 import type { PeerCallAudit } from './peer-call-audit.ts';
+
+const PROBE_TIMEOUT_MS = 5000;
 
 type Handler = (peer: string, params: unknown, signal: AbortSignal) => Promise<unknown>;
 
@@ -13,6 +16,7 @@ export class PeerMethods {
   readonly #audit: Pick<PeerCallAudit, 'recordCall'>;
   #handlers: Partial<PeerHandlers> = {};
   #mesh: Mesh | undefined;
+  #protocols: PeerProtocols | undefined;
 
   constructor(self: string, audit: Pick<PeerCallAudit, 'recordCall'>) {
     this.#self = self;
@@ -20,6 +24,7 @@ export class PeerMethods {
   }
 
   readonly call: CallAgent = async (agent, method, params, { timeoutMs, signal }) => {
+    await this.#protocols?.require(agent, PEER_METHODS[method].since, { timeoutMs, signal });
     const result =
       agent === this.#self
         ? await this.answer(agent, method, params, AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]))
@@ -36,6 +41,7 @@ export class PeerMethods {
 
   setMesh(mesh: Mesh): void {
     this.#mesh = mesh;
+    this.#protocols = new PeerProtocols(mesh);
   }
 
   requireMesh(): Mesh {
@@ -46,13 +52,14 @@ export class PeerMethods {
   /**
    * Handles the call of a peer.
    *
-   * @throws {AgentError} `METHOD_UNKNOWN`. `FRAME_INVALID` for invalid parameters. The errors of the
+   * @throws {AgentError} `METHOD_UNKNOWN`, `PEER_OUTDATED`. `FRAME_INVALID` for invalid parameters. The errors of the
    *   method.
    */
   async answer(peer: string, method: string, params: unknown, signal: AbortSignal): Promise<unknown> {
     const handler = isPeerMethod(method) ? (this.#handlers[method] as Handler | undefined) : undefined;
     if (!isPeerMethod(method) || handler === undefined)
       throw new AgentError('METHOD_UNKNOWN', `unknown method ${method}`);
+    await this.#protocols?.require(peer, PEER_METHODS[method].since, { timeoutMs: PROBE_TIMEOUT_MS, signal });
     const checked = parseMessage(PEER_METHODS[method].params, params, `parameters of ${method}`);
     if (peer !== this.#self) await this.#audit.recordCall(peer, method);
     return await handler(peer, checked, signal);

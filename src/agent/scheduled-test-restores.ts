@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { startSchedule, type Schedule } from '../backup/schedule/start-schedule.ts';
+import { FIRST_TEST_RESTORE_RECORD } from '../formats/first-shape.ts';
 import type { AgentParts } from './agent-parts.ts';
 
 type Parts = Pick<AgentParts, 'config' | 'catalog' | 'testRestores' | 'operations' | 'clock' | 'log'>;
@@ -15,6 +16,7 @@ export async function scheduleTestRestores(parts: Parts): Promise<Schedule | und
     jitterMs: settings.jitterSeconds * 1000,
     catchUp: settings.catchUp,
     recordPath: join(config.agent.stateDir, 'test-restore-schedule.json'),
+    formerRecordPath: join(config.agent.stateDir, FIRST_TEST_RESTORE_RECORD),
     clock,
     random: Math.random,
     log,

@@ -1,4 +1,5 @@
 import type { Catalog } from '../backup/catalog/catalog.ts';
+import { splitUnusable } from '../backup/catalog/unusable-snapshots.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import { asAgentError, messageOf } from '../base/agent-error.ts';
 import { freeSpaceBytes } from '../base/free-space.ts';
@@ -71,7 +72,7 @@ async function storedStatus(catalog: Catalog): Promise<Omit<AgentStatus['snapsho
   const { futureDated, unusable, newestVerified, newestBooted, newestVerifiedAt, newestBootedAt, ...totals } =
     await catalog.summary();
   const [example] = futureDated;
-  const [damaged] = unusable;
+  const { damaged, needUpgrade } = splitUnusable(unusable);
   return {
     ...totals,
     ...(newestVerified === undefined ? {} : { newestVerified }),
@@ -79,10 +80,14 @@ async function storedStatus(catalog: Catalog): Promise<Omit<AgentStatus['snapsho
     ...(newestVerifiedAt === undefined ? {} : { newestVerifiedAt }),
     ...(newestBootedAt === undefined ? {} : { newestBootedAt }),
     ...(example === undefined ? {} : { futureDated: { count: futureDated.length, example: example.id } }),
-    ...(damaged === undefined
-      ? {}
-      : { damaged: { count: unusable.length, example: `${damaged.id}: ${damaged.problem}` } }),
+    ...(damaged.length === 0 ? {} : { damaged: withExample(damaged) }),
+    ...(needUpgrade.length === 0 ? {} : { needUpgrade: withExample(needUpgrade) }),
   };
+}
+
+function withExample(listed: readonly { id: string; message: string }[]): { count: number; example: string } {
+  const [example = ''] = listed.map(({ id, message }) => `${id}: ${message}`);
+  return { count: listed.length, example };
 }
 
 async function etcdStatus(parts: AgentParts, signal: AbortSignal): Promise<AgentStatus['etcd']> {

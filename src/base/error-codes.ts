@@ -120,6 +120,11 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'Free the port or change `monitoring.listen`. The agent runs without metrics and probes, and retries.',
   },
+  FORMAT_TOO_NEW: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'The file is intact, so do not change or remove it. Install the release that wrote it, or a newer one, and restart the agent.',
+  },
   STATE_DAMAGED: {
     retryable: false,
     exitStatus: 5,
@@ -403,6 +408,11 @@ export const ERROR_CODES = {
     retryable: false,
     exitStatus: 1,
     hint: 'Install the same release of etcd-lifeboat on all hosts.',
+  },
+  PEER_OUTDATED: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Install this release of etcd-lifeboat on the hosts named above, and restart their agents. etcd does not need a restart.',
   },
   FRAME_INVALID: {
     retryable: false,

@@ -15,9 +15,12 @@ export interface Schema<T> {
     | { readonly success: false; readonly error: { readonly issues: readonly Issue[] } };
 }
 
-/** Why stored text cannot be used. `damaged`: it is empty, cut off, or has the wrong shape. */
+/**
+ * Why stored text cannot be used. `damaged`: it is empty, cut off, or has the wrong shape. `newer`: a
+ * newer release wrote it in a version that this one does not know.
+ */
 export interface UnusableText {
-  readonly state: 'damaged' | 'other-version';
+  readonly state: 'damaged' | 'newer';
   /** For example `the file is empty`. */
   readonly problem: string;
 }
@@ -25,9 +28,11 @@ export interface UnusableText {
 export type StoredText<T> = { readonly state: 'read'; readonly value: T } | UnusableText;
 
 const MAX_ISSUES = 5;
+/** Two files in an off-site store call it `format`. */
+const VERSION_FIELDS = new Set<unknown>(['version', 'format']);
 
 /**
- * Parses JSON that an agent stored. Only this function decides whether stored JSON is damaged or has another version.
+ * Parses JSON that an agent stored. Only this function decides whether stored JSON is damaged or too new.
  *
  * @param noun - Names the text in a problem.
  */
@@ -42,21 +47,30 @@ export function parseStoredJson<T>(text: string, schema: Schema<T>, noun = 'file
   const parsed = schema.safeParse(value);
   if (parsed.success) return { state: 'read', value: parsed.data };
   const { issues } = parsed.error;
-  const version = refusedVersion(value, issues);
-  if (version !== undefined) {
-    const problem = `the ${noun} has version ${version}, which this release cannot read`;
-    return { state: 'other-version', problem };
-  }
+  const newer = findNewerVersion(value, issues);
+  if (newer !== undefined) return { state: 'newer', problem: `the ${noun} was ${newer}` };
   const problems = issues.map(({ path, message }) => `${path.join('.') || noun}: ${message}`);
   return { state: 'damaged', problem: problems.slice(0, MAX_ISSUES).join('; ') };
 }
 
-/** Returns the number in a field `version` that the schema refused. */
-function refusedVersion(value: unknown, issues: readonly Issue[]): number | undefined {
+/**
+ * For example `written by 0.4.0 (format version 2): upgrade this host`. From version 2 on, each format
+ * names its release in `writtenBy`, beside the version.
+ */
+export function writtenByNewer(version: number, document: unknown): string {
+  const named = fieldOf(document, 'writtenBy');
+  // The text can come from a bucket that others write to.
+  const release = typeof named === 'string' && /^[\w.+-]{1,64}$/.test(named) ? named : 'a newer release';
+  return `written by ${release} (format version ${version}): upgrade this host`;
+}
+
+/** Looks for a version that the schema refused. Every schema accepts all versions from 1 to its own. */
+function findNewerVersion(value: unknown, issues: readonly Issue[]): string | undefined {
   for (const { path, errors = [] } of issues) {
     const found = path.reduce(fieldOf, value);
-    if (path.at(-1) === 'version' && Number.isInteger(found)) return Number(found);
-    const inner = refusedVersion(found, errors.flat());
+    if (VERSION_FIELDS.has(path.at(-1)) && Number.isInteger(found) && Number(found) > 1)
+      return writtenByNewer(Number(found), path.slice(0, -1).reduce(fieldOf, value));
+    const inner = findNewerVersion(found, errors.flat());
     if (inner !== undefined) return inner;
   }
   return undefined;

@@ -1,8 +1,11 @@
 import * as z from 'zod';
+import { keepAsWritten } from './as-written.ts';
+import { convertAuditEvent } from './first-shape.ts';
 import {
   agentName,
   etcdId,
   failure,
+  firstVersion,
   isoTime,
   operationId,
   revision,
@@ -28,10 +31,10 @@ const reason = z.string().max(8192);
 const path = z.string().max(4096);
 
 /** `operation` is the ID of a restore or a rejoin. */
-const setAsideItem = z.strictObject({ path, operation: z.string().max(64), sizeBytes });
+const setAsideItem = z.object({ path, operation: z.string().max(64), sizeBytes });
 
 /** A run of `snapshot restore-keys`. Written before the first key and at the end. */
-const restoreKeysEvent = z.strictObject({
+const restoreKeysEvent = z.object({
   event: z.literal('restore-keys'),
   stage: z.enum(['begun', 'done', 'failed']),
   /** The snapshot ID, or the path from the command line. */
@@ -57,12 +60,12 @@ const restoreKeysEvent = z.strictObject({
 });
 
 /** The event as the command sends it to the agent. Only the agent writes the log. */
-export const restoreKeysNote = restoreKeysEvent.omit({ event: true });
+export const restoreKeysNote = restoreKeysEvent.omit({ event: true }).strict();
 export type RestoreKeysNote = z.infer<typeof restoreKeysNote>;
 
 /** The events in the audit log of a host. Events of operations are derived from their journals. */
 export const auditEvent = z.discriminatedUnion('event', [
-  z.strictObject({
+  z.object({
     event: z.literal('operation-opened'),
     operation: operationId,
     planHash: sha256Hex,
@@ -75,11 +78,11 @@ export const auditEvent = z.discriminatedUnion('event', [
     /** Flags that accept a risk, for example `--discard-current`. */
     accepting: z.array(z.string()).optional(),
     /** The restored snapshot. Missing for an undo. */
-    snapshot: z.strictObject({ id: snapshotId, sha256: sha256Hex, revision, sizeBytes }).optional(),
+    snapshot: z.object({ id: snapshotId, sha256: sha256Hex, revision, sizeBytes }).optional(),
     /** The finished operation that this undo reverts. */
     undoes: operationId.optional(),
   }),
-  z.strictObject({
+  z.object({
     event: z.literal('operation-decided'),
     operation: operationId,
     slot: ballotSlot,
@@ -90,7 +93,7 @@ export const auditEvent = z.discriminatedUnion('event', [
   /**
    * Another host became the coordinator. `order` is set if the operator decided without a majority.
    */
-  z.strictObject({
+  z.object({
     event: z.literal('operation-taken-over'),
     operation: operationId,
     epoch,
@@ -98,28 +101,28 @@ export const auditEvent = z.discriminatedUnion('event', [
     order: takeoverOrder.optional(),
   }),
   /** A request from an operator that the coordinator on this host accepted. */
-  z.strictObject({
+  z.object({
     event: z.literal('operation-requested'),
     operation: operationId,
     kind: z.string().max(32),
     without: z.array(agentName),
     requestedBy,
   }),
-  z.strictObject({
+  z.object({
     event: z.literal('operation-ended'),
     operation: operationId,
     outcome: operationEnd,
     failure: failure.optional(),
   }),
   /** The operator released this host from a restore, a rejoin or a hold. */
-  z.strictObject({
+  z.object({
     event: z.literal('host-released'),
     stage: z.enum(['begun', 'done', 'failed']),
     operation: z.string().max(64),
     requestedBy,
     reason: reason.optional(),
   }),
-  z.strictObject({
+  z.object({
     event: z.literal('hook-ended'),
     operation: operationId,
     hook: hookName,
@@ -128,7 +131,7 @@ export const auditEvent = z.discriminatedUnion('event', [
     outcome: z.enum(['done', 'failed']),
     reason: reason.optional(),
   }),
-  z.strictObject({
+  z.object({
     event: z.literal('snapshot-deleted'),
     snapshot: snapshotId,
     sha256: sha256Hex,
@@ -140,7 +143,7 @@ export const auditEvent = z.discriminatedUnion('event', [
     offsite: z.literal(true).optional(),
   }),
   /** An operator pinned a snapshot. Without a reason, the pin was removed. */
-  z.strictObject({
+  z.object({
     event: z.literal('snapshot-pin'),
     snapshot: snapshotId,
     requestedBy,
@@ -149,14 +152,14 @@ export const auditEvent = z.discriminatedUnion('event', [
     offsite: z.literal(true).optional(),
   }),
   restoreKeysEvent,
-  z.strictObject({
+  z.object({
     event: z.literal('set-aside-removal'),
     stage: z.enum(['begun', 'done', 'failed']),
     items: z.array(setAsideItem),
     requestedBy,
     reason: reason.optional(),
   }),
-  z.strictObject({
+  z.object({
     event: z.literal('member'),
     /** `join` is a rejoin or a replacement. `new-cluster` allows the start of etcd without data. */
     action: z.enum(['join', 'fence', 'unfence', 'new-cluster']),
@@ -171,7 +174,7 @@ export const auditEvent = z.discriminatedUnion('event', [
     reason: reason.optional(),
   }),
   /** A token was issued or used, or a peer announced another agent or another key. */
-  z.strictObject({
+  z.object({
     event: z.literal('agent-key'),
     action: z.enum(['invited', 'joined', 'refused', 'learned', 'forgotten']),
     /** The agent whose key it is. Missing for a token that any new host can use. */
@@ -183,7 +186,7 @@ export const auditEvent = z.discriminatedUnion('event', [
     reason: reason.optional(),
   }),
   /** A peer read data of this host or changed the cluster through it. */
-  z.strictObject({
+  z.object({
     event: z.literal('peer-call'),
     /** The authenticated name. */
     peer: agentName,
@@ -193,13 +196,21 @@ export const auditEvent = z.discriminatedUnion('event', [
     repeats: z.int().positive().optional(),
   }),
   /** An incomplete line before this line, from a crash during a write. */
-  z.strictObject({ event: z.literal('torn-line'), sizeBytes, sha256: sha256Hex }),
+  z.object({ event: z.literal('torn-line'), sizeBytes, sha256: sha256Hex }),
 ]);
 export type AuditEvent = z.infer<typeof auditEvent>;
 
+/** Returns an event of the log with today's names. Returns `undefined` for an event of a newer release. */
+export function parseAuditEvent(event: unknown): AuditEvent | undefined {
+  return auditEvent.safeParse(convertAuditEvent(event)).data;
+}
+
+export const AUDIT_VERSION = 1;
+
 /** One line of `audit.jsonl`, in canonical JSON. Unknown events from newer releases are valid. */
-export const auditRecord = z.strictObject({
-  version: z.literal(1),
+const auditFields = z.object({
+  /** Every version has the other fields, so that any release can continue the chain. */
+  version: z.int().positive(),
   /** 1, 2, 3 …, across all audit files of a host. */
   seq: z.int().positive(),
   at: isoTime,
@@ -209,8 +220,12 @@ export const auditRecord = z.strictObject({
   /** SHA-256 of all other fields in canonical JSON. */
   sha256: sha256Hex,
 });
+export const auditRecord = keepAsWritten(auditFields);
 export type AuditRecord = z.infer<typeof auditRecord>;
 
-/** Identifies the last line that the agent wrote. Stored next to the log. */
-export const auditHead = auditRecord.pick({ seq: true, at: true, sha256: true });
+/** Identifies the last line that the agent wrote. */
+export const auditHead = auditFields.pick({ seq: true, at: true, sha256: true });
 export type AuditHead = z.infer<typeof auditHead>;
+
+/** `audit-head.json`, next to the log. */
+export const auditHeadFile = auditHead.extend({ version: firstVersion });

@@ -5,7 +5,7 @@ import { snapshotManifest } from './snapshot-manifest.ts';
  * Describes a copy of the database that is durable, but not verified yet: `copy.json` beside the
  * file. After a restart, the agent continues with the verification.
  */
-export const durableCopy = z.strictObject({
+export const durableCopy = z.object({
   version: z.literal(1),
   /** The size of the database, without the hash at the end. The rest of the file is incomplete. */
   bodyBytes: z.int().nonnegative(),

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import {
   agentName,
   etcdId,
+  firstVersion,
   isoTime,
   memberName,
   memberUrls,
@@ -56,8 +57,15 @@ export type KnownMember = z.infer<typeof knownMember>;
 export const memberIdentity = z.object({ clusterId: etcdId, memberId: etcdId });
 export type MemberIdentity = z.infer<typeof memberIdentity>;
 
-/** `guard-start`: the last member of a host, or `{}` if the agent has not seen one. */
-export const startMark = z.union([memberIdentity, z.strictObject({}).transform(() => undefined)]);
+/** `guard-start`: the last member of a host. It has no IDs if the agent has not seen one. */
+export const startMark = memberIdentity
+  .partial()
+  .extend({ version: firstVersion })
+  .refine(
+    ({ clusterId, memberId }) => (clusterId === undefined) === (memberId === undefined),
+    'one ID is missing',
+  )
+  .transform((mark) => memberIdentity.safeParse(mark).data);
 
 /** Parameters and result of `generation.exchange`: the generations that each side knows. */
 export const generationExchange = z.object({
@@ -69,7 +77,7 @@ export const generationExchange = z.object({
 /**
  * `<stateDir>/lineage.json`: the restore history of the cluster. Available while etcd is stopped.
  */
-export const lineageRecord = z.strictObject({
+export const lineageRecord = z.object({
   version: z.literal(1),
   /** The last known cluster of the local member. */
   clusterId: etcdId.optional(),

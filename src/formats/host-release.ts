@@ -3,7 +3,7 @@ import { agentName, etcdId, failure, isoTime, operationId, sha256Hex } from './i
 import { ballotDecision, epoch } from './restore-journal.ts';
 
 /** The release of one host from a restore, a rejoin or a hold: what changes, and what stays. */
-export const hostRelease = z.strictObject({
+export const hostRelease = z.object({
   /** The ID of the restore or the rejoin, or the owner of a hold without a journal. */
   operation: z.string().min(1).max(64),
   kind: z.enum(['restore', 'rejoin', 'hold']),
@@ -11,7 +11,7 @@ export const hostRelease = z.strictObject({
   phase: z.string().max(64).optional(),
   failure: failure.optional(),
   /** The directory in which etcd looks for its data. It is not changed. */
-  data: z.strictObject({
+  data: z.object({
     path: z.string(),
     /**
      * `before`: the data from before the operation. `new`: the data that the operation put there.
@@ -23,7 +23,7 @@ export const hostRelease = z.strictObject({
   }),
   /** Data of the operation that etcd does not use. Nothing is deleted. */
   left: z.array(
-    z.strictObject({
+    z.object({
       path: z.string(),
       /** `staged`: new data that was prepared and never used. `returned`: the source of an undo. */
       holds: z.enum(['before', 'new', 'staged', 'returned']),
@@ -60,7 +60,7 @@ export const releaseResult = z.object({
  * `<stateDir>/operations/<operation>/release.json`. While it exists, this host takes no part in the
  * operation, and the agent does not read the journal.
  */
-export const releaseRecord = z.strictObject({
+export const releaseRecord = z.object({
   version: z.literal(1),
   operation: operationId,
   requestedBy: z.string().max(256),

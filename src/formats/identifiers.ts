@@ -42,6 +42,9 @@ export const unitName = z
 /** Created once per state directory. A reinstalled host has a different ID. */
 export const journalId = z.uuid().max(36);
 
+/** The field `version` of a format whose first files did not have it. */
+export const firstVersion = z.literal(1).exactOptional();
+
 export const isoTime = z.iso.datetime().max(40);
 export const sizeBytes = z.int().nonnegative();
 export const revision = z.int().nonnegative();

@@ -4,7 +4,7 @@ import * as z from 'zod';
  * `PREFIX/lib/etcd-lifeboat/installed.json`: the files from `lifeboat install`. `uninstall` removes
  * only these.
  */
-export const installedRecord = z.strictObject({
+export const installedRecord = z.object({
   version: z.literal(1),
   release: z.string().max(64),
   prefix: z.string().startsWith('/'),

@@ -61,13 +61,13 @@ export const knownMemberAnswer = z.object({
 export type KnownMemberAnswer = z.infer<typeof knownMemberAnswer>;
 
 /** The decided steps to add this host to the cluster. The operator confirms their hash. */
-export const joinDecision = z.strictObject({
+export const joinDecision = z.object({
   kind: z.enum(['rejoin', 'replace']),
   clusterId: etcdId,
   memberName,
   peerUrls: urls,
   /** Members to remove first, with the reason. */
-  remove: z.array(z.strictObject({ id: etcdId, name: memberName, why: z.string().max(8192) })).max(64),
+  remove: z.array(z.object({ id: etcdId, name: memberName, why: z.string().max(8192) })).max(64),
   /** An existing member entry for this host that has never started. */
   reuse: etcdId.optional(),
   /** True: add the member as a learner and promote it later. */
@@ -85,15 +85,15 @@ export const joinDecision = z.strictObject({
 });
 export type JoinDecision = z.infer<typeof joinDecision>;
 
-export const joinPlan = z.strictObject({
+export const joinPlan = z.object({
   id: z.string().regex(/^(rejoin|replace)-[0-9]{8}T[0-9]{6}Z$/),
   hash: sha256Hex,
   decided: joinDecision,
   /** The directories to rename. Empty if there is no data. */
-  setAside: z.array(z.strictObject({ from: z.string(), to: z.string() })).max(4),
+  setAside: z.array(z.object({ from: z.string(), to: z.string() })).max(4),
   /** Set together with `decided.etcdIs`. */
   etcd: z
-    .strictObject({
+    .object({
       /** What the agent found out about etcd on this host. */
       evidence: z.string().max(8192),
       /** The command to run instead, if the data is good: starts etcd, or shows why it failed. */
@@ -104,7 +104,7 @@ export const joinPlan = z.strictObject({
 export type JoinPlan = z.infer<typeof joinPlan>;
 
 /** `<stateDir>/join.json`: the running or last rejoin of this host. */
-export const joinRecord = z.strictObject({
+export const joinRecord = z.object({
   version: z.literal(1),
   plan: joinPlan,
   requestedBy: z.string().max(256),

@@ -7,11 +7,13 @@ export interface ProtocolRange {
 }
 
 /**
- * The protocol versions of this release. New fields do not need a new version, because readers
- * ignore unknown fields. For other changes, increase `newest`, and increase `oldest` one release
- * later.
+ * The protocol versions of this release. Raise `newest` when a message changes. `oldest` is the
+ * version of the previous release. docs/formats.md says what each version means.
  */
-export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 1 };
+export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 2 };
+
+/** The first release (d7b1167) announces version 1, but its messages differ. It counts as this version. */
+export const FIRST_RELEASE_PROTOCOL = 0;
 
 /** The maximum timeout of a request: one day. */
 const MAX_REQUEST_MS = 86_400_000;

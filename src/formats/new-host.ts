@@ -5,7 +5,7 @@ import { agentName, isoTime, sha256Hex } from './identifiers.ts';
 export const MAX_LIST_CHARS = 256 * 1024;
 
 /** The body of `POST /v1/join`. The certificate of the new host is that of its TLS connection. */
-export const newHostRequest = z.strictObject({
+export const newHostRequest = z.object({
   /** The secret of the token: 128 bits. */
   secret: z
     .string()
@@ -24,7 +24,7 @@ export const agentList = z.object({ agents: z.string().max(MAX_LIST_CHARS) });
 export const newHostAnswer = z.union([agentList, z.object({ refused: z.string().max(1024) })]);
 
 /** A permission to join. It has no secret, only the hash of one. */
-const invitation = z.strictObject({
+const invitation = z.object({
   secretSha256: sha256Hex,
   expiresAt: isoTime,
   /** The only agent that may use it. */
@@ -39,7 +39,7 @@ const invitation = z.strictObject({
 export type Invitation = z.infer<typeof invitation>;
 
 /** `identity/invitations.json` */
-export const invitationFile = z.strictObject({
+export const invitationFile = z.object({
   version: z.literal(1),
   invitations: z.array(invitation).max(256),
 });

@@ -38,42 +38,46 @@ const nothing = z.object({});
 /**
  * The methods that agents call on each other, with their parameters and results. Every string and
  * list must have a maximum, because a peer can send anything.
+ *
+ * `since` is the oldest protocol version in which the method works as it does here. A call to or from
+ * an older peer fails with `PEER_OUTDATED`.
  */
 export const PEER_METHODS = {
   /** The agents that each side knows by their keys. */
-  'agents.exchange': { params: agentList, result: agentList },
-  'generation.exchange': { params: generationExchange, result: generationExchange },
-  'host.changes': { params: changesRequest, result: lostKeys },
-  'host.clock': { params: nothing, result: clockAnswer },
-  'host.doctor': { params: nothing, result: hostReport },
-  'host.facts': { params: nothing, result: hostFacts },
-  'host.fingerprint': { params: nothing, result: hostFingerprint },
+  'agents.exchange': { since: 1, params: agentList, result: agentList },
+  'generation.exchange': { since: 0, params: generationExchange, result: generationExchange },
+  'host.changes': { since: 1, params: changesRequest, result: lostKeys },
+  'host.clock': { since: 0, params: nothing, result: clockAnswer },
+  'host.doctor': { since: 1, params: nothing, result: hostReport },
+  'host.facts': { since: 1, params: nothing, result: hostFacts },
+  'host.fingerprint': { since: 1, params: nothing, result: hostFingerprint },
   /** The operation that runs or is stuck on the host, or else the newest one that ended within a day. */
-  'host.operation': { params: nothing, result: z.object({ operation: operationView.optional() }) },
-  'host.probe': { params: probeRequest, result: probeResponse },
-  'host.summary': { params: nothing, result: hostSummary },
-  'host.set-aside': { params: setAsideRequest, result: setAsideFacts },
-  'member.add': { params: memberAddRequest, result: memberAddResponse },
+  'host.operation': { since: 1, params: nothing, result: z.object({ operation: operationView.optional() }) },
+  'host.probe': { since: 0, params: probeRequest, result: probeResponse },
+  'host.summary': { since: 1, params: nothing, result: hostSummary },
+  'host.set-aside': { since: 1, params: setAsideRequest, result: setAsideFacts },
+  'member.add': { since: 0, params: memberAddRequest, result: memberAddResponse },
   /** Whether the host would accept `lifeboat member rejoin` now. */
-  'member.check': { params: nothing, result: nothing },
+  'member.check': { since: 1, params: nothing, result: nothing },
   /** Copies the database of the member into the catalog of its host. */
-  'member.copy': { params: nothing, result: snapshotManifest },
-  'member.facts': { params: nothing, result: memberFacts },
-  'member.known': { params: knownMemberRequest, result: knownMemberAnswer },
-  'member.promote': { params: memberChangeRequest, result: nothing },
-  'member.remove': { params: memberChangeRequest, result: nothing },
-  'restore.advance': { params: advanceRequest, result: participantReport },
-  'restore.gate': { params: gateRequest, result: gateFacts },
-  'restore.outcome': { params: outcomeRequest, result: outcomeResponse },
-  'restore.promise': { params: promiseRequest, result: participantReport },
-  'restore.request': { params: operatorRequest, result: nothing },
-  'snapshot.manifest': { params: manifestRequest, result: snapshotManifest },
+  'member.copy': { since: 1, params: nothing, result: snapshotManifest },
+  'member.facts': { since: 0, params: nothing, result: memberFacts },
+  'member.known': { since: 1, params: knownMemberRequest, result: knownMemberAnswer },
+  'member.promote': { since: 0, params: memberChangeRequest, result: nothing },
+  'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
+  'restore.advance': { since: 1, params: advanceRequest, result: participantReport },
+  'restore.gate': { since: 1, params: gateRequest, result: gateFacts },
+  'restore.outcome': { since: 1, params: outcomeRequest, result: outcomeResponse },
+  'restore.promise': { since: 1, params: promiseRequest, result: participantReport },
+  'restore.request': { since: 1, params: operatorRequest, result: nothing },
+  'snapshot.manifest': { since: 1, params: manifestRequest, result: snapshotManifest },
   /** The newest verified snapshots of the current cluster on the host, newest first. */
   'snapshot.newest': {
+    since: 1,
     params: nothing,
     result: z.object({ snapshots: z.array(snapshotManifest).max(64) }),
   },
-  'snapshot.verify': { params: manifestRequest, result: snapshotManifest },
+  'snapshot.verify': { since: 1, params: manifestRequest, result: snapshotManifest },
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { convertJournalEntry } from './first-shape.ts';
 import { agentName, failure, isoTime, operationId } from './identifiers.ts';
 import { operationPlan } from './restore-plan.ts';
 
@@ -84,7 +85,7 @@ export type TakeoverOrder = z.infer<typeof takeoverOrder>;
 
 /** An entry of `<stateDir>/operations/<operation>/journal`. Synced before the agent acts on it. */
 const journalEntry = z.discriminatedUnion('type', [
-  z.strictObject({
+  z.object({
     type: z.literal('opened'),
     at: isoTime,
     version: z.literal(1),
@@ -94,20 +95,20 @@ const journalEntry = z.discriminatedUnion('type', [
     requestedBy: z.string(),
     plan: operationPlan,
   }),
-  z.strictObject({ type: z.literal('phase'), at: isoTime, phase: participantPhase }),
-  z.strictObject({
+  z.object({ type: z.literal('phase'), at: isoTime, phase: participantPhase }),
+  z.object({
     type: z.literal('step'),
     at: isoTime,
     step: z.string(),
     outcome: z.enum(['started', 'done', 'failed']),
     reason: z.string().optional(),
   }),
-  z.strictObject({ type: z.literal('failure'), at: isoTime, failure }),
-  z.strictObject({ type: z.literal('vote'), at: isoTime, slot: ballotSlot, decision: ballotDecision, epoch }),
-  z.strictObject({ type: z.literal('decided'), at: isoTime, slot: ballotSlot, decision: ballotDecision }),
+  z.object({ type: z.literal('failure'), at: isoTime, failure }),
+  z.object({ type: z.literal('vote'), at: isoTime, slot: ballotSlot, decision: ballotDecision, epoch }),
+  z.object({ type: z.literal('decided'), at: isoTime, slot: ballotSlot, decision: ballotDecision }),
   /** This host follows the coordinator of this epoch and rejects older ones. */
-  z.strictObject({ type: z.literal('promised'), at: isoTime, epoch }),
-  z.strictObject({
+  z.object({ type: z.literal('promised'), at: isoTime, epoch }),
+  z.object({
     type: z.literal('coordinating'),
     at: isoTime,
     epoch,
@@ -115,7 +116,7 @@ const journalEntry = z.discriminatedUnion('type', [
     /** The user who started the takeover, as reported by the command. */
     requestedBy: z.string().optional(),
   }),
-  z.strictObject({
+  z.object({
     type: z.literal('operation'),
     at: isoTime,
     phase: operationPhase,
@@ -129,12 +130,12 @@ const journalEntry = z.discriminatedUnion('type', [
     operatorAccepts: z.boolean().optional(),
   }),
   /** Why the operation fails, as reported by its coordinator. */
-  z.strictObject({ type: z.literal('cause'), at: isoTime, failure }),
+  z.object({ type: z.literal('cause'), at: isoTime, failure }),
   /**
    * The command after an outcome. `due` is written together with the outcome, `started` before each
    * try.
    */
-  z.strictObject({
+  z.object({
     type: z.literal('hook'),
     at: isoTime,
     after: operationEnd,
@@ -143,7 +144,7 @@ const journalEntry = z.discriminatedUnion('type', [
     /** With `due`: why the operation failed, if this host knows. */
     cause: failure.optional(),
   }),
-  z.strictObject({
+  z.object({
     type: z.literal('proposed'),
     at: isoTime,
     slot: ballotSlot,
@@ -154,4 +155,4 @@ const journalEntry = z.discriminatedUnion('type', [
 export type JournalEntry = z.infer<typeof journalEntry>;
 
 /** One line of a journal: the entries that were written together. */
-export const journalLine = z.array(journalEntry).min(1);
+export const journalLine = z.array(z.preprocess(convertJournalEntry, journalEntry)).min(1);

@@ -1,4 +1,6 @@
 import * as z from 'zod';
+import { keepAsWritten } from './as-written.ts';
+import { convertDecision } from './first-shape.ts';
 import { generation } from './generation.ts';
 import {
   absolutePath,
@@ -33,7 +35,7 @@ export const foundState = z.enum(['running', 'restarting', 'stopped', 'absent'])
 export type FoundState = z.infer<typeof foundState>;
 
 /** The facts about a host that all operations need. */
-const planHost = z.strictObject({
+const planHost = z.object({
   agent: agentName,
   /** A host with another ID was reinstalled and is rejected. */
   journalId,
@@ -49,7 +51,7 @@ const planHost = z.strictObject({
 });
 export type PlanHost = z.infer<typeof planHost>;
 
-const planSnapshot = z.strictObject({
+const planSnapshot = z.object({
   id: snapshotId,
   sha256: sha256Hex,
   sizeBytes,
@@ -77,9 +79,9 @@ const planRevisions = z.discriminatedUnion('action', [
    * Raises the revision by `by` to `to` and marks older revisions as compacted. This ends watches
    * from before the restore.
    */
-  z.strictObject({ action: z.literal('bump'), by: z.int().positive(), to: revision }),
+  z.object({ action: z.literal('bump'), by: z.int().positive(), to: revision }),
   /** Keeps the revision of the snapshot, because the operator chose this. `lacking`: only in plans of older releases. */
-  z.strictObject({ action: z.literal('keep'), lacking: hostNames.optional() }),
+  z.object({ action: z.literal('keep'), lacking: hostNames.optional() }),
 ]);
 export type PlanRevisions = z.infer<typeof planRevisions>;
 
@@ -88,8 +90,8 @@ export type PlanRevisions = z.infer<typeof planRevisions>;
  * skipped.
  */
 const planTestRestore = z.discriminatedUnion('action', [
-  z.strictObject({ action: z.literal('run'), agent: agentName }),
-  z.strictObject({
+  z.object({ action: z.literal('run'), agent: agentName }),
+  z.object({
     action: z.literal('skip'),
     /**
      * `booted`: the snapshot has booted before. `declined`: by the operator. `impossible`: no host
@@ -101,19 +103,19 @@ const planTestRestore = z.discriminatedUnion('action', [
 export type PlanTestRestore = z.infer<typeof planTestRestore>;
 
 /** Hosts that the operator declared dead, with the URLs that must stay unreachable. */
-const deadHosts = z.array(z.strictObject({ agent: agentName, urls: urlList })).max(MOST_HOSTS);
+const deadHosts = z.array(z.object({ agent: agentName, urls: urlList })).max(MOST_HOSTS);
 
 /** The alarms in the data, and how the restore handles them. */
-const planAlarms = z.strictObject({
+const planAlarms = z.object({
   carried: z.array(alarm).max(64),
   action: z.enum(['none', 'tolerate', 'disarm']),
 });
 
 /** The cluster that the operation supersedes, with its known members. */
-const superseded = z.strictObject({ clusterId: etcdId, memberIds: z.array(etcdId).max(64).optional() });
+const superseded = z.object({ clusterId: etcdId, memberIds: z.array(etcdId).max(64).optional() });
 
 /** The decided part of a restore plan. The operator confirms its hash. */
-const decided = z.strictObject({
+const decided = z.object({
   operation: operationId,
   coordinator: agentName,
   /** The random `--initial-cluster-token` of the new cluster, the same on all hosts. */
@@ -169,7 +171,7 @@ export type UndoHost = z.infer<typeof undoHost>;
  * The decided part of an undo plan. An undo uses set-aside data instead of a snapshot. The operator
  * confirms its hash.
  */
-const undoDecided = z.strictObject({
+const undoDecided = z.object({
   operation: operationId,
   coordinator: agentName,
   /**
@@ -177,12 +179,12 @@ const undoDecided = z.strictObject({
    */
   undoes: generation.required({ parentClusterId: true }),
   /** The cluster that the undo returns to, from its most advanced database. */
-  returnsTo: z.strictObject({
+  returnsTo: z.object({
     clusterId: etcdId,
     revision,
     members: z
       .array(
-        z.strictObject({
+        z.object({
           id: etcdId,
           name: memberName,
           peerUrls: memberUrls,
@@ -204,7 +206,7 @@ export type UndoDecision = z.infer<typeof undoDecided>;
 export type OperationDecision = PlanDecision | UndoDecision;
 
 /** One possible action for the operator. */
-export const proposal = z.strictObject({
+export const proposal = z.object({
   /** `decide`: two clusters have quorum, and only one can stay. */
   action: z.enum(['nothing', 'start', 'rejoin', 'restore', 'decide']),
   /** The hosts on which to run the action. */
@@ -221,11 +223,11 @@ export type Proposal = z.infer<typeof proposal>;
  * The measurements during planning. Not part of the hash. They are repeated before each
  * irreversible step.
  */
-const measured = z.strictObject({
+const measured = z.object({
   at: isoTime,
   quorum: z.enum(['alive', 'lost', 'none', 'unknown']),
   /** The most advanced readable member. */
-  newest: z.strictObject({ agent: agentName, revision }).optional(),
+  newest: z.object({ agent: agentName, revision }).optional(),
   /**
    * Number of revisions that known data has and the operation loses. For an undo: all writes since
    * the undone operation.
@@ -243,7 +245,7 @@ const measured = z.strictObject({
   proposals: z.array(proposal).max(64).optional(),
   hosts: z
     .array(
-      z.strictObject({
+      z.object({
         agent: agentName,
         freeBytes: sizeBytes,
         neededBytes: sizeBytes,
@@ -260,24 +262,25 @@ const measured = z.strictObject({
 export type PlanMeasurement = z.infer<typeof measured>;
 
 /** A restore plan. `hash` is the SHA-256 of `decided` in canonical JSON. */
-export const restorePlan = z.strictObject({
+export const restorePlan = z.object({
   version: z.literal(1),
   hash: sha256Hex,
-  decided,
+  decided: keepAsWritten(decided, convertDecision),
   measured,
 });
 export type RestorePlan = z.infer<typeof restorePlan>;
 
 /** A plan for the undo of a finished restore. See `restorePlan`. */
-export const undoPlan = z.strictObject({
+export const undoPlan = z.object({
   version: z.literal(1),
   hash: sha256Hex,
-  decided: undoDecided,
+  decided: keepAsWritten(undoDecided),
   measured,
 });
 export type UndoPlan = z.infer<typeof undoPlan>;
 
-export const operationPlan = z.union([restorePlan, undoPlan]);
+/** The undo is first, because the schema of a restore would ignore its fields. */
+export const operationPlan = z.union([undoPlan, restorePlan]);
 export type OperationPlan = z.infer<typeof operationPlan>;
 
 export function isUndo(plan: OperationPlan): plan is UndoPlan {

@@ -3,7 +3,7 @@ import * as z from 'zod';
 const count = z.int().nonnegative();
 const instant = z.iso.datetime();
 
-const run = z.strictObject({
+const run = z.object({
   /** The scheduled time. `startedAt` includes jitter and delays. */
   dueAt: instant,
   startedAt: instant,
@@ -12,10 +12,10 @@ const run = z.strictObject({
   /** True if this run replaced a missed or interrupted run. */
   late: z.boolean(),
   outcome: z.enum(['done', 'skipped', 'failed', 'interrupted']).exactOptional(),
-  error: z.strictObject({ code: z.string(), message: z.string() }).exactOptional(),
+  error: z.object({ code: z.string(), message: z.string() }).exactOptional(),
 });
 
-export const scheduleRecord = z.strictObject({
+export const scheduleRecord = z.object({
   version: z.literal(1),
   /**
    * The next due time when the record was written. If it has passed when the agent starts, a run
@@ -23,7 +23,7 @@ export const scheduleRecord = z.strictObject({
    */
   nextDueAt: instant,
   last: run.exactOptional(),
-  counts: z.strictObject({
+  counts: z.object({
     done: count,
     skipped: count,
     failed: count,

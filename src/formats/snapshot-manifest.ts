@@ -1,11 +1,9 @@
 import * as z from 'zod';
-import { parseStoredJson, type Schema } from '../base/stored-json.ts';
+import { parseStoredJson, type Schema, type UnusableText } from '../base/stored-json.ts';
+import { convertManifest } from './first-shape.ts';
 import { alarm, etcdId, isoTime, memberName, sha256Hex, versionText } from './identifiers.ts';
 
-/**
- * The version of `manifest.json`, which describes the snapshot file next to it. A manifest with
- * unknown keys or another version counts as damaged.
- */
+/** The version of `manifest.json`, which describes the snapshot file next to it. */
 export const MANIFEST_VERSION = 1;
 
 /**
@@ -20,7 +18,7 @@ export type Grade = (typeof GRADES)[number];
 
 const count = z.int().nonnegative();
 
-const verification = z.strictObject({
+const verification = z.object({
   grade: z.enum(GRADES),
   at: isoTime,
   /** The method of the verification, as text. */
@@ -34,7 +32,7 @@ const verification = z.strictObject({
 export type SnapshotVerification = z.infer<typeof verification>;
 
 /** The end of a member's log, all of which is in the snapshot. */
-export const logEnd = z.strictObject({
+export const logEnd = z.object({
   /** The last raft entry. */
   term: count,
   index: count,
@@ -43,7 +41,7 @@ export const logEnd = z.strictObject({
 });
 export type LogEnd = z.infer<typeof logEnd>;
 
-export const snapshotManifest = z.strictObject({
+export const snapshotManifest = z.object({
   version: z.literal(MANIFEST_VERSION),
   id: z.string().regex(SNAPSHOT_ID, 'is not a snapshot ID').max(128),
   kind: z.enum(['streamed', 'copied', 'imported']),
@@ -68,9 +66,9 @@ export const snapshotManifest = z.strictObject({
   keyCount: count.exactOptional(),
   /** The HashKV that a member with this data returns at `revision`. */
   hashKv: z
-    .strictObject({ hash: count.max(0xffff_ffff), revision: count, compactRevision: z.int() })
+    .object({ hash: count.max(0xffff_ffff), revision: count, compactRevision: z.int() })
     .exactOptional(),
-  alarms: z.array(alarm.strict()).max(64),
+  alarms: z.array(alarm).max(64),
   leaseCount: count.exactOptional(),
   authEnabled: z.boolean().exactOptional(),
   clusterId: etcdId.exactOptional(),
@@ -99,8 +97,10 @@ export const snapshotManifest = z.strictObject({
   /** Set by the agent that downloaded the snapshot: the peer that sent it. */
   receivedFrom: z.string().max(256).exactOptional(),
   /** Set by an operator: retention keeps the snapshot until the pin is removed. */
-  pin: z.strictObject({ at: isoTime, reason: z.string().min(1).max(1024) }).exactOptional(),
+  pin: z.object({ at: isoTime, reason: z.string().min(1).max(1024) }).exactOptional(),
 });
+
+const storedManifest = z.preprocess(convertManifest, snapshotManifest);
 
 export type SnapshotManifest = z.infer<typeof snapshotManifest>;
 export type SnapshotTrigger = SnapshotManifest['trigger'];
@@ -111,20 +111,20 @@ export function isSnapshotId(text: string): boolean {
 }
 
 export type ParsedManifest<M = SnapshotManifest> =
-  { readonly ok: true; readonly manifest: M } | { readonly ok: false; readonly problem: string };
+  { readonly ok: true; readonly manifest: M } | ({ readonly ok: false } & UnusableText);
 
 /**
  * Parses a manifest. Returns problems instead of throwing, so that a list can include damaged
  * manifests.
  */
 export function parseManifest(text: string): ParsedManifest {
-  return parseManifestAs(snapshotManifest, text);
+  return parseManifestAs(storedManifest, text);
 }
 
 /** Like `parseManifest`, for a manifest with more fields. */
 export function parseManifestAs<T>(schema: Schema<T>, text: string): ParsedManifest<T> {
   const found = parseStoredJson(text, schema, 'manifest');
-  return found.state === 'read' ? { ok: true, manifest: found.value } : { ok: false, problem: found.problem };
+  return found.state === 'read' ? { ok: true, manifest: found.value } : { ok: false, ...found };
 }
 
 /** Formats a manifest as readable JSON. Throws if the manifest is invalid. */

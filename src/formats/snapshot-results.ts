@@ -47,6 +47,8 @@ export const snapshotList = z.object({
   snapshots: z.array(snapshotManifest.extend({ path: z.string() })),
   /** Snapshots with an unreadable manifest, or with a missing or truncated file. They cannot be restored. */
   damaged: z.array(z.object({ id: z.string(), message: z.string() })),
+  /** Those that only a newer release can read. */
+  needUpgrade: z.array(z.object({ id: z.string(), message: z.string() })).optional(),
   /** Snapshots on other hosts with newer data than the newest verified one here, and where they are. */
   elsewhere: z.array(snapshotManifest.extend({ holders: z.array(agentName) })).optional(),
   /** Hosts that did not respond, so their snapshots are unknown. */

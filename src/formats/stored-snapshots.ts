@@ -25,4 +25,6 @@ export const storedSnapshots = z.object({
   futureDated: z.object({ count: z.int(), example: z.string() }).optional(),
   /** Snapshots that cannot be restored. `example`: the ID of one of them, with its problem. */
   damaged: z.object({ count: z.int(), example: z.string() }).optional(),
+  /** Snapshots that only a newer release can read. */
+  needUpgrade: z.object({ count: z.int(), example: z.string() }).optional(),
 });

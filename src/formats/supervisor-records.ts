@@ -1,3 +1,5 @@
+import { firstVersion } from './identifiers.ts';
+
 import * as z from 'zod';
 
 const fence = z.object({ by: z.string(), since: z.string(), stopped: z.boolean().exactOptional() });
@@ -5,6 +7,7 @@ const fence = z.object({ by: z.string(), since: z.string(), stopped: z.boolean()
 /** `<stateDir>/hold`: the hold of an operation, a fence, or both. */
 export const holdRecord = z
   .object({
+    version: firstVersion,
     operation: z.string().exactOptional(),
     since: z.string().exactOptional(),
     fence: fence.exactOptional(),
@@ -14,6 +17,7 @@ export type HoldRecord = z.infer<typeof holdRecord>;
 
 /** `<stateDir>/etcd-process.json`: the etcd that an agent started. */
 export const processRecord = z.object({
+  version: firstVersion,
   pid: z.int(),
   startTicks: z.int(),
   bootId: z.string(),

@@ -17,7 +17,7 @@ export type ActivityPeriod = z.infer<typeof activityPeriod>;
 export const activity = z.array(activityPeriod).max(128);
 
 /** `<stateDir>/activity.json` */
-export const activityRecord = z.strictObject({ version: z.literal(1), periods: activity });
+export const activityRecord = z.object({ version: z.literal(1), periods: activity });
 
 /** The same for all hosts together, with the restores of the cluster. */
 const timelinePeriod = activityPeriod.extend({ restores: count });

@@ -28,8 +28,8 @@ const LISTS: Readonly<Record<IdKind, ListIds>> = {
   },
   copies: async ({ offsite }, signal) => {
     if (offsite === undefined) return [];
-    const { copies, damaged } = await listCopies(offsite.context, signal);
-    return [...copies.map(({ manifest }) => manifest.id), ...damaged.map(({ id }) => id)];
+    const { copies, unusable } = await listCopies(offsite.context, signal);
+    return [...copies.map(({ manifest }) => manifest.id), ...unusable.map(({ id }) => id)];
   },
   operations: operationIds,
 };

@@ -1,3 +1,4 @@
+import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
 import { listCopies, type OffsiteCopy } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
@@ -22,10 +23,10 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
   return {
     ...retentionHandlers(parts),
     'snapshot.list-offsite': async (_params, { signal }) => {
-      const { copies, damaged } = await listCopies(open(), signal);
+      const { copies, unusable } = await listCopies(open(), signal);
       return {
         copies: copies.map(listedOf),
-        damaged: damaged.map(({ id, problem }) => ({ id, message: problem })),
+        ...splitUnusable(unusable),
       };
     },
     'snapshot.push': async ({ id, fullSpeed }, options) =>

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { PARTIAL_SUFFIX, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
-import { examineStateFile, requireStateFile, stateDamaged } from '../../base/files/state-file.ts';
+import { examineStateFile, requireStateFile, unusableState } from '../../base/files/state-file.ts';
 import type { Log } from '../../base/log/log.ts';
 import { formatDuration } from '../../base/units.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
@@ -49,7 +49,7 @@ export async function openPlanStore(stateDir: string, clock: Clock, log: Log): P
       if (plan === undefined)
         throw new AgentError('PLAN_UNKNOWN', `plan ${hash} was not made by this agent, or has already run`);
       if (plan.hash !== hash || canonicalSha256(plan.decided) !== hash)
-        throw stateDamaged(
+        throw unusableState(
           path,
           { state: 'damaged', problem: 'the plan does not match its hash' },
           PLAN_AGAIN,

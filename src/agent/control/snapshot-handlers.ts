@@ -1,3 +1,4 @@
+import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
 import { findNewerElsewhere } from '../../backup/peers/choose-copy.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
@@ -78,7 +79,7 @@ async function listSnapshots(
   return {
     directory: catalog.directory,
     snapshots: stored.map((manifest) => ({ ...manifest, path: catalog.pathOf(manifest.id) })),
-    damaged: (await catalog.unusable()).map(({ id, problem }) => ({ id, message: problem })),
+    ...splitUnusable(await catalog.unusable()),
     elsewhere: newer.map(({ manifest, holders }) => ({ ...manifest, holders: [...holders] })),
     silent: peers.filter((peer) => !others.some(({ agent }) => agent === peer)),
   };

@@ -4,6 +4,7 @@ import { rm, stat } from 'node:fs/promises';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { changeIn } from '../../base/directory-access.ts';
+import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
@@ -114,13 +115,14 @@ export class Catalog {
 
   /**
    * @param which - An ID, or `latest` for the newest verified snapshot.
-   * @throws {AgentError} `SNAPSHOT_UNKNOWN`; `STATE_DAMAGED` if the manifest cannot be read.
+   * @throws {AgentError} `SNAPSHOT_UNKNOWN`; `STATE_DAMAGED` or `FORMAT_TOO_NEW` if the manifest cannot be read.
    */
   async get(which: string): Promise<SnapshotManifest> {
     if (which === 'latest') return await this.#latest();
     const entry = await this.#snapshots.read(which);
     if (entry === undefined) throw unknownSnapshot(which);
     if ('manifest' in entry) return this.#withUnrecorded(entry.manifest);
+    if (entry.state === 'newer') throw formatTooNew(which, entry.problem);
     throw new AgentError('STATE_DAMAGED', `cannot read the manifest of ${which}: ${entry.problem}`, {
       details: { id: which },
     });
@@ -293,6 +295,8 @@ export class Catalog {
   async remove(id: string, options: { readonly force: boolean }): Promise<void> {
     const entry = await this.#snapshots.read(id);
     if (entry === undefined) throw unknownSnapshot(id);
+    // The snapshot can be pinned, or be the last verified one.
+    if (entry.state === 'newer' && !options.force) throw formatTooNew(id, entry.problem);
     const pin = 'manifest' in entry ? entry.manifest.pin : undefined;
     if (pin !== undefined) throw new AgentError('SNAPSHOT_PINNED', `${id} is pinned: ${pin.reason}`);
     const why = options.force ? undefined : whyKept(await this.list(), id);

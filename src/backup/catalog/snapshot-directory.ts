@@ -44,9 +44,9 @@ export interface IncompleteEntry {
   readonly problem: string;
 }
 
-/** The manifest cannot be read. A restore must not use this snapshot. It can be removed. */
+/** The manifest is damaged, or from a newer release. A restore must not use this snapshot. */
 export interface UnreadableEntry {
-  readonly state: 'unreadable';
+  readonly state: 'unreadable' | 'newer';
   readonly id: string;
   readonly problem: string;
 }
@@ -92,7 +92,8 @@ export class SnapshotDirectoryReader {
     const text = await readTextIfPresent(join(this.path, id, MANIFEST_FILE));
     if (text === undefined) return undefined;
     const parsed = parseManifest(text);
-    if (!parsed.ok) return { state: 'unreadable', id, problem: parsed.problem };
+    if (!parsed.ok)
+      return { state: parsed.state === 'newer' ? 'newer' : 'unreadable', id, problem: parsed.problem };
     const { manifest } = parsed;
     if (manifest.id !== id)
       return { state: 'unreadable', id, problem: `the manifest belongs to snapshot ${manifest.id}` };

@@ -6,28 +6,36 @@ import { isTrusted, isUsable, type OffsiteCopies, type OffsiteCopy } from './lis
  * Returns the copy to fetch. Never one without a valid signature.
  *
  * @param which - An ID, or `latest` for the best verified copy.
- * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `COPY_UNSIGNED`, or `SNAPSHOT_DAMAGED` for a copy without a
- *   usable manifest or file.
+ * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `COPY_UNSIGNED`, and the errors of `refuseUnusable`.
  */
 export function chooseCopy(
-  { copies, damaged }: Pick<OffsiteCopies, 'copies' | 'damaged'>,
+  { copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>,
   which: string,
 ): OffsiteCopy['manifest'] {
   if (which === 'latest') {
     const best = copies.find(isUsable);
     if (best !== undefined) return best.manifest;
-    const found = `none of the ${copies.length + damaged.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
+    const newer = unusable.find(({ state }) => state === 'newer');
+    if (newer !== undefined) refuseUnusable(unusable, newer.id);
+    const found = `none of the ${copies.length + unusable.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
     throw new AgentError('SNAPSHOT_UNKNOWN', found);
   }
   const copy = copies.find(({ manifest }) => manifest.id === which);
   if (copy === undefined) {
-    const problem = damaged.find(({ id }) => id === which)?.problem;
-    if (problem !== undefined) throw new AgentError('SNAPSHOT_DAMAGED', `the copy of ${which}: ${problem}`);
+    refuseUnusable(unusable, which);
     const unknown = `there is no copy of ${JSON.stringify(which.slice(0, 150))}`;
     throw new AgentError('SNAPSHOT_UNKNOWN', `${unknown}. List them: \`lifeboat snapshot list --offsite\``);
   }
   if (copy.signatureProblem === undefined) return copy.manifest;
   throw new AgentError('COPY_UNSIGNED', `the copy of ${which}: ${copy.signatureProblem}`);
+}
+
+/** @throws {AgentError} `SNAPSHOT_DAMAGED` or `FORMAT_TOO_NEW` if the copy with this ID cannot be used. */
+export function refuseUnusable(unusable: OffsiteCopies['unusable'], id: string): void {
+  const copy = unusable.find((each) => each.id === id);
+  if (copy === undefined) return;
+  const code = copy.state === 'newer' ? 'FORMAT_TOO_NEW' : 'SNAPSHOT_DAMAGED';
+  throw new AgentError(code, `the copy of ${id}: ${copy.problem}`);
 }
 
 /**
@@ -47,16 +55,16 @@ export function findHigherRevision(
 }
 
 /**
- * Returns the ID of the newest copy that is damaged or not signed, if it is newer than this one. Its data may be newer,
+ * Returns the ID of the newest copy that is unusable or not signed, if it is newer than this one. Its data may be newer,
  * too: the operator must know that `latest` is not the last copy that was stored.
  */
 export function findNewerUnusable(
-  { copies, damaged }: Pick<OffsiteCopies, 'copies' | 'damaged'>,
+  { copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>,
   latest: SnapshotManifest,
 ): string | undefined {
   const untrusted = copies.filter((copy) => !isTrusted(copy)).map(({ manifest }) => manifest.id);
   // IDs sort by time.
-  return [...untrusted, ...damaged.map(({ id }) => id)]
+  return [...untrusted, ...unusable.map(({ id }) => id)]
     .filter((id) => isSnapshotId(id) && id > latest.id)
     .sort()
     .at(-1);

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { AgentError } from '../../base/agent-error.ts';
+import { formatTooNew } from '../../base/files/state-file.ts';
 import { textToSign } from '../../formats/offsite/copy-manifest.ts';
 import { parseStoreMarker, type StoreMarker } from '../../formats/offsite/store-marker.ts';
 import { findSignatureProblem, signText, type MeshIdentity } from '../../mesh/agent-signature.ts';
@@ -38,11 +39,12 @@ export async function claimStore(context: StoreContext, listed: Owned, signal: A
  * Checks that no other cluster uses the store. One signature of a host of this cluster is enough, on
  * the marker or on a copy: the host that made the marker can be gone, and its certificate replaced.
  *
- * @throws {AgentError} `REMOTE_MISCONFIGURED`
+ * @throws {AgentError} `REMOTE_MISCONFIGURED`, `FORMAT_TOO_NEW`.
  */
 export async function requireOwnStore({ copies, marker }: Owned, identity: MeshIdentity): Promise<void> {
   if (marker === undefined || copies.some(isTrusted)) return;
   const parsed = parseStoreMarker(marker);
+  if (!parsed.ok && parsed.state === 'newer') throw formatTooNew(MARKER_NAME, parsed.problem);
   const problem = parsed.ok ? await findMarkerProblem(parsed.manifest, identity) : parsed.problem;
   if (problem === undefined) return;
   const owner = parsed.ok

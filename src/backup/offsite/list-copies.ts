@@ -1,8 +1,10 @@
+import type { UnusableText } from '../../base/stored-json.ts';
 import { parseCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { pinReasonIn } from '../../formats/offsite/copy-pin.ts';
 import { findSignatureProblem, type MeshIdentity } from '../../mesh/agent-signature.ts';
 import { isVerified } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
+import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import type { RemoteFile } from '../stores/remote-store.ts';
 import { withBootedMark } from './booted-mark.ts';
 import {
@@ -38,7 +40,7 @@ export interface OffsiteCopies {
   /** Best first, as for a restore. */
   readonly copies: readonly OffsiteCopy[];
   /** Copies with an unreadable manifest, or without their stored file. */
-  readonly damaged: readonly { readonly id: string; readonly problem: string }[];
+  readonly unusable: readonly UnusableSnapshot[];
   /** The text of the `StoreMarker`. `undefined` if no cluster has used the store. */
   readonly marker?: string | undefined;
   /** All files in the directories of snapshots. */
@@ -56,7 +58,7 @@ export function isUsable(copy: OffsiteCopy): boolean {
 }
 
 /**
- * Lists the copies of the cluster outside of its hosts, and checks their signatures. Does not read
+ * Lists the off-site copies of the cluster, and checks their signatures. Does not read
  * the stored files.
  *
  * @param id - Lists only this copy. So it can be fetched from a bucket that others filled with files.
@@ -73,19 +75,19 @@ export async function listCopies(
   const { files, texts } = await store.listFiles(wanted, { signal });
   const byName = new Map(files.map((file) => [file.name, file]));
   const copies: OffsiteCopy[] = [];
-  const damaged: { id: string; problem: string }[] = [];
+  const unusable: UnusableSnapshot[] = [];
   for (const [name, text] of texts) {
     if (!name.endsWith(`/${MANIFEST_NAME}`)) continue;
     const copyId = name.slice(COPIES_PREFIX.length, -MANIFEST_NAME.length - 1);
     const read = readCopy(name, text, byName);
-    if ('problem' in read) damaged.push({ id: copyId, ...read });
+    if ('problem' in read) unusable.push({ id: copyId, state: 'damaged', ...read });
     else {
       const marks = marksOf(copyId, { byName, texts });
       const manifest = await withBootedMark(read, texts.get(nameIn(copyId, BOOTED_NAME)), identity);
       copies.push({ manifest, ...(await checkSignature(read, identity)), ...marks });
     }
   }
-  return { copies: rankCandidates(copies, lineage), damaged, marker: texts.get(MARKER_NAME), files };
+  return { copies: rankCandidates(copies, lineage), unusable, marker: texts.get(MARKER_NAME), files };
 }
 
 function marksOf(
@@ -105,9 +107,9 @@ function readCopy(
   name: string,
   text: string,
   byName: ReadonlyMap<string, RemoteFile>,
-): CopyManifest | { readonly problem: string } {
+): CopyManifest | { readonly problem: string; readonly state?: UnusableText['state'] } {
   const parsed = parseCopyManifest(text);
-  if (!parsed.ok) return { problem: parsed.problem };
+  if (!parsed.ok) return { state: parsed.state, problem: parsed.problem };
   const { manifest } = parsed;
   if (manifestNameOf(manifest.id) !== name) return { problem: `the manifest belongs to ${manifest.id}` };
   const dataName = dataNameOf(manifest);

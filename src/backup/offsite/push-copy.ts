@@ -2,6 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { formatCopyManifest, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { isVerified } from '../catalog/grade.ts';
+import { refuseUnusable } from './choose-copy.ts';
 import { claimStore } from './claim-store.ts';
 import { dataNameOf, manifestNameOf } from './copy-names.ts';
 import { listCopies, type OffsiteCopies } from './list-copies.ts';
@@ -89,11 +90,8 @@ async function pushNow(
 }
 
 /** @throws {AgentError} `COPY_UNSIGNED`, `SNAPSHOT_DAMAGED`: no host can replace a manifest. */
-function findCopy({ copies, damaged }: OffsiteCopies, id: string): CopyManifest | undefined {
-  const problem = damaged.find((copy) => copy.id === id)?.problem;
-  if (problem !== undefined) {
-    throw new AgentError('SNAPSHOT_DAMAGED', `the store has a damaged copy of ${id}: ${problem}`);
-  }
+function findCopy({ copies, unusable }: OffsiteCopies, id: string): CopyManifest | undefined {
+  refuseUnusable(unusable, id);
   const copy = copies.find(({ manifest }) => manifest.id === id);
   if (copy?.signatureProblem === undefined) return copy?.manifest;
   throw new AgentError('COPY_UNSIGNED', `the store already has a copy of ${id}: ${copy.signatureProblem}`);

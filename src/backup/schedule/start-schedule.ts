@@ -1,7 +1,8 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
-import { readOrSetAside } from '../../base/files/state-file.ts';
+import { examineStateFile, readOrSetAside } from '../../base/files/state-file.ts';
 import type { Log } from '../../base/log/log.ts';
 import {
   formatScheduleRecord,
@@ -25,6 +26,8 @@ export interface ScheduleOptions {
   readonly catchUp: boolean;
   /** The path of the schedule record. Its directory must exist. */
   readonly recordPath: string;
+  /** Where an earlier release kept the record. Read while `recordPath` is missing, and never changed. */
+  readonly formerRecordPath?: string;
   readonly clock: Clock;
   /** Returns a number from 0 to 1. */
   readonly random: () => number;
@@ -69,14 +72,21 @@ export async function startSchedule(options: ScheduleOptions): Promise<Schedule>
   if (timeZone !== 'UTC') {
     log.warn({ timeZone }, 'the schedule does not use UTC, daylight saving changes can skip runs');
   }
-  const found = await readOrSetAside(options.recordPath, scheduleRecord);
+  const found = await readRecord(options);
   if (found.problem !== undefined) {
     log.warn(
       { path: options.recordPath, problem: found.problem },
-      'schedule record was damaged and renamed, one extra run is possible',
+      'schedule record cannot be used and was renamed, one extra run is possible',
     );
   }
   return new Schedule(options, found);
+}
+
+async function readRecord({ recordPath, formerRecordPath }: ScheduleOptions): Promise<FoundRecord> {
+  if (formerRecordPath === undefined || (await pathExists(recordPath)))
+    return await readOrSetAside(recordPath, scheduleRecord);
+  const former = await examineStateFile(formerRecordPath, scheduleRecord);
+  return former.state === 'read' ? { value: former.value } : {};
 }
 
 export class Schedule {

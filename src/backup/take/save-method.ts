@@ -16,7 +16,7 @@ export type SaveMethod =
       readonly isAvoidable: boolean;
     };
 
-export interface RunningMember {
+export interface MemberToSave {
   readonly dataDir: string;
   /** As the member reports it. */
   readonly dbSizeBytes: number;
@@ -28,7 +28,7 @@ export interface RunningMember {
  * Chooses the method that costs etcd less: a copy of the database file, if it belongs to the running
  * member and this process can read it. Otherwise the member streams its data.
  */
-export async function chooseSaveMethod(member: RunningMember): Promise<SaveMethod> {
+export async function chooseSaveMethod(member: MemberToSave): Promise<SaveMethod> {
   const { dataDir, dbSizeBytes, isMemberRunning } = member;
   if (dbSizeBytes < MIN_PINNED_BYTES) {
     const reason = `the database is smaller than ${formatBytes(MIN_PINNED_BYTES)}`;

@@ -46,7 +46,7 @@ export async function readStateFile<T>(
  * Reads a file that decisions depend on. Returns `undefined` only if the file is absent.
  *
  * @param wayOut - Tells the operator what to do about a damaged file.
- * @throws {AgentError} `STATE_DAMAGED`. Also throws the file system's error. The file does not change.
+ * @throws {AgentError} `STATE_DAMAGED`, `FORMAT_TOO_NEW`. Also throws the file system's error. The file does not change.
  */
 export async function requireStateFile<T>(
   path: string,
@@ -56,11 +56,11 @@ export async function requireStateFile<T>(
   const found = await readStateFile(path, schema);
   if (found.state === 'absent') return undefined;
   if (found.state === 'read') return found.value;
-  throw stateDamaged(path, found, wayOut);
+  throw unusableState(path, found, wayOut);
 }
 
 /**
- * Reads a file that no decision depends on. Renames it to `damagedPathOf(path)` if it cannot be used.
+ * Reads a file that no decision depends on. Sets it aside if it cannot be used.
  *
  * @returns The value, or the problem for the caller's log, or neither if the file is absent.
  */
@@ -71,35 +71,40 @@ export async function readOrSetAside<T>(
   const found = await examineStateFile(path, schema);
   if (found.state === 'absent') return {};
   if (found.state === 'read') return { value: found.value };
-  await renameDurably(path, damagedPathOf(path));
+  await renameDurably(path, setAsidePathOf(path, found.state));
   return { problem: found.problem };
 }
 
 /**
- * Call this before a file is replaced or removed. Keeps damaged content as `damagedPathOf(path)`. Uses a hard link, so the
+ * Call this before a file is replaced or removed. Keeps content that cannot be used under another name. Uses a hard link, so the
  * file never disappears, and a full disk does not matter.
  */
-export async function keepIfDamaged<T>(path: string, schema: Schema<T>): Promise<void> {
+export async function keepIfUnusable<T>(path: string, schema: Schema<T>): Promise<void> {
   const { state } = await examineStateFile(path, schema);
-  if ((state !== 'damaged' && state !== 'other-version') || (await sizeOf(path)) === 0) return;
-  await rm(damagedPathOf(path), { force: true });
-  await link(path, damagedPathOf(path));
+  if ((state !== 'damaged' && state !== 'newer') || (await sizeOf(path)) === 0) return;
+  await rm(setAsidePathOf(path, state), { force: true });
+  await link(path, setAsidePathOf(path, state));
 }
 
 /** The error for a state file that cannot be used. It names the file and the way out. */
-export function stateDamaged(path: string, { state, problem }: UnusableText, wayOut: string): AgentError {
-  const first = state === 'other-version' ? ' Use the release that wrote it. If you cannot:' : '';
-  return new AgentError('STATE_DAMAGED', `${path}: ${problem}.${first} ${wayOut}`, { details: { path } });
+export function unusableState(path: string, { state, problem }: UnusableText, wayOut: string): AgentError {
+  if (state === 'newer') return formatTooNew(path, problem);
+  return new AgentError('STATE_DAMAGED', `${path}: ${problem}. ${wayOut}`, { details: { path } });
 }
 
-/** Where a damaged file is kept. The agent never reads it there. */
-function damagedPathOf(path: string): string {
-  return `${path}.damaged`;
+/** The error for a file in the state `newer`. */
+export function formatTooNew(subject: string, problem: string): AgentError {
+  return new AgentError('FORMAT_TOO_NEW', `${subject}: ${problem}`);
+}
+
+/** Where a file is kept that cannot be used. The agent never reads it there. */
+function setAsidePathOf(path: string, state: StateFile<unknown>['state'] | 'unreadable'): string {
+  return `${path}.${state === 'newer' ? 'newer' : 'damaged'}`;
 }
 
 /** The command with which the operator sets a damaged file or directory aside, in backticks. It keeps earlier ones. */
 export function setAsideCommand(path: string): string {
-  return `\`mv -T --backup=numbered ${shellWord(path)} ${shellWord(damagedPathOf(path))}\``;
+  return `\`mv -T --backup=numbered ${shellWord(path)} ${shellWord(setAsidePathOf(path, 'damaged'))}\``;
 }
 
 /** The way out for a file without which the agent can start. */

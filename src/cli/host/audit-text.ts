@@ -1,5 +1,5 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
-import { auditEvent, type AuditEvent, type AuditRecord } from '../../formats/audit-record.ts';
+import { parseAuditEvent, type AuditEvent, type AuditRecord } from '../../formats/audit-record.ts';
 import { shownHash } from '../../base/shown-hash.ts';
 import type { TakeoverOrder } from '../../formats/restore-journal.ts';
 import { lineWithText } from '../terminal/table.ts';
@@ -18,8 +18,8 @@ export function auditLinesText(record: AuditRecord): string {
 }
 
 function partsOf({ seq, at, event }: AuditRecord): [line: string, text: string] {
-  const known = auditEvent.safeParse(event);
-  const text = known.success ? eventText(known.data) : unknownEventText(event);
+  const known = parseAuditEvent(event);
+  const text = known === undefined ? unknownEventText(event) : eventText(known);
   return [`${seq}  ${formatTime(at)}  ${event.event.padEnd(EVENT_WIDTH)}`, oneLine(text)];
 }
 

@@ -67,7 +67,7 @@ async function showAudit(session: Session, input: ShowInput): Promise<number> {
   });
   check.end({ mayBeTorn: true });
   if (check.findingCount > 0) {
-    session.note([`The audit log is damaged. Next: ${session.commandPrefix} audit verify`]);
+    session.note([`The audit log does not verify. Next: ${session.commandPrefix} audit verify`]);
   } else if (check.lineCount === 0) {
     session.note(['the audit log is empty']);
   }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { damagedSnapshotsText } from '../../backup/catalog/damaged-snapshots.ts';
+import { unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
 import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/dates.ts';
 import { formatAge } from '../../base/age.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
@@ -203,7 +203,9 @@ function snapshotFields(
   nowMs: number,
   paint: Paint,
 ): (readonly [string, string | undefined])[] {
-  const { directory, problem, count, freeBytes, newestVerified, futureDated, damaged, running } = snapshots;
+  const { directory, problem, count, freeBytes, newestVerified, futureDated, running } = snapshots;
+  const unusableText = (found: typeof snapshots.damaged): string | undefined =>
+    found && paint('red', unusableSnapshotsText(found.count, found.example));
   if (problem !== undefined) {
     return [
       ['stored', `unknown, in ${directory}`],
@@ -225,7 +227,8 @@ function snapshotFields(
       futureDated &&
         paint('red', `${futureDatesText(futureDated.count, futureDated.example)}. ${FUTURE_DATES_HINT}`),
     ],
-    ['DAMAGED', damaged && paint('red', damagedSnapshotsText(damaged.count, damaged.example))],
+    ['DAMAGED', unusableText(snapshots.damaged)],
+    ['TOO NEW', unusableText(snapshots.needUpgrade)],
     ['running', running === undefined ? undefined : progressLine(running)],
   ];
 }

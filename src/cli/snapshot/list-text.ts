@@ -39,12 +39,12 @@ function styleFor(
 
 /** Formats the result of `snapshot list`. */
 export function snapshotListText(
-  { directory, snapshots, damaged, elsewhere = [], silent = [] }: ListedSnapshots,
+  { directory, snapshots, damaged, needUpgrade = [], elsewhere = [], silent = [] }: ListedSnapshots,
   nowMs: number,
   paint: Paint,
   target: Target = 'terminal',
 ): string[] {
-  const { shownId, table } = styleFor(target, [...snapshots, ...damaged, ...elsewhere]);
+  const { shownId, table } = styleFor(target, [...snapshots, ...damaged, ...needUpgrade, ...elsewhere]);
   const cellsOf = (manifest: SnapshotManifest): string[] => [
     shownId(manifest.id),
     formatSnapshotAge(manifest, nowMs),
@@ -63,6 +63,7 @@ export function snapshotListText(
       // The path contains the whole ID.
       problemLines(`damaged: ${shownId(id)}`, message.replace(`${directory}/${id}/`, ''), paint),
     ),
+    ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
     ...(elsewhere.length === 0
       ? []
       : [
@@ -93,12 +94,12 @@ const COPY_COLUMNS = [
 
 /** Formats the result of `snapshot list --offsite`. */
 export function offsiteListText(
-  { copies, damaged }: ListedCopies,
+  { copies, damaged, needUpgrade = [] }: ListedCopies,
   nowMs: number,
   paint: Paint,
   target: Target = 'terminal',
 ): string[] {
-  const { shownId, table } = styleFor(target, [...copies, ...damaged]);
+  const { shownId, table } = styleFor(target, [...copies, ...damaged, ...needUpgrade]);
   const rows = copies.map((copy) => [
     shownId(copy.id),
     formatSnapshotAge(copy, nowMs),
@@ -118,6 +119,7 @@ export function offsiteListText(
         : problemLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
     ),
     ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shownId(id)}`, message, paint)),
+    ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
     ...(isExpired ? ['Remove expired copies: `lifeboat snapshot prune --offsite`'] : []),
   ];
 }

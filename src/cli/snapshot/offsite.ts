@@ -64,7 +64,7 @@ function fetchText({ manifest, path, higherId, unusableId }: ControlResult<'snap
     ...(unusableId === undefined
       ? []
       : [
-          `${unusableId} is newer, but damaged or not signed. \`lifeboat snapshot list --offsite\` shows why.`,
+          `${unusableId} is newer, but this host cannot use it. \`lifeboat snapshot list --offsite\` shows why.`,
         ]),
   ];
 }

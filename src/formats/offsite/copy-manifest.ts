@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { asWritten, keepAsWritten } from '../as-written.ts';
 import { canonicalJson } from '../canonical-json.ts';
 import { agentName, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
 import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot-manifest.ts';
@@ -20,14 +21,14 @@ const base64 = z
 const MAX_CERTIFICATES_CHARS = 64 << 10;
 
 export const agentSignature = z.discriminatedUnion('method', [
-  z.strictObject({
+  z.object({
     method: z.literal('certificate'),
     value: base64,
     /** The certificate of the agent, then those that lead to the CA. PEM. */
     certificates: z.string().max(MAX_CERTIFICATES_CHARS),
   }),
   /** HMAC-SHA-256 with the secret that all agents share. */
-  z.strictObject({ method: z.literal('secret'), value: base64 }),
+  z.object({ method: z.literal('secret'), value: base64 }),
 ]);
 /** The signature of an agent over a text. */
 export type AgentSignature = z.infer<typeof agentSignature>;
@@ -37,7 +38,7 @@ export type AgentSignature = z.infer<typeof agentSignature>;
  * stored file.
  */
 export const copyManifest = snapshotManifest.extend({
-  stored: z.strictObject({
+  stored: z.object({
     /** Of the stored file. `sizeBytes` and `sha256` of the manifest are those of the snapshot. */
     sizeBytes,
     sha256: sha256Hex,
@@ -53,18 +54,22 @@ export const copyManifest = snapshotManifest.extend({
 export type CopyManifest = z.infer<typeof copyManifest>;
 
 /** `booted.json` beside a manifest. It is signed, because the newest booted copy lets older ones expire. */
-export const bootedMark = z.strictObject({
-  format: z.literal(1),
-  /** Of the snapshot that a test restore booted. */
-  bootedSha256: sha256Hex,
-  by: agentName,
-  at: isoTime,
-  /** See `textToSign`. */
-  signature: agentSignature,
-});
+export const bootedMark = keepAsWritten(
+  z.object({
+    format: z.literal(1),
+    /** Of the snapshot that a test restore booted. */
+    bootedSha256: sha256Hex,
+    by: agentName,
+    at: isoTime,
+    /** See `textToSign`. */
+    signature: agentSignature,
+  }),
+);
+
+const signedManifest = keepAsWritten(copyManifest);
 
 export function parseCopyManifest(text: string): ParsedManifest<CopyManifest> {
-  return parseManifestAs(copyManifest, text);
+  return parseManifestAs(signedManifest, text);
 }
 
 /** Formats a manifest as readable JSON. Throws if the manifest is invalid. */
@@ -73,9 +78,10 @@ export function formatCopyManifest(manifest: CopyManifest): string {
 }
 
 /**
- * Returns the text that the `signature` of a document covers: all other fields, as canonical JSON. `jq -cjS
+ * Returns the text that the `signature` of a document covers: all other fields, also unknown ones, as canonical JSON. `jq -cjS
  * 'del(.signature)'` prints the same.
  */
-export function textToSign({ signature: _, ...signed }: Readonly<Record<string, unknown>>): string {
+export function textToSign(document: Readonly<Record<string, unknown>>): string {
+  const { signature: _, ...signed } = asWritten(document);
   return canonicalJson(signed);
 }

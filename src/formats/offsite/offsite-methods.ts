@@ -35,6 +35,8 @@ export const OFFSITE_METHODS = {
         }),
       ),
       damaged: z.array(z.object({ id: z.string(), message: z.string() })),
+      /** Those that only a newer release can read. */
+      needUpgrade: z.array(z.object({ id: z.string(), message: z.string() })).optional(),
     }),
   },
   'snapshot.push': {

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { keepAsWritten } from '../as-written.ts';
 import { agentSignature } from './copy-manifest.ts';
 import { agentName, isoTime } from '../identifiers.ts';
 import { parseManifestAs, type ParsedManifest } from '../snapshot-manifest.ts';
@@ -10,7 +11,7 @@ import { parseManifestAs, type ParsedManifest } from '../snapshot-manifest.ts';
  * etcd has no name for a cluster, and each restore changes the cluster ID. So the signature shows to
  * whom the store belongs: only the hosts of one cluster accept it.
  */
-const storeMarker = z.strictObject({
+const storeMarker = z.object({
   format: z.literal(1),
   /** Another one if the store was emptied and used again. */
   storeId: z.uuid(),
@@ -25,5 +26,5 @@ const storeMarker = z.strictObject({
 export type StoreMarker = z.infer<typeof storeMarker>;
 
 export function parseStoreMarker(text: string): ParsedManifest<StoreMarker> {
-  return parseManifestAs(storeMarker, text);
+  return parseManifestAs(keepAsWritten(storeMarker), text);
 }

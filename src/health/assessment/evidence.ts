@@ -26,7 +26,7 @@ export interface ClusterEvidence {
   /** One entry for each agent that answered. */
   readonly hosts: readonly HostEvidence[];
   /** Agents that could not be asked, and why. */
-  readonly silent: readonly { readonly agent: string; readonly message: string }[];
+  readonly silent: readonly SilentHost[];
   /** URLs of members without an answering agent that accepted a connection from any host. */
   readonly openUrls: readonly string[];
   /** Agents and members that the operator declared dead (`--without`). */
@@ -58,3 +58,11 @@ export function servingHosts<T extends Pick<HostFacts, 'etcd'>>(hosts: readonly 
 
 /** A statement with its source, or the reason why the answer is unknown. Unknown never means "no". */
 export type Answer<T> = { readonly value: T; readonly source: string } | { readonly unknown: string };
+
+/** A host whose agent gave no facts. */
+export interface SilentHost {
+  readonly agent: string;
+  readonly message: string;
+  /** The agent runs, but its release is too old. */
+  readonly isOutdated?: true;
+}

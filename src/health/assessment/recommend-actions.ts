@@ -5,7 +5,14 @@ import type { ClusterAssessment } from './assess-cluster.ts';
 import { isLogReplaced } from './assess-loss.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
-import { hasDataOf, memberIdOf, servingHosts, type ClusterEvidence, type HostEvidence } from './evidence.ts';
+import {
+  hasDataOf,
+  memberIdOf,
+  servingHosts,
+  type ClusterEvidence,
+  type HostEvidence,
+  type SilentHost,
+} from './evidence.ts';
 import { lossText } from './loss-text.ts';
 import { measuredLoss } from './measured-loss.ts';
 import { quorumOfMember } from './member-quorum.ts';
@@ -27,6 +34,8 @@ export function recommendActions(
   plan: RestorePlan | undefined,
 ): Proposal[] {
   const { quorum, others } = assessment;
+  const outdated = evidence.silent.filter(({ isOutdated }) => isOutdated);
+  if (outdated.length > 0) return [upgradeHosts(outdated)];
   const rivals = others.filter(({ serving }) => serving.length > 0);
   if (rivals.length > 0) return rivals.map((rival) => chooseCluster(rival, assessment));
   return 'value' in quorum && quorum.value
@@ -240,7 +249,15 @@ function checkHost({ agent, etcdProblem, problems }: HostEvidence): Proposal {
   };
 }
 
-function recoverHost({ agent, message }: ClusterEvidence['silent'][number]): Proposal {
+function upgradeHosts(outdated: readonly SilentHost[]): Proposal {
+  const hosts = outdated.map(({ agent }) => agent);
+  return {
+    ...{ action: 'start', hosts, loss: 'nothing' },
+    what: `upgrade etcd-lifeboat on ${hosts.join(', ')}, and restart the agent there: its release is too old to report its state`,
+  };
+}
+
+function recoverHost({ agent, message }: SilentHost): Proposal {
   return {
     ...{ action: 'start', hosts: [agent], loss: 'nothing' },
     what: `repair ${agent} or check which data it still has: its agent is unreachable (${message})`,

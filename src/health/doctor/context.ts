@@ -1,4 +1,5 @@
 import { userInfo } from 'node:os';
+import type { UnusableSnapshot } from '../../backup/catalog/unusable-snapshots.ts';
 import type { StoreAccess } from '../../backup/stores/remote-job-types.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
@@ -28,7 +29,7 @@ export interface DoctorContext {
   /** Newest first. */
   readonly snapshots: () => Promise<readonly SnapshotManifest[]>;
   /** The stored snapshots that cannot be restored. */
-  readonly unusableSnapshots: () => Promise<readonly { readonly id: string; readonly problem: string }[]>;
+  readonly unusableSnapshots: () => Promise<readonly UnusableSnapshot[]>;
   /** Maximum age of the newest verified snapshot. `undefined` if no snapshots are scheduled. */
   readonly staleAfterMs: number | undefined;
   /** Facts from the running agent. Absent if the command runs the checks itself. */

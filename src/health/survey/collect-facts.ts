@@ -1,7 +1,8 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { SilentHost } from '../assessment/evidence.ts';
 import { urlsOfOtherMembers } from '../assessment/other-members.ts';
 import { withoutOperations } from '../history/merge-generations.ts';
 
@@ -17,7 +18,7 @@ export interface Planner {
 
 export interface CollectedFacts {
   readonly facts: readonly HostFacts[];
-  readonly silent: readonly { readonly agent: string; readonly message: string }[];
+  readonly silent: readonly SilentHost[];
   readonly openUrls: readonly string[];
 }
 
@@ -30,7 +31,7 @@ export async function collectFacts(
   signal: AbortSignal,
 ): Promise<CollectedFacts> {
   const facts: HostFacts[] = [];
-  const silent: { agent: string; message: string }[] = [];
+  const silent: SilentHost[] = [];
   await Promise.all(
     agents.map(async (agent) => {
       try {
@@ -38,7 +39,8 @@ export async function collectFacts(
         facts.push({ ...found, generations: withoutOperations(found.generations, rejected) });
       } catch (error) {
         signal.throwIfAborted();
-        silent.push({ agent, message: messageOf(error) });
+        const isOutdated = error instanceof AgentError && error.code === 'PEER_OUTDATED';
+        silent.push({ agent, message: messageOf(error), ...(isOutdated ? { isOutdated } : {}) });
       }
     }),
   );

@@ -1,5 +1,7 @@
 import { createReadStream } from 'node:fs';
-import { auditRecord, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
+import { writtenByNewer } from '../../base/stored-json.ts';
+import { asWritten } from '../../formats/as-written.ts';
+import { AUDIT_VERSION, auditRecord, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
 import { canonicalJson, canonicalSha256 } from '../../formats/canonical-json.ts';
 
 /** The predecessor of the first line. */
@@ -14,7 +16,7 @@ export function sealRecord(
   at: string,
   event: AuditRecord['event'],
 ): AuditRecord {
-  const body = { version: 1 as const, seq: before.seq + 1, at, previous: before.sha256, event };
+  const body = { version: AUDIT_VERSION, seq: before.seq + 1, at, previous: before.sha256, event };
   return { ...body, sha256: canonicalSha256(body) };
 }
 
@@ -34,7 +36,10 @@ export function readLine(text: string): ReadLine | undefined {
   const parsed = auditRecord.safeParse(parseJson(text));
   if (!parsed.success) return undefined;
   const record = parsed.data;
-  const { sha256, ...body } = record;
+  const written = asWritten(record);
+  if (record.version > AUDIT_VERSION)
+    return { record, problem: `was ${writtenByNewer(record.version, written)}` };
+  const { sha256, ...body } = written;
   const actual = canonicalSha256(body);
   if (actual !== sha256)
     return { record, problem: `was changed: its SHA-256 is ${actual}, expected ${sha256}` };

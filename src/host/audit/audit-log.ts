@@ -215,7 +215,10 @@ export class AuditLog {
 
   async #writeHead(): Promise<void> {
     if (!this.#isHeadDue || this.#head === undefined) return;
-    await writeTextDurably(auditHeadPath(this.#options.stateDir), `${JSON.stringify(this.#head)}\n`);
+    await writeTextDurably(
+      auditHeadPath(this.#options.stateDir),
+      `${JSON.stringify({ version: 1, ...this.#head })}\n`,
+    );
     this.#isHeadDue = false;
   }
 
@@ -227,7 +230,7 @@ export class AuditLog {
     if (known?.fingerprint === text) return known;
     const { tail, tally, damage, head, isHeadWritten } = await scanAudit(stateDir);
     if (damage !== undefined && damage !== this.#damage) {
-      log.error({ damage }, 'the audit log is damaged');
+      log.error({ damage }, 'the audit log does not verify');
     }
     this.#damage = damage;
     this.#tally = tally;

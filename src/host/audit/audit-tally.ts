@@ -1,4 +1,4 @@
-import { auditEvent, type AuditRecord } from '../../formats/audit-record.ts';
+import { parseAuditEvent, type AuditRecord } from '../../formats/audit-record.ts';
 import { hookName, operationEnd, type HookName, type OperationEnd } from '../../formats/restore-journal.ts';
 
 /** Totals from the audit log of a host. They survive restarts of the agent. */
@@ -19,9 +19,8 @@ export class AuditTally implements AuditCounts {
 
   /** Ignores events that this release does not know. */
   add({ event }: Pick<AuditRecord, 'event'>): void {
-    const parsed = auditEvent.safeParse(event);
-    if (!parsed.success) return;
-    const known = parsed.data;
+    const known = parseAuditEvent(event);
+    if (known === undefined) return;
     if (known.event === 'operation-ended') this.restores[known.outcome] += 1;
     else if (known.event === 'hook-ended') this.hooks[known.hook][known.outcome] += 1;
   }

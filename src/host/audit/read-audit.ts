@@ -1,6 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { readStateFile } from '../../base/files/state-file.ts';
-import { auditHead, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
+import { formatTooNew, readStateFile } from '../../base/files/state-file.ts';
+import { auditHeadFile, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
 import { auditHeadPath } from './audit-files.ts';
 import { readRawLines } from './audit-line.ts';
 import type { ChainCheck } from './chain-check.ts';
@@ -23,9 +23,13 @@ export async function* readAudit(files: readonly string[], check: ChainCheck): A
  */
 export async function readAuditHead(stateDir: string): Promise<AuditHead | undefined> {
   const path = auditHeadPath(stateDir);
-  const found = await readStateFile(path, auditHead);
+  const found = await readStateFile(path, auditHeadFile);
   if (found.state === 'absent') return undefined;
-  if (found.state === 'read') return found.value;
+  if (found.state === 'newer') throw formatTooNew(path, found.problem);
+  if (found.state === 'read') {
+    const { version: _, ...head } = found.value;
+    return head;
+  }
   throw new AgentError(
     'AUDIT_BROKEN',
     `${path} is damaged: it does not contain the last line of the audit log`,

@@ -63,6 +63,7 @@ function formerAgentsOf({ formerAgents }: NewIdentity): readonly KnownAgent[] {
       certificates,
     }));
   } catch (cause) {
+    if (cause instanceof AgentError) throw cause;
     throw new AgentError('CONFIG_INVALID', 'the list of former agents is damaged', { cause });
   }
 }

@@ -1,4 +1,6 @@
 import { X509Certificate } from 'node:crypto';
+import { formatTooNew } from '../../base/files/state-file.ts';
+import { writtenByNewer } from '../../base/stored-json.ts';
 import { MAX_LIST_CHARS } from '../../formats/new-host.ts';
 
 /** An agent of this etcd cluster, as the file `agents.pem` records it. */
@@ -32,6 +34,8 @@ const URL_OF_AGENT = /^wss:\/\/(\[[0-9a-fA-F:.]{2,45}\]|[A-Za-z0-9._-]{1,253}):\
 const ENTRY =
   /^agent (\S+) (\S+) (\d{1,15})\n((?:-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n)+)/gm;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n/g;
+/** Version 1 has no such first line. */
+const NEWER_VERSION = /^version (\d{1,9}) (\S+)\n/;
 const NO_URL = '-';
 
 /**
@@ -47,9 +51,16 @@ export function formatAgents(agents: readonly KnownAgent[]): string {
     .join('');
 }
 
-/** Parses the text of `formatAgents`. @throws {Error} with the problem, if the text is anything else. */
+/**
+ * Parses the text of `formatAgents`.
+ *
+ * @throws {Error} With the problem, if the text is anything else. `FORMAT_TOO_NEW` as `AgentError`.
+ */
 export function parseAgents(text: string): KnownAgent[] {
   if (text.length > MAX_LIST_CHARS) throw new Error('the list of agents is too long');
+  const [, newer, writtenBy] = NEWER_VERSION.exec(text) ?? [];
+  if (newer !== undefined)
+    throw formatTooNew('the list of agents', writtenByNewer(Number(newer), { writtenBy }));
   const agents = [...text.matchAll(ENTRY)].map(([, name = '', url = '', version, pem = '']): KnownAgent => {
     const [first = '', ...others] = pem.match(CERTIFICATE) ?? [];
     return {

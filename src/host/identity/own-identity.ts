@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
-import { copyFromPeer, setAsideCommand, stateDamaged } from '../../base/files/state-file.ts';
+import { copyFromPeer, formatTooNew, setAsideCommand, unusableState } from '../../base/files/state-file.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { formatAgents, parseAgents, type KnownAgent } from './known-agents.ts';
 
@@ -44,8 +44,9 @@ export async function readIdentity(stateDir: string): Promise<OwnIdentity | unde
     if (text === '') throw new Error('the file is empty');
     return { files, agents: parseAgents(text) };
   } catch (cause) {
+    if (cause instanceof AgentError) throw formatTooNew(files.caFile, cause.message);
     const wayOut = `${copyFromPeer(files.caFile)}. If there is no other host, run ${setAsideCommand(files.caFile)} and \`lifeboat init\``;
-    throw stateDamaged(files.caFile, { state: 'damaged', problem: messageOf(cause) }, wayOut);
+    throw unusableState(files.caFile, { state: 'damaged', problem: messageOf(cause) }, wayOut);
   }
 }
 

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { removeDurably, syncDirectory, writeTextDurably } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
-import { keepIfDamaged, readStateFile } from '../../base/files/state-file.ts';
+import { keepIfUnusable, readStateFile } from '../../base/files/state-file.ts';
 import { holdRecord, type HoldRecord } from '../../formats/supervisor-records.ts';
 
 /** The owner of a hold whose file cannot be understood. */
@@ -91,8 +91,8 @@ export class HoldFile {
 
   /** Removes the file when neither a hold nor a fence remains. */
   async #write(content: HoldRecord): Promise<void> {
-    await keepIfDamaged(this.path, holdRecord);
+    await keepIfUnusable(this.path, holdRecord);
     if (content.operation === undefined && content.fence === undefined) await removeDurably(this.path);
-    else await writeTextDurably(this.path, `${JSON.stringify(content)}\n`);
+    else await writeTextDurably(this.path, `${JSON.stringify({ version: 1, ...content })}\n`);
   }
 }

@@ -1,4 +1,4 @@
-import { auditEvent, type AuditEvent } from '../../formats/audit-record.ts';
+import { parseAuditEvent, type AuditEvent } from '../../formats/audit-record.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
@@ -49,8 +49,8 @@ export class FenceAudit {
   async #readLastEvent(): Promise<void> {
     if (this.#hasReadLastEvent) return;
     const recorded = await this.#log.find(({ event }) => event === 'member');
-    const parsed = auditEvent.safeParse(recorded.at(-1));
-    if (parsed.success && parsed.data.event === 'member') this.#last = parsed.data;
+    const parsed = parseAuditEvent(recorded.at(-1));
+    if (parsed?.event === 'member') this.#last = parsed;
     this.#hasReadLastEvent = true;
   }
 }

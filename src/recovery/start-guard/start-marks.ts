@@ -67,23 +67,23 @@ export class StartMarks {
 
   /** Returns why the marks forbid a start without data. A damaged mark can have named a member. */
   async evidenceOfData(): Promise<string | undefined> {
-    const { member, damaged } = await this.#read();
+    const { member, unusable } = await this.#read();
     if (member !== undefined) return `this host had member ${member.memberId} of cluster ${member.clusterId}`;
-    return damaged === undefined
+    return unusable === undefined
       ? undefined
-      : `it is unknown whether this host had data, because ${damaged} is damaged`;
+      : `it is unknown whether this host had data, because ${unusable} cannot be used`;
   }
 
-  /** Returns the last member whose data the agent saw on this host. If no mark names one, returns the path of a damaged mark. */
-  async #read(): Promise<{ readonly member?: MemberIdentity; readonly damaged?: string }> {
-    let damaged: string | undefined;
+  /** Returns the last member whose data the agent saw on this host. If no mark names one, returns the path of one that cannot be used. */
+  async #read(): Promise<{ readonly member?: MemberIdentity; readonly unusable?: string }> {
+    let unusable: string | undefined;
     for (const path of this.#directories.map(markPath)) {
       const found = await readStateFile(path, startMark);
       if (found.state === 'absent') continue;
-      if (found.state !== 'read') damaged ??= path;
+      if (found.state !== 'read') unusable ??= path;
       else if (found.value !== undefined) return { member: found.value };
     }
-    return damaged === undefined ? {} : { damaged };
+    return unusable === undefined ? {} : { unusable };
   }
 
   /** Writes the link first, so that the drop-in never blocks existing data. Only a member replaces an existing mark. */
@@ -92,7 +92,7 @@ export class StartMarks {
     for (const directory of this.#directories) {
       if (await updateWalLink(directory, this.#data)) isNewLink = true;
     }
-    const text = `${JSON.stringify(member ?? {})}\n`;
+    const text = `${JSON.stringify({ version: 1, ...member })}\n`;
     for (const path of this.#directories.map(markPath)) {
       const before = await readTextIfPresent(path);
       if (before === undefined || (member !== undefined && before !== text))

@@ -47,19 +47,24 @@ const FILES = {
 const DAMAGES: readonly (readonly [string, (bytes: Buffer, name: string) => Buffer | string])[] = [
   ['empty', () => ''],
   ['cut off', (bytes) => bytes.subarray(0, Math.floor(bytes.length * 0.55))],
-  ['of another version', ofAnotherVersion],
+  ['of a newer version', ofNewerVersion],
 ];
 
-function ofAnotherVersion(bytes: Buffer, name: string): string {
+function ofNewerVersion(bytes: Buffer, name: string): string {
   const text = bytes.toString();
   if (name.endsWith('/journal')) {
     const [opened] = JSON.parse(text.slice(text.indexOf('['), text.indexOf('\n'))) as object[];
-    return lineOf([{ ...opened, version: 2 }] as unknown as Parameters<typeof lineOf>[0]);
+    return lineOf([{ ...opened, version: 2, writtenBy: '0.4.0' }] as unknown as Parameters<typeof lineOf>[0]);
   }
-  const raised = text.replaceAll(/("version": ?)1\b/g, '$12');
+  const raised = text.replaceAll(/"version": ?1\b/g, '"version":2,"writtenBy":"0.4.0"');
+  if (name.endsWith('/agents.pem')) return `version 2 0.4.0\n${text}`;
   // A file without a version gets a new form.
   return raised === text ? JSON.stringify({ version: 2, content: bytes.toString('base64') }) : raised;
 }
+
+const DAMAGED = { code: 'STATE_DAMAGED', exitCode: 5 };
+const TOO_NEW = { code: 'FORMAT_TOO_NEW', exitCode: 1 };
+const UPGRADE = 'written by 0.4.0 (format version 2): upgrade this host';
 
 const NEVER_DUE = { schedule: { cron: '0 0 1 1 *', jitterSeconds: 0 } };
 const LAB: Omit<LabOptions, 'directory' | 'hosts'> = {
@@ -206,13 +211,13 @@ async function shell(command: string): Promise<void> {
 }
 
 /** The agent reports the operation as stuck, and the offered release leads out. */
-async function expectStuckUntilReleased(written: ReadonlyMap<string, Buffer>): Promise<void> {
+async function expectStuckUntilReleased(written: ReadonlyMap<string, Buffer>, code: string): Promise<void> {
   const [[path, bytes] = ['', Buffer.alloc(0)]] = written;
   await scene.lab.startAgent(host);
   const refusal = await refused(scene, host, 'restore', 'plan', '--discard-current');
   expect(refusal.message).toContain(path);
   const view = await viewAt(scene, host, operation);
-  expect(view).toMatchObject({ phase: 'stuck', failure: { code: 'JOURNAL_DAMAGED' } });
+  expect(view).toMatchObject({ phase: 'stuck', failure: { code } });
   expect(view?.failure?.message).toContain(path);
   expect(await readFile(path)).toEqual(bytes);
 
@@ -223,6 +228,8 @@ async function expectStuckUntilReleased(written: ReadonlyMap<string, Buffer>): P
 }
 
 describe.each(DAMAGES)('files that are %s', (...damage) => {
+  const isNewer = damage[1] === ofNewerVersion;
+
   test('do not disturb the agent if no decision depends on them, and a hold stays a hold', async () => {
     const { lab } = scene;
     await lab.stopAgent(host, 'SIGKILL');
@@ -232,9 +239,9 @@ describe.each(DAMAGES)('files that are %s', (...damage) => {
     const [oldPlan = ''] = namesOf([/^state\/plans\//]);
     const hash = oldPlan.slice('state/plans/'.length, -'.json'.length);
     const refusal = await refused(scene, host, 'restore', 'run', '--confirm', hash);
-    expect(refusal).toMatchObject({ code: 'STATE_DAMAGED', exitCode: 5 });
+    expect(refusal).toMatchObject(isNewer ? TOO_NEW : DAMAGED);
     expect(refusal.message).toContain(pathOf(oldPlan));
-    expect(commandIn(refusal.message, 'lifeboat')).toBe('lifeboat restore plan');
+    expect(refusal.message).toContain(isNewer ? UPGRADE : '`lifeboat restore plan`');
     await expectWorking();
 
     expect((await lab.ask(host, 'status', {})).etcd.heldBy).toBe('unknown');
@@ -248,12 +255,18 @@ describe.each(DAMAGES)('files that are %s', (...damage) => {
     const left = await damageFiles(namesOf(FILES.essential), damage);
     while (left.size > 0) {
       const { code, exitCode, message } = await refusedStart();
-      expect({ code, exitCode, message }).toMatchObject({ code: 'STATE_DAMAGED', exitCode: 5 });
       const [path = ''] = message.split(': ');
+      // The journal ID is a plain UUID in every release.
+      const namesRelease = isNewer && !path.endsWith('/journal-id');
+      expect({ code, exitCode, message }).toMatchObject(namesRelease ? TOO_NEW : DAMAGED);
       expect(await readFile(path)).toEqual(left.get(path));
       left.delete(path);
-      const namesVersion = path.endsWith('.json') && damage[1] === ofAnotherVersion;
-      expect(message.includes('has version 2')).toBe(namesVersion);
+      expect(message.includes(UPGRADE)).toBe(namesRelease);
+      if (namesRelease) {
+        // After the upgrade, the agent can read the file.
+        await damageFiles([relative(host.directory, path)], ['intact', (bytes) => bytes]);
+        continue;
+      }
       // In the lab, the other host is another directory.
       const fromPeer = `cp ${pathOf(relative(host.directory, path), peer)}`;
       const isShared = /agents\.pem$|lineage\.json$/.test(path);
@@ -265,16 +278,17 @@ describe.each(DAMAGES)('files that are %s', (...damage) => {
   });
 
   test('make an operation stuck if they are its journal or its release, until a release', async () => {
+    const code = isNewer ? 'FORMAT_TOO_NEW' : 'JOURNAL_DAMAGED';
     const release = `state/operations/${operation}/release.json`;
     await scene.lab.stopAgent(host, 'SIGKILL');
     await rm(pathOf(release), { force: true });
-    await expectStuckUntilReleased(await damageFiles(namesOf(FILES.journal), damage));
+    await expectStuckUntilReleased(await damageFiles(namesOf(FILES.journal), damage), code);
 
     await scene.lab.stopAgent(host, 'SIGKILL');
     originals.set(release, await readFile(pathOf(release)));
     // The journal must not count in place of the release.
     await damageFiles(namesOf(FILES.journal), ['intact', (bytes) => bytes]);
-    await expectStuckUntilReleased(await damageFiles(namesOf(FILES.release), damage));
+    await expectStuckUntilReleased(await damageFiles(namesOf(FILES.release), damage), code);
   });
 });
 
@@ -302,7 +316,7 @@ test('leftover temporary files change nothing', async () => {
   await scene.lab.stopAgent(host, 'SIGKILL');
   const neverBegun = 'state/operations/20260101T000000Z-0a1b2c/journal';
   const names = new Set([...originals.keys(), ...(await filesOfAgent()), neverBegun]);
-  const kept = [...names].filter((name) => !name.includes('.damaged'));
+  const kept = [...names].filter((name) => !/\.(damaged|newer)\b/.test(name));
   await damageFiles(
     kept.map((name) => `${name}.partial`),
     ['empty', () => ''],
@@ -318,7 +332,7 @@ test('the table covers every file of the agent', async () => {
   await scene.lab.stopAgent(host, 'SIGTERM');
   const patterns = Object.values(FILES).flat();
   const uncovered = [...originals.keys(), ...(await filesOfAgent())].filter(
-    (name) => !/\.partial$|\.damaged\b/.test(name) && !patterns.some((pattern) => pattern.test(name)),
+    (name) => !/\.partial$|\.(damaged|newer)\b/.test(name) && !patterns.some((pattern) => pattern.test(name)),
   );
   expect(uncovered).toEqual([]);
 });

@@ -80,7 +80,7 @@ test('reports the changed line of a damaged log, with exit status 1', async () =
     findingCount: 1,
     findings: [{ file: auditPath(host.stateDir), line: 3 }],
   });
-  expect((await host.audit('show')).stderr).toMatch(/^The audit log is damaged. Next: .* audit verify/);
+  expect((await host.audit('show')).stderr).toMatch(/^The audit log does not verify. Next: .* audit verify/);
 });
 
 test('reports a truncated log and a missing expected line', async () => {

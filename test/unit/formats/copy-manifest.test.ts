@@ -27,7 +27,6 @@ test.each([
   ['encoding', []],
   ['by', '../h1'],
   ['sizeBytes', -1],
-  ['other', true],
 ])('refuses a manifest with the %s %j', (field, value) => {
   const text = JSON.stringify({ ...COPY, stored: { ...COPY.stored, [field]: value } });
   expect(parseCopyManifest(text)).toMatchObject({

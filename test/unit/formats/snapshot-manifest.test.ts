@@ -13,8 +13,11 @@ test('formats and parses a manifest', () => {
 
 test.each([
   ['a cut file', '{"version": 1, "id"', 'is not JSON'],
-  ['a newer version', JSON.stringify({ ...sampleManifest(), version: 2 }), 'has version 2'],
-  ['an unknown key', JSON.stringify({ ...sampleManifest(), colour: 'red' }), 'colour'],
+  [
+    'a newer version',
+    JSON.stringify({ ...sampleManifest(), version: 2 }),
+    '(format version 2): upgrade this host',
+  ],
   ['a missing hash', JSON.stringify({ ...sampleManifest(), sha256: undefined }), 'sha256: '],
   ['an ID with a path', JSON.stringify({ ...sampleManifest(), id: '../../etc' }), 'id: '],
 ])('reports %s', (_what, text, named) => {

@@ -20,7 +20,7 @@ function unlimited(schema: Schema, name: string): string[] {
 function hasLimit({ _zod: { def } }: Schema, name: string): boolean {
   if (def.type === 'string' || def.type === 'array')
     return def.checks?.some((check) => check._zod.def.check === 'max_length') ?? false;
-  if (def.type === 'pipe') return isLimitedRecord(def);
+  if (def.type === 'pipe') return def.out._zod.def.type === 'transform' || isLimitedRecord(def);
   return WITHOUT_SIZE.has(def.type) || 'innerType' in def || ANYTHING.has(name);
 }
 
@@ -35,7 +35,9 @@ function partsOf({ _zod: { def } }: Schema, name: string): [Schema, string][] {
     return Object.entries(def.shape).map(([key, field]) => [field as Schema, `${name}.${key}`]);
   if (def.type === 'array') return [[def.element as Schema, `${name}[]`]];
   if (def.type === 'union') return def.options.map((option) => [option as Schema, name]);
-  if (def.type === 'pipe') return partsOf(def.out as Schema, name);
+  // The other side of `keepAsWritten` only converts.
+  if (def.type === 'pipe')
+    return partsOf((def.out._zod.def.type === 'transform' ? def.in : def.out) as Schema, name);
   if (def.type === 'record') return [def.keyType, def.valueType].map((part) => [part as Schema, `${name}{}`]);
   return 'innerType' in def ? [[def.innerType as Schema, name]] : [];
 }

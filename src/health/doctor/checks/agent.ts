@@ -93,8 +93,8 @@ export function checkAudit(facts: {
   if (damage !== undefined) {
     return warn(
       id,
-      `the audit log is damaged: ${damage}`,
-      'Find the damaged lines with `lifeboat audit verify`, then read docs/security.md.',
+      `the audit log does not verify: ${damage}`,
+      'Find the lines with `lifeboat audit verify`, then read docs/security.md.',
     );
   }
   return ok(id, `${path}: ${head === undefined ? 'empty' : `${head.seq} lines, intact`}`);

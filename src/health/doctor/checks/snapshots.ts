@@ -1,4 +1,4 @@
-import { damagedSnapshotsText } from '../../../backup/catalog/damaged-snapshots.ts';
+import { unusableSnapshotsText, type UnusableSnapshot } from '../../../backup/catalog/unusable-snapshots.ts';
 import {
   freshnessOf,
   FUTURE_DATES_HINT,
@@ -97,11 +97,13 @@ export function checkMethod(
 }
 
 /** Checks that the file of each stored snapshot exists and has the right size. */
-export function checkFiles(unusable: readonly { readonly id: string; readonly problem: string }[]): Check {
+export function checkFiles(unusable: readonly UnusableSnapshot[]): Check {
   const id = 'snapshots.files';
   const [example] = unusable;
   if (example === undefined) return ok(id, 'the file of each stored snapshot has the right size');
-  const found = damagedSnapshotsText(unusable.length, `${example.id}: ${example.problem}`);
+  const found = unusableSnapshotsText(unusable.length, `${example.id}: ${example.problem}`);
+  if (example.state === 'newer')
+    return warn(id, found, 'Install the release that wrote the snapshot, and restart the agent.');
   return warn(
     id,
     found,

@@ -30,7 +30,7 @@ export class ProcessRecord {
   }
 
   async keepProcess({ pid, startTicks, bootId, command }: RecordedProcess): Promise<void> {
-    const text = JSON.stringify({ pid, startTicks, bootId, command });
+    const text = JSON.stringify({ version: 1, pid, startTicks, bootId, command });
     await writeTextDurably(this.#processPath, `${text}\n`);
   }
 
@@ -44,7 +44,7 @@ export class ProcessRecord {
   }
 
   async markStopped(since: string): Promise<void> {
-    await writeTextDurably(this.#stoppedPath, `${JSON.stringify({ since })}\n`);
+    await writeTextDurably(this.#stoppedPath, `${JSON.stringify({ version: 1, since })}\n`);
   }
 
   async unmarkStopped(): Promise<void> {

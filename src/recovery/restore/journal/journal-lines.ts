@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { AgentError } from '../../../base/agent-error.ts';
+import { formatTooNew } from '../../../base/files/state-file.ts';
 import { parseStoredJson } from '../../../base/stored-json.ts';
 import { journalLine, type JournalEntry } from '../../../formats/restore-journal.ts';
 
@@ -22,8 +23,8 @@ function checksum(json: string): string {
  * Returns the entries of a journal and the offset of the next line. Ignores an incomplete last
  * line.
  *
- * @throws {AgentError} `JOURNAL_DAMAGED` if an earlier line does not match its checksum, or if this
- *   release cannot read a line, for example one from a newer release.
+ * @throws {AgentError} `JOURNAL_DAMAGED` if an earlier line does not match its checksum, or has
+ *   another shape. `FORMAT_TOO_NEW`.
  */
 export function parseLines(bytes: Buffer, path: string): { entries: JournalEntry[]; endBytes: number } {
   const entries: JournalEntry[] = [];
@@ -65,8 +66,9 @@ function hasValidLine(bytes: Buffer, fromBytes: number): boolean {
 }
 
 function entriesOf(json: string, path: string, line: number): JournalEntry[] {
-  const found = parseStoredJson(json, journalLine, 'line');
+  const found = parseStoredJson(json, journalLine, 'journal');
   if (found.state === 'read') return found.value;
+  if (found.state === 'newer') throw formatTooNew(path, found.problem);
   throw new AgentError(
     'JOURNAL_DAMAGED',
     `${path}: this release cannot read line ${line}: ${found.problem}`,

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { AgentError, asAgentError } from '../../../base/agent-error.ts';
 import { removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
 import { ifPresent } from '../../../base/files/if-present.ts';
-import { keepIfDamaged, readStateFile } from '../../../base/files/state-file.ts';
+import { keepIfUnusable, readStateFile } from '../../../base/files/state-file.ts';
 import { releaseRecord, type ReleaseRecord } from '../../../formats/host-release.ts';
 import { operationId } from '../../../formats/identifiers.ts';
 import type { JournalEntry } from '../../../formats/restore-journal.ts';
@@ -58,7 +58,7 @@ function releasePath(stateDir: string, operation: string): string {
 /** Records the release of this host. From then on, no start of the agent reads the journal again. */
 export async function storeRelease(stateDir: string, record: ReleaseRecord): Promise<void> {
   const path = releasePath(stateDir, record.operation);
-  await keepIfDamaged(path, releaseRecord);
+  await keepIfUnusable(path, releaseRecord);
   await writeTextDurably(path, `${JSON.stringify(record, undefined, 2)}\n`);
 }
 
@@ -74,7 +74,7 @@ async function readRelease(
   const found = await readStateFile(path, releaseRecord);
   if (found.state === 'absent') return undefined;
   if (found.state === 'read') return new ReleasedOperation(found.value);
-  const cause = new AgentError('JOURNAL_DAMAGED', found.problem);
+  const cause = new AgentError(found.state === 'newer' ? 'FORMAT_TOO_NEW' : 'JOURNAL_DAMAGED', found.problem);
   return new UnreadableOperation(id, path, cause, await readOpening(journalPath(stateDir, id)));
 }
 

@@ -45,7 +45,7 @@ export function refuseUnknownQuorum({ discardCurrent }: PlanInput, quorum: Answe
 /**
  * Returns the hosts that take part, sorted by agent name.
  *
- * @throws {AgentError} `PEER_UNKNOWN`, `GUARD_HOST_ALIVE`, `GUARD_HOSTS_MISSING`.
+ * @throws {AgentError} `PEER_UNKNOWN`, `GUARD_HOST_ALIVE`, `GUARD_HOSTS_MISSING`, `PEER_OUTDATED`.
  */
 export function participantsOf(
   { without }: Pick<PlanInput, 'without'>,
@@ -64,6 +64,13 @@ export function participantsOf(
       'GUARD_HOST_ALIVE',
       `--without ${reachable.agent}: this host is not dead, because its agent is reachable`,
     );
+  }
+  // Such a host is not dead, so `--without` does not help.
+  const outdated = silent.filter(({ isOutdated }) => isOutdated);
+  if (outdated.length > 0) {
+    throw new AgentError('PEER_OUTDATED', outdated.map(({ message }) => message).join('; '), {
+      details: { hosts: outdated.map(({ agent }) => agent) },
+    });
   }
   const missing = silent.filter(({ agent }) => !without.includes(agent));
   if (missing.length > 0) {

@@ -1,4 +1,5 @@
 import type { HostFacts } from '../../../formats/host-facts.ts';
+import type { SilentHost } from '../../../health/assessment/evidence.ts';
 
 /**
  * What the operator asked for, after a file or a member's database has become a snapshot of some
@@ -30,7 +31,7 @@ export interface PlanCircumstances {
   readonly agents: readonly string[];
   readonly facts: readonly HostFacts[];
   /** Agents that could not be asked, and why. */
-  readonly silent: readonly { readonly agent: string; readonly message: string }[];
+  readonly silent: readonly SilentHost[];
   /** URLs of members without an agent here that accept connections. */
   readonly openUrls: readonly string[];
 }

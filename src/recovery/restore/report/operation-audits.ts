@@ -1,4 +1,4 @@
-import { auditEvent } from '../../../formats/audit-record.ts';
+import { parseAuditEvent } from '../../../formats/audit-record.ts';
 import type { JournalEntry } from '../../../formats/restore-journal.ts';
 import type { OperatorRequest } from '../../../formats/restore-messages.ts';
 import type { AuditLog } from '../../../host/audit/audit-log.ts';
@@ -76,9 +76,9 @@ export class OperationAudits {
     const known = await this.#log.find(({ operation }) => this.#audits.has(String(operation)));
     const times = new Map<string, number>();
     for (const event of known) {
-      const parsed = auditEvent.safeParse(event);
-      if (!parsed.success) continue;
-      const key = auditKeyOf(parsed.data);
+      const parsed = parseAuditEvent(event);
+      if (parsed === undefined) continue;
+      const key = auditKeyOf(parsed);
       times.set(key, (times.get(key) ?? 0) + 1);
     }
     return times;

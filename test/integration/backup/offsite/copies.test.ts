@@ -125,8 +125,8 @@ test('a changed byte in a copy is found, and the next call downloads it again', 
   await writeFile(join(directory, name), bytes);
   expect(await fetch()).toMatchObject({ manifest: { id: copy.id } });
   await writeFile(join(directory, name), bytes.subarray(1));
-  const { copies, damaged } = await listCopies(h2, options.signal);
-  expect([copies, damaged]).toMatchObject([[], [{ id: copy.id }]]);
+  const { copies, unusable } = await listCopies(h2, options.signal);
+  expect([copies, unusable]).toMatchObject([[], [{ id: copy.id }]]);
 });
 
 test('if the newest copy is damaged, the operator learns which one to fetch instead', async () => {
@@ -153,9 +153,9 @@ test('a copy can be listed alone, whatever else is in the store', async () => {
   const { path, h1, copy } = await openStoreWithCopy();
   await mkdir(join(path, 'snapshots', 'other'));
   await writeFile(join(path, manifestNameOf('other')), 'no manifest');
-  expect((await listCopies(h1, options.signal)).damaged).toHaveLength(1);
-  const { copies, damaged } = await listCopies(h1, options.signal, copy.id);
-  expect([copies, damaged]).toMatchObject([[{ manifest: { id: copy.id } }], []]);
+  expect((await listCopies(h1, options.signal)).unusable).toHaveLength(1);
+  const { copies, unusable } = await listCopies(h1, options.signal, copy.id);
+  expect([copies, unusable]).toMatchObject([[{ manifest: { id: copy.id } }], []]);
 });
 
 /** Uploads a copy while the store cannot take it. The encrypted file stays on the host. */

@@ -50,8 +50,8 @@ async function prune(host: StoreContext, dryRun = false): Promise<number[]> {
 }
 
 async function revisionsIn(host: StoreContext): Promise<number[]> {
-  const { copies, damaged } = await listCopies(host, signal);
-  expect(damaged).toEqual([]);
+  const { copies, unusable } = await listCopies(host, signal);
+  expect(unusable).toEqual([]);
   return copies.map(({ manifest }) => manifest.revision);
 }
 

@@ -45,8 +45,8 @@ test.skipIf(noServer !== undefined)(
     const listed: number[][] = [];
     for (const deletion of [1, 2, 3, 4]) {
       await killAtDeletion(store, deletion);
-      const { copies, damaged } = await listCopies(host, signal);
-      expect(damaged).toEqual([]);
+      const { copies, unusable } = await listCopies(host, signal);
+      expect(unusable).toEqual([]);
       listed.push(copies.map(({ manifest }) => manifest.revision));
     }
     expect(listed).toEqual([

@@ -26,20 +26,20 @@ test('the latest copy is verified and signed', () => {
     copyOf({ id: 'b' }, 'it is not signed'),
     copyOf({ id: 'c' }),
   ];
-  expect(chooseCopy({ copies, damaged: [] }, 'latest').id).toBe('c');
-  expect(() => chooseCopy({ copies: copies.slice(0, 2), damaged: [] }, 'latest')).toThrow(
+  expect(chooseCopy({ copies, unusable: [] }, 'latest').id).toBe('c');
+  expect(() => chooseCopy({ copies: copies.slice(0, 2), unusable: [] }, 'latest')).toThrow(
     'none of the 2 copies',
   );
-  expect(() => chooseCopy({ copies, damaged: [{ id: 'd', problem: 'the file is missing' }] }, 'd')).toThrow(
-    'the file is missing',
-  );
+  expect(() =>
+    chooseCopy({ copies, unusable: [{ id: 'd', state: 'damaged', problem: 'the file is missing' }] }, 'd'),
+  ).toThrow('the file is missing');
 });
 
 test('after the loss of all hosts, the copy of the lost cluster is named', () => {
   const empty = copyOf({ id: 'empty', revision: 3 });
   const lost = copyOf({ id: 'lost', revision: 9000 });
   const forged = copyOf({ id: 'forged', revision: 10_000 }, 'it is not signed');
-  const listed = { copies: [empty, forged, lost], damaged: [] };
+  const listed = { copies: [empty, forged, lost], unusable: [] };
   expect(findHigherRevision(listed, chooseCopy(listed, 'latest'))).toBe('lost');
   expect(findHigherRevision(listed, lost.manifest)).toBeUndefined();
 });
@@ -48,10 +48,10 @@ test('a newer copy that is damaged or not signed is named, and names that are no
   const idOf = (day: number): string => `202611${day}T143000Z-h1-r42-0a1b2c`;
   const latest = copyOf({ id: idOf(20) });
   const copies = [latest, copyOf({ id: idOf(21) }, 'it is not signed')];
-  const damagedOf = (id: string) => ({ id, problem: 'the file is missing' });
-  expect(findNewerUnusable({ copies, damaged: [damagedOf('z')] }, latest.manifest)).toBe(idOf(21));
-  expect(findNewerUnusable({ copies, damaged: [damagedOf(idOf(22))] }, latest.manifest)).toBe(idOf(22));
+  const damagedOf = (id: string) => ({ id, state: 'damaged', problem: 'the file is missing' });
+  expect(findNewerUnusable({ copies, unusable: [damagedOf('z')] }, latest.manifest)).toBe(idOf(21));
+  expect(findNewerUnusable({ copies, unusable: [damagedOf(idOf(22))] }, latest.manifest)).toBe(idOf(22));
   expect(
-    findNewerUnusable({ copies: [latest], damaged: [damagedOf(idOf(19))] }, latest.manifest),
+    findNewerUnusable({ copies: [latest], unusable: [damagedOf(idOf(19))] }, latest.manifest),
   ).toBeUndefined();
 });

@@ -257,7 +257,7 @@ test('renames a damaged record and starts one run', async () => {
 
   expect(await readFile(`${lab.recordPath}.damaged`, 'utf8')).toContain('soon');
   expect((await lab.recordOnDisk()).counts.done).toBe(1);
-  expect(job.said[0]).toBe('warn schedule record was damaged and renamed, one extra run is possible');
+  expect(job.said[0]).toBe('warn schedule record cannot be used and was renamed, one extra run is possible');
 });
 
 test('continues if the record cannot be written, and reports the error in the status', async () => {

@@ -12,7 +12,11 @@ test('the file contains the operation that holds etcd, and the time', async () =
   expect(await hold.heldBy()).toBeUndefined();
   await hold.place('op-1', SINCE);
   expect(await hold.heldBy()).toBe('op-1');
-  expect(JSON.parse(await readFile(hold.path, 'utf8'))).toEqual({ operation: 'op-1', since: SINCE });
+  expect(JSON.parse(await readFile(hold.path, 'utf8'))).toEqual({
+    version: 1,
+    operation: 'op-1',
+    since: SINCE,
+  });
 });
 
 test.each(['', 'not JSON', 'null', '{"operation":7}', '{"operation":"op-1","fence":7}'])(
