@@ -10,6 +10,8 @@ import { etcdBucket } from './etcd-bucket.ts';
 export interface KeyspaceFacts {
   /** The revision that etcd reports after a start on this file. 1 for an empty database. */
   readonly revision: number;
+  /** The revision of the newest entry in the file, which a compaction can lower. 0 without entries. */
+  readonly lastEntryRevision: number;
   /** The compacted revision. -1 before the first compaction, as in HashKV. */
   readonly compactRevision: number;
   readonly alarms: readonly StoredAlarm[];
@@ -60,11 +62,14 @@ export function isAuthEnabled(file: PageFile): boolean {
   return auth !== undefined && readValue(auth, 'authEnabled')?.[0] === 1;
 }
 
-function readRevisions(keys: Bucket, meta: Bucket): Pick<KeyspaceFacts, 'revision' | 'compactRevision'> {
+function readRevisions(
+  keys: Bucket,
+  meta: Bucket,
+): Pick<KeyspaceFacts, 'revision' | 'lastEntryRevision' | 'compactRevision'> {
   const last = lastKey(keys);
   const newest = last === undefined ? 0 : requireRevision(last, 'the last key of the bucket "key"');
   const { compactRevision } = readCompactionState(meta);
-  return { revision: Math.max(1, newest, compactRevision), compactRevision };
+  return { revision: Math.max(1, newest, compactRevision), lastEntryRevision: newest, compactRevision };
 }
 
 function readAlarms(bucket: Bucket | undefined): StoredAlarm[] {
