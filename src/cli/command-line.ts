@@ -4,6 +4,7 @@ import { addCompletionCommand } from './completion/command.ts';
 import { addIdsCommand } from './completion/ids.ts';
 import { addExamples } from './examples.ts';
 import { exitStatusOfError } from './exit-status.ts';
+import { acceptFormerArguments } from './former-arguments.ts';
 import { addAgentCommand } from './host/agent.ts';
 import { addAuditCommands } from './host/audit.ts';
 import { addConfigCommand } from './host/config.ts';
@@ -15,6 +16,7 @@ import { addRestoreCommands } from './restore/run.ts';
 import { type RunInSession, errorText, Session, type GlobalOptions, type Surroundings } from './session.ts';
 import { addSetupCommands } from './setup/commands.ts';
 import { printable } from './terminal/printable.ts';
+import { warningPrinter } from './terminal/warning.ts';
 import { addSnapshotCommands } from './snapshot/commands.ts';
 
 export const EXIT_STATUS_HELP = `
@@ -38,10 +40,12 @@ Exit status:
 export async function runCommandLine(args: readonly string[], surroundings: Surroundings): Promise<number> {
   let exitStatus = 0;
   const program = buildProgram(surroundings, async (command, work) => {
-    exitStatus = await work(new Session(command.optsWithGlobals<GlobalOptions>(), surroundings));
+    const options = command.optsWithGlobals<GlobalOptions>();
+    exitStatus = await work(new Session(options, surroundings, program.args[0]));
   });
   try {
-    await program.parseAsync(args, { from: 'user' });
+    const todaysArgs = acceptFormerArguments(program, args, warningPrinter(surroundings.terminal));
+    await program.parseAsync(todaysArgs, { from: 'user' });
     return exitStatus;
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return 0;

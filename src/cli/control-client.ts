@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { request, type ClientRequest, type IncomingMessage } from 'node:http';
 import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
-import { isErrorCode } from '../base/error-codes.ts';
+import { isErrorCode, type ErrorCode } from '../base/error-codes.ts';
 import {
   CONTROL_METHODS,
   controlLine,
@@ -11,6 +11,8 @@ import {
   type ControlResult,
   type Progress,
 } from '../formats/control.ts';
+import { withTodaysFields } from '../formats/former-fields.ts';
+import { FORMER_FIELDS } from '../formats/former-names.ts';
 
 interface ControlCall<M extends ControlMethod> {
   readonly socketPath: string;
@@ -25,6 +27,9 @@ interface ControlCall<M extends ControlMethod> {
 
 /** Time limit for the response headers. The agent sends them before it starts the work. */
 const HEADERS_TIMEOUT_MS = 30_000;
+
+/** How the agent of another release refuses parameters: it does not know one, or it needs one more. */
+const OTHER_PARAMS = /^[a-z.-]+: params.*(Unrecognized key|received undefined)/;
 
 /**
  * Calls a method of the agent on this host and reads its response to the end.
@@ -97,19 +102,29 @@ function finalOf<M extends ControlMethod>(
   line: Extract<ControlLine, { type: 'result' | 'error' }>,
 ): ControlResult<M> {
   if (line.type === 'error') throw remoteError(line.error);
-  const parsed = CONTROL_METHODS[method].result.safeParse(line.result);
+  // The agent of an earlier release can still run after an upgrade.
+  const result = withTodaysFields(line.result, FORMER_FIELDS[method.replace(/\..*/, '')]);
+  const parsed = CONTROL_METHODS[method].result.safeParse(result);
   if (parsed.success) return parsed.data as ControlResult<M>;
   throw unexpectedFormat(`the result of ${method}`, parsed.error.issues);
 }
 
 function remoteError(error: Extract<ControlLine, { type: 'error' }>['error']): AgentError {
   const { code, message } = error;
+  if (code === 'METHOD_UNKNOWN' && message.startsWith('unknown method: POST '))
+    return otherRelease(message, code);
+  if (code === 'USAGE' && OTHER_PARAMS.test(message)) return otherRelease(message);
   if (isErrorCode(code)) {
     return new AgentError(code, message, { details: (error.details ?? {}) as AgentError['details'] });
   }
+  return otherRelease(`it reported ${code}, which this release does not know: ${message}`);
+}
+
+function otherRelease(found: string, code: ErrorCode = 'PROTOCOL_MISMATCH'): AgentError {
   return new AgentError(
-    'PROTOCOL_MISMATCH',
-    `the agent reported ${code}, which this release does not know: ${message}`,
+    code,
+    'the agent on this host runs another release than this command. Restart it, so that it runs the installed ' +
+      `release: \`systemctl restart lifeboat.service\` (${found})`,
   );
 }
 
@@ -118,7 +133,7 @@ function unexpectedFormat(
   issues: readonly { readonly path: readonly PropertyKey[]; readonly message: string }[],
 ): AgentError {
   const problems = issues.slice(0, 3).map((issue) => `${issue.path.map(String).join('.')}: ${issue.message}`);
-  return new AgentError('PROTOCOL_MISMATCH', `${what} has an unexpected format: ${problems.join('; ')}`);
+  return otherRelease(`${what} has an unexpected format: ${problems.join('; ')}`);
 }
 
 type Explanation = (socketPath: string) => string;

@@ -3,12 +3,17 @@ import type { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../formats/control.ts';
+import { jsonWithFormerFields } from '../formats/former-fields.ts';
+import { FORMER_FIELDS } from '../formats/former-names.ts';
+import type { Config } from '../host/config/config-schema.ts';
+import type { ConfigChecks } from '../host/config/load-config.ts';
 import { callAgent } from './control-client.ts';
 import { readConfig } from './read-config.ts';
 import { paintFor, type Paint } from './terminal/colour.ts';
 import { printable } from './terminal/printable.ts';
 import { openProgressDisplay, type ProgressDisplay } from './terminal/progress.ts';
 import { isInteractive, type Terminal } from './terminal/terminal.ts';
+import { warningPrinter } from './terminal/warning.ts';
 
 /** What the command line needs from the process. */
 export interface Surroundings {
@@ -55,10 +60,15 @@ interface CallOptions {
 export class Session {
   readonly surroundings: Surroundings;
   readonly #options: GlobalOptions;
+  readonly #firstWord: string;
+  readonly #warn: (text: string) => void;
 
-  constructor(options: GlobalOptions, surroundings: Surroundings) {
+  /** @param firstWord - The first word of the command. It selects the former fields of its JSON output. */
+  constructor(options: GlobalOptions, surroundings: Surroundings, firstWord = '') {
     this.surroundings = surroundings;
     this.#options = options;
+    this.#firstWord = firstWord;
+    this.#warn = warningPrinter(surroundings.terminal);
   }
 
   get isJson(): boolean {
@@ -88,6 +98,11 @@ export class Session {
     return this.#options.config ?? this.surroundings.configFile ?? DEFAULT_CONFIG;
   }
 
+  /** Reads `configFile`, and warns of former keys in it. Throws the errors of `loadConfig`. */
+  async readConfig(checks: ConfigChecks = {}): Promise<Config> {
+    return await readConfig(this.configFile, { ...checks, onFormerKey: this.#warn });
+  }
+
   /** The start of a command line for the same agent, for the next commands that are shown. */
   get commandPrefix(): string {
     const { socket, config } = this.#options;
@@ -99,7 +114,7 @@ export class Session {
   async socketPath(): Promise<string> {
     const { socket, config } = this.#options;
     if (socket !== undefined) return socket;
-    if (config !== undefined) return (await readConfig(config)).agent.controlSocket;
+    if (config !== undefined) return (await this.readConfig()).agent.controlSocket;
     return this.surroundings.controlSocket ?? DEFAULT_SOCKET;
   }
 
@@ -139,7 +154,9 @@ export class Session {
   }
 
   printJson(value: unknown): void {
-    this.surroundings.terminal.stdout.write(`${JSON.stringify(value)}\n`);
+    this.surroundings.terminal.stdout.write(
+      `${jsonWithFormerFields(value, FORMER_FIELDS[this.#firstWord])}\n`,
+    );
   }
 
   printText(lines: readonly string[]): void {

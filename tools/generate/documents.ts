@@ -2,6 +2,12 @@ import { readFile } from 'node:fs/promises';
 import { format } from 'prettier';
 import { METRICS, type MetricDefinition } from '../../src/agent/monitoring/metric-definitions.ts';
 import { ERROR_CODES, isErrorCode, type ErrorCode } from '../../src/base/error-codes.ts';
+import {
+  FORMER_CODES,
+  FORMER_METRICS,
+  FORMER_SECTIONS,
+  IGNORED_KEYS,
+} from '../../src/formats/former-names.ts';
 import { configKeys, type ConfigKey } from './config-keys.ts';
 
 const ROOT = new URL('../../', import.meta.url);
@@ -55,12 +61,29 @@ function errorsDocument(source: string): string {
   return `# Error codes
 
 Every error has one of these codes. The code appears in the log (\`err.code\`), in JSON output and in messages between agents.
-A code is never renamed and never changes its meaning. New releases can add codes. *Retry* states whether the same call can
+A code keeps its name and its meaning; [Former codes](#former-codes) lists the exceptions. New releases can add codes. *Retry* states whether the same call can
 succeed later without any change by you. The message next to the code states the cause.
 
 Generated from \`src/base/error-codes.ts\` by \`npm run docs\`.
 
-${sections.join('\n')}`;
+${sections.join('\n')}
+${formerCodesSection()}`;
+}
+
+function formerCodesSection(): string {
+  const rows = FORMER_CODES.map((code) =>
+    'today' in code
+      ? `| \`${code.former}\` | ${ERROR_CODES[code.today].exitStatus} | \`${code.today}\` |`
+      : `| \`${code.former}\` | | none: ${code.why} |`,
+  );
+  return `## Former codes
+
+An error has only one code, so a program that tests for one of these must test for today's code.
+
+| former code | exit status | today's code |
+|---|---|---|
+${rows.join('\n')}
+`;
 }
 
 function configurationDocument(keys: readonly ConfigKey[]): string {
@@ -83,7 +106,25 @@ The configuration is one YAML file: \`/etc/etcd-lifeboat/config.yaml\`, or the f
 
 Generated from the schemas in \`src/host/config/\` by \`npm run docs\`.
 
-${parts.join('\n')}`;
+${parts.join('\n')}
+${formerKeysSection(keys)}`;
+}
+
+function formerKeysSection(keys: readonly ConfigKey[]): string {
+  const renamed = FORMER_SECTIONS.flatMap(({ former, today }) =>
+    keys
+      .filter(({ path }) => sectionOf(path) === today)
+      .map(({ path }) => `| \`${path.replace(today, former)}\` | \`${path}\` |`),
+  );
+  const ignored = IGNORED_KEYS.map(({ section, key, why }) => `| \`${section}.${key}\` | ignored: ${why} |`);
+  return `## Former keys
+
+These keys are accepted with a warning. A file that has a section under both names is invalid.
+
+| former key | today |
+|---|---|
+${[...renamed, ...ignored].join('\n')}
+`;
 }
 
 function metricsDocument(): string {
@@ -95,7 +136,7 @@ function metricsDocument(): string {
   return `# Metrics
 
 Each agent exports these metrics at \`/metrics\`. [monitoring.md](monitoring.md) explains scraping and alerts. Metric names are
-stable: a name never changes and never gets another meaning. New metrics can be added.
+stable: a name never disappears and never gets another meaning. New metrics can be added.
 
 Times are Unix timestamps. To get an age, subtract the metric from \`time()\`. Most counters start at 0 when the agent starts.
 Counters described as "over restarts" are read from the record that their description names.
@@ -105,6 +146,14 @@ Generated from \`src/agent/monitoring/metric-definitions.ts\` by \`npm run docs\
 | metric | type | unit | labels | meaning |
 |---|---|---|---|---|
 ${rows.join('\n')}
+
+## Former names
+
+The agent also exports these names, with the same labels and values. Use today's names in new alerts and dashboards.
+
+| former name | today's name |
+|---|---|
+${FORMER_METRICS.map(({ former, today }) => `| \`${former}\` | \`${today}\` |`).join('\n')}
 `;
 }
 

@@ -9,6 +9,8 @@ import {
   type ControlMethod,
   type ControlParams,
 } from '../../formats/control.ts';
+import { withTodaysFields } from '../../formats/former-fields.ts';
+import { FORMER_METHODS, FORMER_PARAMS } from '../../formats/former-names.ts';
 import type { ControlContext, ControlHandlers } from './control-handlers.ts';
 import { openResponseLines, type ResponseLines } from './response-lines.ts';
 
@@ -60,12 +62,13 @@ type Call = (context: ControlContext) => Promise<unknown>;
 
 async function prepareCall(request: IncomingMessage, handlers: ControlHandlers): Promise<Call> {
   const method = methodOf(request);
-  return bind(method, handlers, await readJsonBody(request));
+  return bind(method, handlers, withTodaysFields(await readJsonBody(request), FORMER_PARAMS[method]));
 }
 
 /** @throws {AgentError} `METHOD_UNKNOWN` */
 function methodOf(request: IncomingMessage): ControlMethod {
-  const method = /^\/v1\/([a-z.-]{1,64})$/.exec(request.url ?? '')?.[1] ?? '';
+  const named = /^\/v1\/([a-z.-]{1,64})$/.exec(request.url ?? '')?.[1] ?? '';
+  const method = FORMER_METHODS.find(({ former }) => former === named)?.today ?? named;
   if (request.method === 'POST' && isControlMethod(method)) return method;
   throw new AgentError(
     'METHOD_UNKNOWN',

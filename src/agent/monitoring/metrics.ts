@@ -1,4 +1,5 @@
 import { Counter, Gauge, Registry } from 'prom-client';
+import { FORMER_METRICS } from '../../formats/former-names.ts';
 import { METRICS, type MetricDefinition, type MetricName } from './metric-definitions.ts';
 
 type LabelOf<Name extends MetricName> = (typeof METRICS)[Name] extends { labels: readonly (infer Label)[] }
@@ -35,7 +36,10 @@ export async function renderMetrics(samples: readonly Sample[]): Promise<string>
   const registry = new Registry();
   for (const [name, definition] of Object.entries(METRICS)) {
     const own = samples.filter((one) => one.name === name);
-    if (own.length > 0) addFamily(registry, { name, ...definition }, own);
+    if (own.length === 0) continue;
+    addFamily(registry, { name, ...definition }, own);
+    for (const { former } of FORMER_METRICS.filter(({ today }) => today === name))
+      addFamily(registry, { ...definition, name: former, help: `A former name: use ${name}.` }, own);
   }
   return await registry.metrics();
 }

@@ -86,9 +86,17 @@ export class ConfigInForce implements ReadConfig {
 }
 
 async function readConfig(configFile: string): Promise<ReadConfig> {
-  const config = await loadConfig(configFile, { scheduleProblem: validateCron });
+  const warnings: string[] = [];
+  const config = await loadConfig(configFile, {
+    scheduleProblem: validateCron,
+    onFormerKey: (warning) => {
+      warnings.push(warning);
+    },
+  });
   const { logLevel: level, name } = config.agent;
-  return { config, log: createLogger({ level, name }) };
+  const log = createLogger({ level, name });
+  for (const warning of warnings) log.warn({ configFile }, warning);
+  return { config, log };
 }
 
 /** The changed sections, without `agent.logLevel`. */

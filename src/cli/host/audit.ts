@@ -10,7 +10,6 @@ import { readAudit, readAuditHead } from '../../host/audit/read-audit.ts';
 import { verifyAudit, type AuditVerdict } from '../../host/audit/verify-audit.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import { wholeId } from '../ids/whole-id.ts';
-import { readConfig } from '../read-config.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { givenTimeMs } from '../terminal/option-values.ts';
@@ -165,7 +164,7 @@ interface FoundAudit {
 async function findAudit(session: Session, named: readonly string[]): Promise<FoundAudit> {
   const { workingDirectory } = session.surroundings;
   if (named.length > 0) return { files: named.map((file) => resolve(workingDirectory, file)) };
-  const { stateDir } = (await readConfig(session.configFile)).agent;
+  const { stateDir } = (await session.readConfig()).agent;
   return { stateDir, files: await findAuditFiles(stateDir) };
 }
 

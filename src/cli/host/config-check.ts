@@ -1,7 +1,6 @@
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
 import { uncheckedSettings } from '../../host/config/command-checks.ts';
 import type { Config } from '../../host/config/config-schema.ts';
-import { loadConfig } from '../../host/config/load-config.ts';
 import { readEtcdFile } from '../../host/config/read-etcd-file.ts';
 import type { Session } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
@@ -9,7 +8,7 @@ import { formatFields, indent } from '../terminal/table.ts';
 /** Prints the settings in the configuration file. Throws the errors of `loadConfig`. */
 export async function checkConfig(session: Session): Promise<void> {
   const file = session.configFile;
-  const config = await loadConfig(file, { scheduleProblem: validateCron });
+  const config = await session.readConfig({ scheduleProblem: validateCron });
   const unseen = uncheckedSettings(config, await readEtcdFile(config.supervisor));
   session.print({ file, valid: true, config, ...(unseen === undefined ? {} : { notCompared: unseen }) }, () =>
     configText(file, config, unseen),

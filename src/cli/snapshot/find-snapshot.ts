@@ -11,7 +11,6 @@ import { parseManifest, type SnapshotManifest } from '../../formats/snapshot-man
 import { HistoryStore } from '../../health/history/history-store.ts';
 import { looksLikeSnapshotId } from '../ids/match-id.ts';
 import { requireEnoughCharacters, wholeId } from '../ids/whole-id.ts';
-import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
 
 /** A snapshot file that exists and is readable. Its content is not verified. */
@@ -59,7 +58,7 @@ export function requireId(which: string): void {
 
 async function stored(session: Session, which: string): Promise<FoundSnapshot> {
   requireId(which);
-  const { agent, snapshots } = await allowed(() => readConfig(session.configFile));
+  const { agent, snapshots } = await allowed(() => session.readConfig());
   const { directory } = snapshots;
   try {
     const order = async (): Promise<SnapshotOrder> => {

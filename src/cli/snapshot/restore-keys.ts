@@ -5,7 +5,6 @@ import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { RestoreKeysNote } from '../../formats/audit-record.ts';
 import type { Config } from '../../host/config/config-schema.ts';
-import { loadConfig } from '../../host/config/load-config.ts';
 import { comparabilityOf, type Comparability } from '../../recovery/keys/compare-history.ts';
 import { planRestoreKeys, type RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
 import { readCluster } from '../../recovery/keys/read-cluster.ts';
@@ -42,7 +41,7 @@ export interface RestoreKeysInput {
 export async function restoreKeys(session: Session, input: RestoreKeysInput): Promise<number> {
   const { signals, endNow, stdoutGone } = session.surroundings;
   requirePrompt(session, input.dryRun || input.yes, 'use --yes, or --dry-run to see the keys first');
-  const config = await loadConfig(session.configFile);
+  const config = await session.readConfig();
   using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
     endNow(1);
   });

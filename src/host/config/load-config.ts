@@ -4,6 +4,7 @@ import type { OwnIdentity } from '../identity/own-identity.ts';
 import { completeConfig, configSchema, type Config } from './config-schema.ts';
 import { crossProblems, type ValidSections } from './cross-checks.ts';
 import { explainIssue } from './explain-issue.ts';
+import { withTodaysKeys } from './former-keys.ts';
 import { readUsedIdentity, withIdentity } from './own-identity.ts';
 import type { Problem } from './problem.ts';
 import { readEtcdFile } from './read-etcd-file.ts';
@@ -19,6 +20,8 @@ export interface ConfigChecks {
   readonly etcdFile?: unknown;
   /** The own key of this host and the agents that it knows. Used if `mesh` has neither peers nor a way to authenticate them. */
   readonly identity?: OwnIdentity;
+  /** Receives `file:line:column warning` for each former key in a valid file. */
+  readonly onFormerKey?: (warning: string) => void;
 }
 
 /**
@@ -39,7 +42,7 @@ export async function loadConfig(path: string, checks: ConfigChecks = {}): Promi
 export function parseConfig(text: string, fileName: string, checks: ConfigChecks = {}): Config {
   const yaml = readYaml(text);
   if (yaml.syntaxProblems.length > 0) throw invalid(fileName, yaml.syntaxProblems);
-  const raw = withEmptySections(yaml.value);
+  const { raw, warnings, conflicts, asWritten } = withTodaysKeys(withEmptySections(yaml.value));
   const parsed = configSchema.safeParse(raw);
   const issues = parsed.error?.issues ?? [];
   const sections = validSections(raw);
@@ -47,9 +50,16 @@ export function parseConfig(text: string, fileName: string, checks: ConfigChecks
     ...issues.flatMap((issue) => explainIssue(issue, raw)),
     ...crossProblems(sections, checks),
     ...scheduleProblems(sections, checks),
-  ];
-  if (parsed.success && problems.length === 0)
+  ]
+    .map(asWritten)
+    .concat(conflicts);
+  if (parsed.success && problems.length === 0) {
+    for (const warning of warnings) {
+      const { line, col } = yaml.placeOf(warning);
+      checks.onFormerKey?.(`${fileName}:${line}:${col} ${warning.message}`);
+    }
     return withIdentity(completeConfig(parsed.data), checks.identity);
+  }
   throw invalid(
     fileName,
     problems.map((problem) => ({

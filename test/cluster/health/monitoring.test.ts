@@ -4,6 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { METRICS } from '../../../src/agent/monitoring/metric-definitions.ts';
+import { FORMER_METRICS } from '../../../src/formats/former-names.ts';
 import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
@@ -71,7 +72,9 @@ test('an agent exports every metric that is documented, in the form that Prometh
   const stuck = await scrape(host.monitoringUrl);
 
   const exported = new Set([...running.samples, ...stuck.samples].map(({ name }) => name));
-  expect([...exported].toSorted()).toEqual(Object.keys(METRICS).toSorted());
+  expect([...exported].toSorted()).toEqual(
+    [...Object.keys(METRICS), ...FORMER_METRICS.map(({ former }) => former)].toSorted(),
+  );
   expect(stuck.value('etcd_lifeboat_operation_phase', { phase: 'stuck' })).toBe(1);
   expect(running.value('etcd_lifeboat_peer_connected', { peer: 'h2' })).toBe(0);
   expect(running.text).not.toContain('NaN');

@@ -139,3 +139,17 @@ test('a reload waits for the end of a restore, which is not disturbed', async ()
       .toMatch(/-01-01T/);
   }
 });
+
+test('the agent warns of a former key at a reload and at its start, and applies it', async () => {
+  await using scene = await openHealthyScene({ hosts: 1 });
+  const { lab } = scene;
+  const host = lab.host(0);
+  const warning = /"level":"warn".*`drill` is a former name: use `testRestore`/g;
+
+  await configure(host, { drill: YEARLY });
+  expect(await reload(scene, host, 'agent is ready')).toMatch(warning);
+  expect((await lab.ask(host, 'status', {})).testRestores?.schedule?.next).toMatch(/-01-01T/);
+  await lab.stopAgent(host, 'SIGTERM');
+  await lab.startAgent(host);
+  expect((await lab.agentLog(host)).match(warning)).toHaveLength(2);
+});

@@ -6,9 +6,8 @@ import { expect, test } from 'vitest';
 import * as z from 'zod';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import type { ErrorCode } from '../../../src/base/error-codes.ts';
-import { agentStatus, type ControlParams } from '../../../src/formats/control.ts';
+import type { ControlParams } from '../../../src/formats/control.ts';
 import { operationView } from '../../../src/formats/operation-view.ts';
-import { restorePlan } from '../../../src/formats/restore-plan.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import {
@@ -42,7 +41,7 @@ test('prints the status as text or as one JSON document', async () => {
     stdout: expect.stringContaining('quorum    yes') as string,
   });
   expect(json).toMatchObject({ exitCode: 0, stderr: '' });
-  expect(agentStatus.parse(JSON.parse(json.stdout))).toEqual(sampleStatus());
+  expect(JSON.parse(json.stdout)).toMatchObject(sampleStatus());
 });
 
 test.each<[ErrorCode, number]>([
@@ -148,7 +147,9 @@ test('rejects an unexpected result from another release', async () => {
   const { exitCode, stderr } = await typed(['status', '--socket', agent.socketPath]);
 
   expect(exitCode).toBe(1);
-  expect(stderr).toContain('error PROTOCOL_MISMATCH: the result of status has an unexpected format: agent');
+  expect(stderr).toMatch(
+    /^error PROTOCOL_MISMATCH: .*Restart it.*the result of status has an unexpected format: agent/,
+  );
 });
 
 test('sends all options to the agent and prints the plan as valid JSON', async () => {
@@ -165,7 +166,7 @@ test('sends all options to the agent and prints the plan as valid JSON', async (
   ]);
 
   expect(exitCode).toBe(0);
-  expect(restorePlan.parse(JSON.parse(stdout))).toEqual(samplePlan());
+  expect(JSON.parse(stdout)).toEqual(samplePlan());
   expect(asked).toEqual([
     {
       source: { from: 'file', path: '/somewhere/backup.db' },

@@ -2,7 +2,6 @@ import { execa, execaSync } from 'execa';
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { snapshotList } from '../../../src/formats/snapshot-results.ts';
 import type { OperationView } from '../../../src/formats/operation-view.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import {
@@ -180,7 +179,7 @@ test('a long answer into a pipe arrives whole, and a reader that leaves early dr
     execa('bash', ['-c', '"$@" | head -c 9', 'bash', process.execPath, LIFEBOAT, ...args]),
   ]);
 
-  expect(snapshotList.parse(JSON.parse(whole.stdout)).snapshots).toHaveLength(3_000);
+  expect(JSON.parse(whole.stdout)).toHaveProperty('snapshots.length', 3_000);
   expect(head).toMatchObject({ stdout: '{"directo', stderr: '' });
 });
 

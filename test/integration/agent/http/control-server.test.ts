@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { openControlServer } from '../../../../src/agent/http/control-server.ts';
 import { AgentError } from '../../../../src/base/agent-error.ts';
-import { CONTROL_METHODS, type ControlLine } from '../../../../src/formats/control.ts';
+import { CONTROL_METHODS, type ControlLine, type ControlParams } from '../../../../src/formats/control.ts';
+import { typed } from '../../../support/command-line.ts';
 import { collectLog, startControlAgent, withDefects } from '../../../support/control-agent.ts';
 import { sampleStatus } from '../../../support/control-samples.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -60,6 +61,21 @@ test('returns the progress, then the result', async () => {
       { type: 'result', result: { removed: [], skipped: 'unchanged' } },
     ],
   });
+});
+
+test('accepts the former names of a method and of a parameter', async () => {
+  const asked: unknown[] = [];
+  const note = (params: unknown): Promise<never> => {
+    asked.push(params);
+    return Promise.reject(new AgentError('CANCELLED', 'noted'));
+  };
+  await using agent = await startControlAgent({ 'snapshot.test-restore': note, 'restore.plan': note });
+  await typed(['restore', 'plan', '--no-test-restore', '--socket', agent.socketPath]);
+  const { testRestore, ...request } = asked[0] as ControlParams<'restore.plan'>;
+  await ask(agent.socketPath, '/v1/restore.plan', JSON.stringify({ ...request, rehearse: testRestore }));
+  await ask(agent.socketPath, '/v1/drill.run', '{"id":"latest"}');
+
+  expect(asked.slice(1)).toEqual([{ ...request, testRestore: false }, { id: 'latest' }]);
 });
 
 test('returns errors with code, hint and details, and logs only internal errors', async () => {

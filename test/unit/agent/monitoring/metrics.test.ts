@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { METRICS, type MetricDefinition } from '../../../../src/agent/monitoring/metric-definitions.ts';
 import { renderMetrics, sample } from '../../../../src/agent/monitoring/metrics.ts';
+import { FORMER_METRICS } from '../../../../src/formats/former-names.ts';
 
 test('a page contains only the families with samples, and nothing from earlier pages', async () => {
   await renderMetrics([sample('etcd_lifeboat_hold', true)]);
@@ -20,6 +21,22 @@ test('a page contains only the families with samples, and nothing from earlier p
       '',
     ].join('\n'),
   );
+});
+
+test('a renamed metric is also exported under its former name, whose help names the current one', async () => {
+  const page = await renderMetrics([sample('etcd_lifeboat_test_restore_runs_total', 7, { outcome: 'done' })]);
+  expect(page).toContain('\netcd_lifeboat_test_restore_runs_total{outcome="done"} 7\n');
+  expect(page).toContain(
+    [
+      '# HELP etcd_lifeboat_drill_runs_total A former name: use etcd_lifeboat_test_restore_runs_total.',
+      '# TYPE etcd_lifeboat_drill_runs_total counter',
+      'etcd_lifeboat_drill_runs_total{outcome="done"} 7',
+    ].join('\n'),
+  );
+});
+
+test('every former name leads to a metric, and no metric has a former name of another', () => {
+  expect(FORMER_METRICS.filter(({ former, today }) => former in METRICS || !(today in METRICS))).toEqual([]);
 });
 
 test('concurrent pages do not share samples', async () => {
