@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
 import { stringify } from 'yaml';
+import { AgentError } from '../../src/base/agent-error.ts';
 import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
 import { commandLineOf } from '../../src/host/procfs/open-files.ts';
@@ -55,6 +56,8 @@ export interface LabOptions {
   readonly loopback?: string;
   /** Arguments in front of each agent's command line, for example `env` with variables. */
   readonly launcher?: (host: LabHost) => readonly string[];
+  /** The program of a host's agent and commands, for example of an earlier release. Default: `LIFEBOAT`. */
+  readonly program?: (host: LabHost) => string;
   /** The `node` that runs the agents and the commands. Default: that of this process. */
   readonly node?: string;
   /** More flags for every etcdctl. */
@@ -109,7 +112,9 @@ export class LabCluster implements AsyncDisposable {
       try {
         await this.ask(host, 'status', {});
         return;
-      } catch {
+      } catch (error) {
+        // An agent of an earlier release answers in another shape.
+        if (error instanceof AgentError && error.code === 'PROTOCOL_MISMATCH') return;
         if (agent.exitCode !== null) break;
         await sleep(50);
       }
@@ -132,8 +137,8 @@ export class LabCluster implements AsyncDisposable {
 
   /** Runs `lifeboat ARGS` against a host's agent, as an operator on that host would. */
   async cli(host: LabHost, ...args: string[]): Promise<CliResult> {
-    const { node = process.execPath } = this.#launch;
-    const words = [LIFEBOAT, '--socket', host.socket, ...args];
+    const { node = process.execPath, program } = this.#launch;
+    const words = [program?.(host) ?? LIFEBOAT, '--socket', host.socket, ...args];
     const result = await execa(node, words, { reject: false });
     return { exitCode: result.exitCode ?? -1, stdout: result.stdout, stderr: result.stderr };
   }
@@ -319,12 +324,24 @@ function ctlFlagsOf({ clientTls, ctlFlags = [] }: Pick<LabOptions, 'clientTls' |
   return ['--cacert', caFile, '--cert', certFile, '--key', keyFile, ...ctlFlags];
 }
 
-type AgentLaunch = Pick<LabOptions, 'env' | 'agentsOutlive' | 'clientTls' | 'ctlFlags' | 'launcher' | 'node'>;
+type AgentLaunch = Pick<
+  LabOptions,
+  'env' | 'agentsOutlive' | 'clientTls' | 'ctlFlags' | 'launcher' | 'node' | 'program'
+>;
 
-function spawnAgent(host: LabHost, { env = {}, agentsOutlive = false, launcher, node }: AgentLaunch) {
-  const agentWords = [node ?? process.execPath, LIFEBOAT, 'agent', '--config', host.configFile];
-  const [program = '', ...words] = [...(launcher?.(host) ?? []), ...agentWords];
-  const agent = execa(program, words, {
+function spawnAgent(
+  host: LabHost,
+  { env = {}, agentsOutlive = false, launcher, node, program }: AgentLaunch,
+) {
+  const agentWords = [
+    node ?? process.execPath,
+    program?.(host) ?? LIFEBOAT,
+    'agent',
+    '--config',
+    host.configFile,
+  ];
+  const [file = '', ...words] = [...(launcher?.(host) ?? []), ...agentWords];
+  const agent = execa(file, words, {
     env,
     reject: false,
     stdin: 'ignore',

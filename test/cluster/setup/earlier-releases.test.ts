@@ -1,0 +1,149 @@
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import { buildRelease, programIn } from '../../../tools/release/build-release.ts';
+import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
+import { untilLinked } from '../../../tools/release/use-cluster.ts';
+import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import {
+  contentsOf,
+  expectContentsEverywhere,
+  expectPhaseEverywhere,
+  openScene,
+  PATIENT,
+  plan,
+  planUndo,
+  putKeys,
+  refused,
+  run,
+  save,
+  threeOf,
+  type Scene,
+} from '../restore-scene.ts';
+
+const RELEASES = recordedReleases();
+const FIRST = RELEASES[0]?.commit ?? '';
+const PREVIOUS = RELEASES.at(-1)?.commit ?? '';
+const KEEP_ETCD = { supervisor: { onAgentStop: 'leave' } };
+
+const programs = new Map<string, string>();
+beforeAll(async () => {
+  for (const commit of [FIRST, PREVIOUS]) programs.set(commit, programIn(await buildRelease(commit)));
+}, 600_000);
+
+/** The hosts run an earlier release until `upgrade`. */
+function hostsWith(commit: string, upgradedFirst: readonly string[] = []) {
+  const upgraded = new Set(upgradedFirst);
+  return {
+    program: ({ name }: LabHost): string => (upgraded.has(name) ? LIFEBOAT : (programs.get(commit) ?? '')),
+    upgrade: async (scene: Scene, host: LabHost): Promise<void> => {
+      upgraded.add(host.name);
+      await restart(scene, host);
+      await untilLinked(scene.lab);
+    },
+  };
+}
+
+async function restart({ lab }: Scene, host: LabHost): Promise<void> {
+  await lab.stopAgent(host, 'SIGTERM');
+  await lab.startAgent(host);
+}
+
+test(`agents of ${PREVIOUS} and of this release restore together, with either as the coordinator`, async () => {
+  await using store = await temporaryDirectory(MOUNTED);
+  const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
+  const { program, upgrade } = hostsWith(PREVIOUS, ['h1']);
+  await using scene = await openScene({
+    hosts: 3,
+    program,
+    overrides: () => ({ ...KEEP_ETCD, snapshots: { offsite } }),
+  });
+  const { lab } = scene;
+  const [h1, h2, h3] = threeOf(scene);
+  await untilLinked(lab);
+  const { hosts } = await lab.json<ClusterStatus>(h1, 'status', '--all');
+  expect(new Set(hosts.map(({ release }) => release)).size).toBe(2);
+
+  // Each coordinator restores a snapshot of the other release.
+  let operation = '';
+  for (const [coordinator, holder] of [
+    [h1, h2],
+    [h2, h1],
+  ] as const) {
+    await putKeys(h1, 100, `${coordinator.name}-`);
+    const held = await contentsOf(scene, h1);
+    const { id } = await save(scene, holder);
+    await lab.json(holder, 'snapshot', 'push', id);
+    await lab.json(holder, 'snapshot', 'pin', id, '--offsite', '--reason', 'mixed');
+    const { copies } = await lab.ask(coordinator, 'snapshot.list-offsite', {});
+    expect(copies.find((copy) => copy.id === id)).toMatchObject({ pinReason: 'mixed' });
+    expect(copies.flatMap(({ signatureProblem }) => signatureProblem ?? [])).toEqual([]);
+    await lab.ctl(h1, 'put', 'after', 'the snapshot');
+    const made = await plan(scene, coordinator, '--discard-current', '--snapshot', id);
+    expect(await run(scene, coordinator, made)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
+    await expectPhaseEverywhere(scene, made, 'finished');
+    await expectContentsEverywhere(scene, held);
+    ({ operation } = made.decided);
+  }
+
+  for (const host of [h2, h3]) await upgrade(scene, host);
+  expect((await run(scene, h3, await planUndo(scene, h3, operation))).view.phase).toBe('finished');
+  expect(await lab.ctl(h1, 'get', 'after', '--print-value-only')).toBe('the snapshot');
+});
+
+test(`agents of ${PREVIOUS} and of this release copy each other's snapshots`, async () => {
+  const { program } = hostsWith(PREVIOUS, ['h1']);
+  await using scene = await openScene({
+    hosts: 2,
+    program,
+    overrides: () => ({ ...KEEP_ETCD, snapshots: { copies: 1 } }),
+  });
+  const { lab } = scene;
+  await untilLinked(lab);
+  for (const [holder, receiver] of [scene.hosts, scene.hosts.toReversed()]) {
+    if (holder === undefined || receiver === undefined) throw new Error('the lab has two hosts');
+    await lab.ctl(holder, 'put', 'taken by', holder.name);
+    const { id } = await save(scene, holder);
+    // An agent looks for missing copies soon after its start.
+    await restart(scene, receiver);
+    await expect
+      .poll(async () => (await lab.ask(receiver, 'snapshot.list', {})).snapshots, PATIENT)
+      .toContainEqual(expect.objectContaining({ id, receivedFrom: holder.name }));
+  }
+});
+
+test(`a plan names the hosts that still run ${FIRST}, and after their upgrade its restore can be undone`, async () => {
+  const { program, upgrade } = hostsWith(FIRST);
+  await using scene = await openScene({
+    ...{ hosts: 3, program, overrides: () => KEEP_ETCD },
+    configure: ({ snapshots: _, ...config }) => config,
+  });
+  const { lab } = scene;
+  const [h1, h2, h3] = threeOf(scene);
+  await untilLinked(lab);
+  await save(scene, h1);
+  await lab.ctl(h1, 'put', 'after', 'the snapshot');
+  const made = await plan(scene, h1, '--discard-current');
+  await lab.json(h1, 'restore', 'run', '--confirm', made.hash);
+  await upgrade(scene, h1);
+
+  for (const flags of [[], ['--without', 'h3']]) {
+    expect(await refused(scene, h1, 'restore', 'plan', '--discard-current', ...flags)).toMatchObject({
+      ...{ code: 'PEER_OUTDATED', exitCode: 3 },
+      message: expect.stringMatching(/upgrade etcd-lifeboat on h2; .*upgrade etcd-lifeboat on h3$/) as string,
+    });
+  }
+  const { proposals } = await lab.ask(h1, 'cluster.status', {});
+  expect(proposals).toMatchObject([
+    { hosts: ['h2', 'h3'], what: expect.stringMatching(/^upgrade/) as string },
+  ]);
+  const { message } = await refused(scene, h2, 'restore', 'plan', '--discard-current');
+  expect(message).toContain('upgrade etcd-lifeboat on h2');
+
+  for (const host of [h2, h3]) await upgrade(scene, host);
+  const undo = await planUndo(scene, h2, made.decided.operation);
+  expect((await run(scene, h2, undo)).view.phase).toBe('finished');
+  expect(await lab.ctl(h1, 'get', 'after', '--print-value-only')).toBe('the snapshot');
+});
