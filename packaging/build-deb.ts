@@ -6,7 +6,7 @@ import { writeEntries } from './package-entry.ts';
 import type { PayloadSources } from './payload.ts';
 
 export interface BuildFacts {
-  readonly release: string;
+  readonly version: string;
   /** The date of all files: the time of the commit, so that builds are reproducible. */
   readonly modifiedSeconds: number;
   /** Directory for temporary trees. The caller removes it. */
@@ -26,9 +26,9 @@ export async function buildDeb(
 ): Promise<string> {
   const tree = join(facts.scratch, `deb-${processor}`);
   const files = await debEntries(sources, facts);
-  const control = await controlEntries(sources, processor, facts.release, files);
+  const control = await controlEntries(sources, processor, facts.version, files);
   await writeEntries(tree, [...files, ...control], facts.modifiedSeconds);
-  const name = `etcd-lifeboat_${facts.release}_${DEBIAN_ARCHITECTURE[processor]}.deb`;
+  const name = `etcd-lifeboat_${facts.version}_${DEBIAN_ARCHITECTURE[processor]}.deb`;
   const target = join(facts.outputDirectory, name);
   const options = ['--root-owner-group', '-Zxz', '-z2'];
   await execa('dpkg-deb', [...options, '--build', tree, target], {

@@ -15,7 +15,7 @@ export async function buildTarball(
   processor: Processor,
   facts: BuildFacts,
 ): Promise<string> {
-  const name = `etcd-lifeboat-${facts.release}-linux-${processor}`;
+  const name = `etcd-lifeboat-${facts.version}-linux-${processor}`;
   const tree = join(facts.scratch, `tar-${processor}`);
   await writeEntries(join(tree, name), await tarballEntries(sources), facts.modifiedSeconds);
   const target = join(facts.outputDirectory, `${name}.tar.gz`);

@@ -13,15 +13,15 @@ const COMPLETION_PATHS: Record<Shell, string> = {
 };
 
 /** Returns the man page and the shell completions, made from the declared commands. */
-export function commandLineEntries(release: string, modifiedSeconds: number): PackageEntry[] {
+export function commandLineEntries(version: string, modifiedSeconds: number): PackageEntry[] {
   const nowhere = new Writable({
     write: (_chunk, _encoding, done) => {
       done();
     },
   });
   const terminal = { stdin: process.stdin, stdout: nowhere, stderr: nowhere };
-  const program = buildProgram({ release, terminal }, () => Promise.resolve());
-  const page = manPage(commandTree(program), { release, modifiedSeconds, exitStatus: EXIT_STATUS_HELP });
+  const program = buildProgram({ release: version, terminal }, () => Promise.resolve());
+  const page = manPage(commandTree(program), { version, modifiedSeconds, exitStatus: EXIT_STATUS_HELP });
   return [
     textEntry('share/man/man8/lifeboat.8.gz', page),
     ...SHELLS.map((shell) => textEntry(COMPLETION_PATHS[shell], completionScript(shell, program))),

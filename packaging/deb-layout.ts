@@ -15,7 +15,7 @@ import {
 const MAINTAINER = 'The etcd-lifeboat authors <etcd-lifeboat@example.org>';
 
 export interface ReleaseFacts {
-  readonly release: string;
+  readonly version: string;
   readonly modifiedSeconds: number;
 }
 
@@ -46,9 +46,9 @@ export async function debEntries(sources: PayloadSources, facts: ReleaseFacts): 
 }
 
 /** What policy wants to find; the changes themselves are told in one place. */
-function changelogText({ release, modifiedSeconds }: ReleaseFacts): string {
+function changelogText({ version, modifiedSeconds }: ReleaseFacts): string {
   const date = new Date(modifiedSeconds * 1000).toUTCString().replace('GMT', '+0000');
-  return `etcd-lifeboat (${release}) stable; urgency=medium
+  return `etcd-lifeboat (${version}) stable; urgency=medium
 
   * See CHANGELOG.md beside this file.
 
@@ -65,7 +65,7 @@ function debianPathOf(path: string): string {
 export async function controlEntries(
   sources: PayloadSources,
   processor: Processor,
-  release: string,
+  version: string,
   files: readonly PackageEntry[],
 ): Promise<PackageEntry[]> {
   const directory = join(sources.root, 'packaging/debian');
@@ -82,7 +82,7 @@ export async function controlEntries(
     ({ path, data }) => `${createHash('md5').update(data).digest('hex')}  ${path}\n`,
   );
   return [
-    textEntry('DEBIAN/control', await controlText(directory, { processor, release, sizeKiB })),
+    textEntry('DEBIAN/control', await controlText(directory, { processor, version, sizeKiB })),
     textEntry('DEBIAN/md5sums', md5sums.join('')),
     ...scripts,
   ];
@@ -97,14 +97,14 @@ async function contentOf(entry: PackageEntry): Promise<{ path: string; data: Buf
 
 interface ControlFacts {
   readonly processor: Processor;
-  readonly release: string;
+  readonly version: string;
   readonly sizeKiB: number;
 }
 
 async function controlText(directory: string, facts: ControlFacts): Promise<string> {
   const template = await readFile(join(directory, 'control'), 'utf8');
   return template
-    .replace('@VERSION@', facts.release)
+    .replace('@VERSION@', facts.version)
     .replace('@MAINTAINER@', MAINTAINER)
     .replace('@ARCHITECTURE@', DEBIAN_ARCHITECTURE[facts.processor])
     .replace('@INSTALLED_SIZE@', String(facts.sizeKiB));

@@ -3,7 +3,6 @@ import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { readRelease } from '../src/base/release.ts';
 import { formatBytes } from '../src/base/units.ts';
 import { buildDeb, type BuildFacts } from './build-deb.ts';
 import { buildTarball } from './build-tarball.ts';
@@ -13,6 +12,7 @@ import { fetchNodeRuntime } from './fetch-node-runtime.ts';
 import type { Processor } from './node-runtime-pins.ts';
 import { readOptions, USAGE, type PackageOptions } from './options.ts';
 import { sourceDateSeconds } from './source-date.ts';
+import { sourceRelease } from './source-release.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url)).replace(/\/$/, '');
 
@@ -25,10 +25,10 @@ try {
 }
 
 async function makePackages({ outputDirectory, processors }: PackageOptions): Promise<void> {
-  const release = readRelease();
+  const { version, release } = sourceRelease(ROOT);
   const scratch = await mkdtemp(join(tmpdir(), 'etcd-lifeboat-package-'));
   try {
-    const facts = { release, modifiedSeconds: await sourceDateSeconds(ROOT), scratch, outputDirectory };
+    const facts = { version, modifiedSeconds: await sourceDateSeconds(ROOT), scratch, outputDirectory };
     await mkdir(outputDirectory, { recursive: true });
     const bundle = await bundleAgent(ROOT, release);
     // In parallel, because xz takes most of the time and uses one thread.
@@ -41,7 +41,7 @@ async function makePackages({ outputDirectory, processors }: PackageOptions): Pr
 
 async function makeBoth(bundle: Bundle, processor: Processor, facts: BuildFacts): Promise<string[]> {
   const node = await fetchNodeRuntime(processor, facts.scratch);
-  const commandLine = commandLineEntries(facts.release, facts.modifiedSeconds);
+  const commandLine = commandLineEntries(facts.version, facts.modifiedSeconds);
   const sources = { root: ROOT, commandLine, bundle, node };
   return [await buildTarball(sources, processor, facts), await buildDeb(sources, processor, facts)];
 }

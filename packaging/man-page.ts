@@ -7,7 +7,7 @@ import {
 import type { Example } from '../src/cli/examples.ts';
 
 interface ManPageFacts {
-  readonly release: string;
+  readonly version: string;
   readonly modifiedSeconds: number;
   /** The list of exit statuses from the help. */
   readonly exitStatus: string;
@@ -20,7 +20,7 @@ export function manPage(tree: CommandWord, facts: ManPageFacts): string {
     ({ words, commands }) => words.length > 0 && commands.length === 0,
   );
   return [
-    `.TH LIFEBOAT 8 ${date} "etcd-lifeboat ${facts.release}" "System Administration"`,
+    `.TH LIFEBOAT 8 ${date} "etcd-lifeboat ${facts.version}" "System Administration"`,
     '.SH NAME',
     'lifeboat \\- back up etcd, and restore a whole cluster from one snapshot',
     '.SH SYNOPSIS',

@@ -1,10 +1,20 @@
 // Prepares a machine for the demo, the tests and the benchmarks: installs dependencies and etcd,
 // and builds. Plain JavaScript without dependencies, because it runs before they are installed.
 import { execFileSync } from 'node:child_process';
-import { accessSync, constants, existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { sourceRelease } from '../packaging/source-release.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const quiet = process.argv.includes('--quiet');
@@ -82,9 +92,15 @@ function downloadPackages(cache) {
   run('apt-get', ['download', 'etcd-server', 'etcd-client'], { cwd: cache });
 }
 
+/** A commit changes the release, and no source file. */
+function hasRelease(program) {
+  return readFileSync(program, 'latin1').includes(JSON.stringify(sourceRelease(root).release));
+}
+
 function build() {
   const sources = ['src', 'packaging', 'package.json', 'tsconfig.json'].map((name) => join(root, name));
-  if (isCurrent(join(root, 'dist', 'main.js'), sources)) return;
+  const program = join(root, 'dist', 'main.js');
+  if (isCurrent(program, sources) && hasRelease(program)) return;
   say('building (npm run build)');
   run('npm', ['run', '--silent', 'build']);
 }

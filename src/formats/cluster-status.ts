@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { agentName, isoTime, revision } from './identifiers.ts';
+import { agentName, isoTime, revision, versionText } from './identifiers.ts';
 import { operationView } from './operation-view.ts';
 import { proposal } from './restore-plan.ts';
 import { activity, timeline } from './timeline.ts';
@@ -44,6 +44,9 @@ export const hostFingerprint = z.object({
 });
 export type HostFingerprint = z.infer<typeof hostFingerprint>;
 
+/** The release of an agent, from its greeting. Missing if the agent is not connected. */
+const release = versionText.optional();
+
 /** Result of `cluster.status`, from the facts of all hosts. */
 export const clusterStatus = z.object({
   at: isoTime,
@@ -52,12 +55,12 @@ export const clusterStatus = z.object({
   quorum: z.enum(['yes', 'no', 'unknown']),
   /** One sentence about what would be lost with all disks. */
   offsite: z.string(),
-  hosts: z.array(hostSummary.omit({ activity: true })),
+  hosts: z.array(hostSummary.omit({ activity: true }).extend({ release })),
   /** The restore or undo that runs or is stuck, or else the newest one that ended within a day. */
   operation: operationView.optional(),
   timeline,
   /** Hosts whose agent does not respond. */
-  silent: z.array(z.object({ agent: agentName, message: z.string() })),
+  silent: z.array(z.object({ agent: agentName, message: z.string(), release })),
   /** What to do next, the least destructive action first. */
   proposals: z.array(proposal),
 });

@@ -1,6 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { VERSION } from '../package/package-files.ts';
 import { builtPackage } from './agent-on-host.ts';
 import { documentedCommands } from './documented-commands.ts';
 import type { HostScene } from './host-scene.ts';
@@ -22,7 +23,7 @@ export class Operator {
   /** Sets up the agents of all hosts: the first one, then the others with the commands that it printed. */
   async setUpAgents({ lab, hosts }: HostScene): Promise<void> {
     const [onFirst = [], onOthers = []] = await documentedCommands('install.md', 'Three hosts');
-    await copyFile(builtPackage(), join(lab.packages, 'etcd-lifeboat_0.1.0_amd64.deb'));
+    await copyFile(builtPackage(), join(lab.packages, `etcd-lifeboat_${VERSION}_amd64.deb`));
     const [first, ...others] = hosts;
     let output = '';
     for (const command of onFirst) output = await this.type(first, inPackages(command));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { deb, listing, PACKAGES, RELEASE, tarball, treeName } from './package-files.ts';
+import { deb, listing, PACKAGES, tarball, treeName, VERSION } from './package-files.ts';
 
 const hasLintian = (await execa('lintian', ['--version'], { reject: false })).exitCode === 0;
 
@@ -56,7 +56,7 @@ test('the .deb invents no configuration', async () => {
 test('the .deb says what it is and what it needs', async () => {
   const { stdout } = await execa('dpkg-deb', ['--field', deb('arm64')]);
   expect(stdout).toContain('Package: etcd-lifeboat\n');
-  expect(stdout).toContain(`Version: ${RELEASE}\n`);
+  expect(stdout).toContain(`Version: ${VERSION}\n`);
   expect(stdout).toContain('Architecture: arm64\n');
   expect(stdout).toContain('libc6 (>= 2.28)');
   expect(stdout).not.toMatch(/nodejs|@[A-Z]/);

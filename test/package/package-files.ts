@@ -1,16 +1,17 @@
 import { execa } from 'execa';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { readRelease } from '../../src/base/release.ts';
+import { sourceRelease } from '../../packaging/source-release.mjs';
 
-export const RELEASE = readRelease();
+export const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
+export const { version: VERSION, release: RELEASE } = sourceRelease(CHECKOUT);
 
 /** Where `npm run package` puts them. */
 export const PACKAGES = fileURLToPath(new URL('../../dist/package', import.meta.url));
 
 /** The name of the directory that the tarball holds, and of the tarball without its ending. */
 export function treeName(processor: 'x64' | 'arm64'): string {
-  return `etcd-lifeboat-${RELEASE}-linux-${processor}`;
+  return `etcd-lifeboat-${VERSION}-linux-${processor}`;
 }
 
 export function tarball(processor: 'x64' | 'arm64' = 'x64', directory = PACKAGES): string {
@@ -18,7 +19,7 @@ export function tarball(processor: 'x64' | 'arm64' = 'x64', directory = PACKAGES
 }
 
 export function deb(architecture: 'amd64' | 'arm64' = 'amd64', directory = PACKAGES): string {
-  return join(directory, `etcd-lifeboat_${RELEASE}_${architecture}.deb`);
+  return join(directory, `etcd-lifeboat_${VERSION}_${architecture}.deb`);
 }
 
 const listings = new Map<string, Promise<string[]>>();

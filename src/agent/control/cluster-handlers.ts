@@ -2,7 +2,7 @@ import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PeerHandlers, PeerResult } from '../../formats/peer-methods.ts';
 import { mostInformed, newestOperation, withOwnCommands } from '../../health/assessment/current-operation.ts';
-import { summarizeCluster, withOperation } from '../../health/assessment/summarize-cluster.ts';
+import { summarizeCluster, withOperation, withReleases } from '../../health/assessment/summarize-cluster.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { fingerprintHost, summarizeHost } from '../host-summary.ts';
@@ -37,7 +37,14 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
     readOperation(parts, signal),
   ]);
   const evidence = { hosts: facts, silent, openUrls, declaredDead: [] };
-  return withOperation(summarizeCluster(evidence, summaries, parts.clock.now()), operation);
+  const status = summarizeCluster(evidence, summaries, parts.clock.now());
+  return withOperation(withReleases(status, releasesOf(parts)), operation);
+}
+
+/** Every release names itself in its greeting, also one whose other messages this agent cannot read. */
+function releasesOf({ config, mesh, release }: AgentParts): Map<string, string | undefined> {
+  const ofPeers = mesh.links().map((link) => [link.peer, link.release] as const);
+  return new Map([...ofPeers, [config.agent.name, release]]);
 }
 
 /** Asks all hosts for the restore or undo that runs or is stuck, or else for the newest one of the last day. */

@@ -9,13 +9,15 @@ const UNKNOWN = '-';
 
 /** One card for each host. */
 export function hostsSection(status: ClusterStatus, nowMs: number): Element[] {
-  return describeHosts(status, nowMs).map(({ agent, member, revision, verified, booted, offsite, next }) => {
+  return describeHosts(status, nowMs).map((host) => {
+    const { agent, member, revision, verified, booted, offsite, release, next } = host;
     const level = hostLevel(status, agent);
     const facts = {
       Revision: revision,
       'Verified snapshot': verified,
       'Test restore': booted,
       'Off-site copy': offsite,
+      Release: release,
     };
     return element(
       'article',

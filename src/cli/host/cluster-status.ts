@@ -11,6 +11,7 @@ const COLUMNS = [
   { header: 'VERIFIED' },
   { header: 'BOOTED' },
   { header: 'OFF-SITE' },
+  { header: 'RELEASE' },
 ] as const;
 
 const COLOURS = { yes: 'green', no: 'red', unknown: 'yellow' } as const;
@@ -31,13 +32,13 @@ export function clusterStatusText(status: ClusterStatus, paint: Paint): string[]
 }
 
 function hostRow(
-  { agent, member, revision, verified, booted, offsite }: HostDescription,
+  { agent, member, revision, verified, booted, offsite, release }: HostDescription,
   paint: Paint,
 ): string[] {
   // Short cells, so that the table fits 80 columns.
   const ages = [verified, booted, offsite].map((age) => age.replace(/ ago$/, ''));
   const isGood = ['leader', 'follower', 'learner'].includes(member);
-  return [agent, isGood ? member : paint('red', member), revision, ...ages];
+  return [agent, isGood ? member : paint('red', member), revision, ...ages, release];
 }
 
 /** Formats one character for each of the last 24 hours. */

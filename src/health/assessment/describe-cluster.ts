@@ -1,6 +1,6 @@
 import { formatRoughAge } from '../../base/age.ts';
 import { formatCount } from '../../base/units.ts';
-import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
 
 /** One host in words, as `lifeboat status --all` and the web page show it. */
 export interface HostDescription {
@@ -11,6 +11,7 @@ export interface HostDescription {
   readonly verified: string;
   readonly booted: string;
   readonly offsite: string;
+  readonly release: string;
   /** The command to run for this host. */
   readonly next?: string;
 }
@@ -20,7 +21,7 @@ export function describeHosts({ hosts, silent, proposals }: ClusterStatus, nowMs
   const unreachable = { member: 'unreachable', revision: '-', verified: '-', booted: '-', offsite: '-' };
   return [
     ...hosts.map((host) => describeHost(host, nowMs)),
-    ...silent.map(({ agent }) => ({ agent, ...unreachable })),
+    ...silent.map(({ agent, release = '-' }) => ({ agent, ...unreachable, release })),
   ]
     .sort((a, b) => (a.agent < b.agent ? -1 : 1))
     .map((host) => {
@@ -31,10 +32,8 @@ export function describeHosts({ hosts, silent, proposals }: ClusterStatus, nowMs
     });
 }
 
-function describeHost(
-  { agent, member, revision, newestVerifiedAt, newestBootedAt, undated = [], offsiteDataAt }: HostSummary,
-  nowMs: number,
-): HostDescription {
+function describeHost(host: ClusterStatus['hosts'][number], nowMs: number): HostDescription {
+  const { agent, member, revision, newestVerifiedAt, newestBootedAt, undated = [], offsiteDataAt } = host;
   const age = (at: string | undefined, kind: (typeof undated)[number], none = 'never'): string => {
     if (at !== undefined) return formatRoughAge(at, nowMs);
     return undated.includes(kind) ? 'age unknown' : none;
@@ -46,5 +45,6 @@ function describeHost(
     verified: age(newestVerifiedAt, 'verified'),
     booted: age(newestBootedAt, 'booted'),
     offsite: age(offsiteDataAt, 'offsite', '-'),
+    release: host.release ?? '-',
   };
 }

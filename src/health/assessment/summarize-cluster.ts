@@ -31,6 +31,18 @@ export function summarizeCluster(
   };
 }
 
+/** Adds the release of each agent that has one in `releases`. */
+export function withReleases(
+  status: ClusterStatus,
+  releases: ReadonlyMap<string, string | undefined>,
+): ClusterStatus {
+  const withRelease = <Host extends { readonly agent: string }>(host: Host): Host => {
+    const release = releases.get(host.agent);
+    return release === undefined ? host : { ...host, release };
+  };
+  return { ...status, hosts: status.hosts.map(withRelease), silent: status.silent.map(withRelease) };
+}
+
 /** Adds an operation. Until it is over, the headline and the next command are about it. */
 export function withOperation(status: ClusterStatus, view: OperationView | undefined): ClusterStatus {
   if (view === undefined) return status;

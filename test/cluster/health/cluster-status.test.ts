@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
 import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import { RELEASE } from '../../package/package-files.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { readPageEvent } from './page-events.ts';
 import {
@@ -30,6 +31,7 @@ async function expectStatus(scene: Scene, host: LabHost, headline: string): Prom
   expect(exitCode).toBe(0);
   const [table = ''] = stdout.split('\n\n').slice(1);
   for (const line of table.split('\n')) expect(line.length).toBeLessThan(81);
+  expect(table).toContain(RELEASE);
   return await readPageEvent(host);
 }
 
