@@ -22,6 +22,28 @@ export const LAYERS = {
   cli: [],
 };
 
+// The libraries in the program. They are devDependencies, because the bundle contains them: users download none.
+const LIBRARIES = [
+  '@aws-sdk/client-s3',
+  '@aws-sdk/credential-provider-ini',
+  '@bufbuild/protobuf',
+  '@clack/prompts',
+  '@grpc/grpc-js',
+  '@peculiar/x509',
+  'age-encryption',
+  'commander',
+  'execa',
+  'hash-wasm',
+  'minizlib',
+  'node-cron',
+  'pino',
+  'prom-client',
+  'reflect-metadata',
+  'ws',
+  'yaml',
+  'zod',
+];
+
 const only = (folder, inside, allowed) => ({
   name: `layer-${folder}`,
   comment: `${folder}/ may import only: ${allowed.join(', ')}.`,
@@ -234,11 +256,15 @@ export default {
       to: { couldNotResolve: true },
     },
     {
-      name: 'no-dev-dependency-at-run-time',
-      comment: 'Users install without devDependencies.',
+      name: 'no-tool-in-the-program',
+      comment: 'The program contains all that it imports. Add a new library to LIBRARIES.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'], dependencyTypesNot: ['type-only'] },
+      to: {
+        dependencyTypes: ['npm', 'npm-dev', 'npm-no-pkg', 'npm-unknown'],
+        dependencyTypesNot: ['type-only'],
+        pathNot: `(^|/)node_modules/(${LIBRARIES.join('|')})/`,
+      },
     },
     {
       name: 'src-knows-no-test',

@@ -1,5 +1,6 @@
 // Prepares a machine for the demo, the tests and the benchmarks: installs dependencies and etcd,
 // and builds. Plain JavaScript without dependencies, because it runs before they are installed.
+// With `--for-npm`, it is npm's script `prepare`, which builds the program for a package.
 import { execFileSync } from 'node:child_process';
 import {
   accessSync,
@@ -45,11 +46,15 @@ function newestIn(path) {
   return readdirSync(path).reduce((newest, name) => Math.max(newest, newestIn(join(path, name))), 0);
 }
 
+const installed = join(root, 'node_modules', '.package-lock.json');
+
+/** npm passes its options to scripts, for example those of `npm install --global` and `npm pack --dry-run`. */
+const INTO_CHECKOUT = ['--global=false', '--location=project', '--include=dev', '--dry-run=false'];
+
 function installDependencies() {
-  const installed = join(root, 'node_modules', '.package-lock.json');
   if (isCurrent(installed, [join(root, 'package-lock.json')])) return;
   say('installing dependencies (npm ci)');
-  run('npm', ['ci', '--no-audit', '--no-fund']);
+  run('npm', ['ci', '--no-audit', '--no-fund', ...INTO_CHECKOUT]);
 }
 
 function isExecutable(path) {
@@ -102,13 +107,31 @@ function build() {
   const program = join(root, 'dist', 'main.js');
   if (isCurrent(program, sources) && hasRelease(program)) return;
   say('building (npm run build)');
-  run('npm', ['run', '--silent', 'build']);
+  run('npm', ['run', '--silent', ...INTO_CHECKOUT, 'build']);
 }
 
-try {
+/**
+ * npm runs `prepare` for `npm pack`, for an installation from git, and after `npm ci` and `npm install` in a checkout.
+ * The first two can find no dependencies. No other script runs for git, so `prepack` is no alternative.
+ */
+function prepareForNpm() {
+  const command = process.env.npm_command;
+  // It needs no program, and `installDependencies` calls it.
+  if (command === 'ci') return;
+  // `npm install` in a checkout has just installed them, and writes package-lock.json last.
+  if (command === 'pack' || !existsSync(installed)) installDependencies();
+  build();
+}
+
+function prepareForTests() {
   installDependencies();
   provideEtcd();
   build();
+}
+
+try {
+  if (process.argv.includes('--for-npm')) prepareForNpm();
+  else prepareForTests();
 } catch (error) {
   console.error(error.message);
   process.exitCode = 1;

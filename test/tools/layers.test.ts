@@ -119,7 +119,7 @@ const BREACHES: readonly [breach: string, file: string, rule: string][] = [
   ['a barrel', 'src/etcd/bbolt/barrel.ts', 'no-barrels'],
   ['a file that nobody needs', 'src/etcd/bbolt/alone.ts', 'no-orphans'],
   ['an import of nothing', 'src/etcd/bbolt/missing.ts', 'nothing-missing'],
-  ['a tool that users do not have', 'src/etcd/bbolt/tool.ts', 'no-dev-dependency-at-run-time'],
+  ['a tool in the program', 'src/etcd/bbolt/tool.ts', 'no-tool-in-the-program'],
   ['a product that imports its tests', 'src/etcd/bbolt/test.ts', 'src-knows-no-test'],
 ];
 
