@@ -1,15 +1,12 @@
-import { join } from 'node:path';
-import { asAgentError } from '../../base/agent-error.ts';
-import { namesIn, pathExists } from '../../base/files/directories.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
 import { checkInstall, carryOutInstall, type AgentOutcome } from '../../host/install/install.ts';
 import { planInstall, type InstallPlan } from '../../host/install/plan-install.ts';
 import { readDistribution } from '../../host/install/read-distribution.ts';
 import { carryOutUninstall, checkUninstall } from '../../host/install/uninstall.ts';
-import { callAgent } from '../control-client.ts';
 import type { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
+import { activeRestore } from './active-restore.ts';
 
 export interface HowOptions {
   readonly yes?: boolean;
@@ -169,38 +166,4 @@ const KEPT_TEXT = [
 
 function uninstalledText({ release, files }: InstalledRecord): string[] {
   return [`Removed etcd-lifeboat ${release}: ${files.length} files.`, ...KEPT_TEXT];
-}
-
-const RUN = '/run';
-const ENDED = ['finished', 'aborted', 'rolled-back', 'stuck'];
-
-/**
- * Returns an unfinished restore of any agent that the packaged units run on this host, as `OPERATION (PHASE)`.
- * Ignores unreachable agents: their unfinished restores are found by the hold file.
- */
-async function activeRestore(signal: AbortSignal, runDirectory = RUN): Promise<string | undefined> {
-  for (const socketPath of await controlSockets(runDirectory)) {
-    const restore = await activeRestoreOf(socketPath, signal);
-    if (restore !== undefined) return restore;
-  }
-  return undefined;
-}
-
-async function activeRestoreOf(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
-  try {
-    const { operations } = await callAgent({ socketPath, method: 'restore.status', params: {}, signal });
-    const active = operations.find(({ phase }) => !ENDED.includes(phase));
-    return active === undefined ? undefined : `${active.operation} (${active.phase})`;
-  } catch (error) {
-    if (asAgentError(error).code === 'AGENT_UNREACHABLE') return undefined;
-    throw error;
-  }
-}
-
-async function controlSockets(runDirectory: string): Promise<string[]> {
-  const sockets = (await namesIn(runDirectory))
-    .filter((name) => /^etcd-lifeboat(-.+)?$/.test(name))
-    .map((name) => join(runDirectory, name, 'control.sock'));
-  const present = await Promise.all(sockets.map(pathExists));
-  return sockets.filter((_, index) => present[index] === true);
 }

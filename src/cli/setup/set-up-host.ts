@@ -6,8 +6,15 @@ import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.
 import { carryOutSetup, type SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import { compareFile } from '../../host/install/compare-file.ts';
 import type { InstallFile } from '../../host/install/install-layout.ts';
-import { planSetup, setupChangesAnything, type SetupPlan } from '../../host/install/plan-setup.ts';
+import { checkInstall } from '../../host/install/install.ts';
+import {
+  planSetup,
+  setupChangesAnything,
+  setupInstalls,
+  type SetupPlan,
+} from '../../host/install/plan-setup.ts';
 import { writeInstallFile } from '../../host/install/write-install-file.ts';
+import { activeRestore } from '../host/active-restore.ts';
 import { readConfig } from '../read-config.ts';
 import { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
@@ -15,7 +22,7 @@ import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-co
 import { takeFirstSnapshot } from './first-snapshot.ts';
 import { hostsWithoutAgent, inviteAll } from './invite.ts';
 import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
-import { planText, resultText, type SetupResult } from './setup-text.ts';
+import { otherUnitText, planText, resultText, type SetupResult } from './setup-text.ts';
 
 export interface SetupOptions extends ConfigOptions {
   readonly yes?: boolean;
@@ -28,7 +35,7 @@ export interface SetupOptions extends ConfigOptions {
  *
  * @param invitation - Joins the agents that sent it.
  * @returns The exit status: 1 if the agent runs and the snapshot failed.
- * @throws {AgentError} `SETUP_REFUSED`, `USAGE`, as `chooseConfig` and `planSetup`: nothing was changed. As `carryOutSetup`
+ * @throws {AgentError} `SETUP_REFUSED`, `USAGE`, as `chooseConfig`, `planSetup` and `checkInstall`: nothing was changed. As `carryOutSetup`
  *   and `prepareIdentity`: another run continues.
  */
 export async function setUpHost(
@@ -44,12 +51,17 @@ export async function setUpHost(
     session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => planText(plan, chosen));
     return 0;
   }
+  const { userId, release } = session.surroundings;
+  if (setupInstalls(plan)) await checkInstall({ userId, signal, activeRestore: () => activeRestore(signal) });
   if (setupChangesAnything(plan)) await showAndAsk(session, plan, chosen, options);
   const identity = { config: chosen.config, configFile: chosen.path, account: plan.account, invitation };
-  const agent = await carryOutSetup(plan, () => prepareIdentity(identity, signal), signal);
+  const agent = await carryOutSetup(plan, release, () => prepareIdentity(identity, signal), signal);
   const isFirst = invitation === undefined;
   const result = await finish(sessionFor(session, chosen.path), { chosen, agent, isFirst }, signal);
-  session.print({ dryRun: false, ...summaryOf(plan, chosen), ...result }, () => resultText(result));
+  session.print({ dryRun: false, ...summaryOf(plan, chosen), ...result }, () => [
+    ...(setupChangesAnything(plan) ? [] : otherUnitText(plan)),
+    ...resultText(result),
+  ]);
   if (result.snapshot.state !== 'failed') return 0;
   session.noteError(result.snapshot.error);
   return 1;
@@ -134,10 +146,14 @@ function summaryOf(plan: SetupPlan, { path, remarks }: ChosenConfig) {
     configFile: path,
     unit: plan.agentUnit,
     user: plan.account.user,
-    files: plan.files.map(({ path: file, change }) => ({ path: file, change })),
+    files: [...(plan.installation?.files ?? []), ...plan.files].map(({ path: file, change }) => ({
+      path: file,
+      change,
+    })),
+    removes: plan.installation?.stale ?? [],
     newDirectories: plan.missingDirectories,
     newlyReadable: plan.unreadable,
-    remarks,
+    remarks: [...remarks, ...otherUnitText(plan)],
   };
 }
 

@@ -2,6 +2,7 @@ import { formatBytes, formatCount } from '../../base/units.ts';
 import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import type { FileChange } from '../../host/install/compare-file.ts';
 import type { InstallFile } from '../../host/install/install-layout.ts';
+import type { InstallPlan } from '../../host/install/plan-install.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { indent } from '../terminal/table.ts';
@@ -30,11 +31,35 @@ export function planText(plan: SetupPlan, { config, path, remarks }: ChosenConfi
     `etcd: ${description}, member ${memberName}, data in ${dataDir}, user ${account.user}`,
     ...(files.some((file) => file.path === path) ? [] : [`configuration: ${path} (exists)`]),
     '',
+    ...(plan.installation === undefined ? [] : installationText(plan.installation)),
     ...files.flatMap(fileText),
     ...missingDirectories.map((directory) => `new directory ${directory}, for the user ${account.user}`),
     ...unreadable.map((file) => `${file}: the user ${account.user} may read it`),
     `${agentUnit}: enabled and started. It then takes and verifies a snapshot.`,
+    ...otherUnitText(plan),
     ...(remarks.length === 0 ? [] : ['', 'Please check:', ...indent(remarks)]),
+  ];
+}
+
+/** Without this line, the operator would think that npm has upgraded the agent. */
+export function otherUnitText({ otherUnit }: SetupPlan): string[] {
+  if (otherUnit === undefined) return [];
+  return [`${otherUnit} exists and stays. The agent runs the program that it names, not a copy of this one.`];
+}
+
+/** Copies are listed without their content, and documents are only counted. */
+function installationText({ input, files, stale }: InstallPlan): string[] {
+  const copied = files.filter(({ content, change }) => 'source' in content && change !== 'same');
+  const named = copied.filter(({ path }) => !path.includes('/share/doc/'));
+  const documents = copied.length - named.length;
+  const lines = [
+    ...named.map(({ path, content }) => `${path}, from ${'source' in content ? content.source : ''}`),
+    ...(documents === 0 ? [] : [`${input.prefix}/share/doc/etcd-lifeboat (${documents} files)`]),
+  ];
+  return [
+    ...(lines.length === 0 ? [] : ['copies for the agent:', ...indent(lines), '']),
+    ...stale.map((path) => `removed file ${path}`),
+    ...files.filter(({ content }) => 'text' in content).flatMap(fileText),
   ];
 }
 

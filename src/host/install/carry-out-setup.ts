@@ -1,12 +1,12 @@
 import { constants } from 'node:fs';
 import { chmod, chown, open, stat } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
 import { runCommand } from '../../base/run-command.ts';
 import type { AgentAccount } from './agent-account.ts';
-import { setupChangesAnything, type SetupPlan } from './plan-setup.ts';
+import { makeConfigDirectory, writeInstallation } from './install.ts';
+import { setupChangesAnything, setupInstalls, type SetupPlan } from './plan-setup.ts';
 import { runningAgents, systemctl } from './service-manager.ts';
 import { makeDirectory, writeInstallFile } from './write-install-file.ts';
 
@@ -23,26 +23,35 @@ export type SetupOutcome = 'started' | 'restarted' | 'kept';
 /**
  * Writes the files and starts the agent. After a failure, what was written remains, and another run continues.
  *
+ * @param release - Of the running program, for the record of an installation.
  * @param beforeStart - Runs when all files are there. Returns whether it changed anything for the agent.
  * @throws {AgentError} `AGENT_NOT_STARTED` with the reason from the journal; the file system's error; what `beforeStart`
  *   throws.
  */
 export async function carryOutSetup(
   plan: SetupPlan,
+  release: string,
   beforeStart: () => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<SetupOutcome> {
   const wasInterrupted = await pathExists(UNFINISHED);
   await writeTextDurably(UNFINISHED, '');
-  await makeDirectory(CONFIG_DIRECTORY);
-  for (const path of plan.missingDirectories) await makeDirectoryOf(path, plan.account);
-  for (const file of plan.files) if (file.change !== 'same') await writeInstallFile(file, signal);
-  for (const path of plan.unreadable) await letRead(path, plan.account);
+  await writeFiles(plan, release, signal);
   const isPrepared = await beforeStart();
   const isChange = setupChangesAnything(plan) || wasInterrupted || isPrepared;
   const outcome = await startAgent(plan.agentUnit, isChange, signal);
+  const hasNewProgram = setupInstalls(plan) || (wasInterrupted && plan.installation !== undefined);
+  if (hasNewProgram) await restartOtherAgents(plan.agentUnit, signal);
   await removeDurably(UNFINISHED);
   return outcome;
+}
+
+async function writeFiles(plan: SetupPlan, release: string, signal: AbortSignal): Promise<void> {
+  if (plan.installation !== undefined) await writeInstallation(plan.installation, release, signal);
+  await makeConfigDirectory(plan.account.user, signal);
+  for (const path of plan.missingDirectories) await makeDirectoryOf(path, plan.account);
+  for (const file of plan.files) if (file.change !== 'same') await writeInstallFile(file, signal);
+  for (const path of plan.unreadable) await letRead(path, plan.account);
 }
 
 /** Creates a private directory of the user, as etcd does. Its parent can belong to this user, so no link is followed. */
@@ -73,6 +82,12 @@ async function startAgent(unit: string, isChange: boolean, signal: AbortSignal):
     throw new AgentError('AGENT_NOT_STARTED', message, { cause });
   }
   return isRunning ? 'restarted' : 'started';
+}
+
+/** All agents of a host run the same program. */
+async function restartOtherAgents(unit: string, signal: AbortSignal): Promise<void> {
+  for (const other of await runningAgents(signal))
+    if (other !== unit) await systemctl(['restart', other], signal);
 }
 
 /** Returns the last error that the agent logged. */

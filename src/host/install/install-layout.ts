@@ -11,10 +11,13 @@ export interface InstallFile {
   readonly content: { readonly text: string } | { readonly source: string };
 }
 
-/** The files of an unpacked distribution. Paths are relative to its root. */
+/** The files of an unpacked tarball or an npm package. */
 export interface Distribution {
   readonly root: string;
-  readonly files: readonly { readonly path: string; readonly mode: number }[];
+  /** `path` is relative to the prefix. The file comes from `source`, or else from the same path below `root`. */
+  readonly files: readonly { readonly path: string; readonly mode: number; readonly source?: string }[];
+  /** The Node of the system that runs the program, if the files contain none. */
+  readonly systemNode?: string;
   /** The texts of `lib/etcd-lifeboat/systemd/`, by file name. */
   readonly systemd: ReadonlyMap<string, string>;
 }
@@ -29,13 +32,13 @@ export function recordPath(prefix: string): string {
  * because the agent depends on it.
  */
 export function installLayout(distribution: Distribution, input: InstallInput): InstallFile[] {
-  const { root, files } = distribution;
+  const { root, files, systemNode } = distribution;
   const copied = files
     .filter(({ path }) => path !== 'bin/lifeboat')
-    .map(({ path, mode }) => ({
+    .map(({ path, mode, source = `${root}/${path}` }) => ({
       path: `${input.prefix}/${path}`,
       mode,
-      content: { source: `${root}/${path}` },
+      content: { source },
     }));
   const systemd = [...distribution.systemd].map(([name, text]) => systemFile(name, text, input));
   const isUnit = ({ path }: InstallFile): boolean => path.endsWith('.service');
@@ -44,7 +47,7 @@ export function installLayout(distribution: Distribution, input: InstallInput): 
     {
       path: `${input.prefix}/bin/lifeboat`,
       mode: 0o755,
-      content: { text: wrapperText(`${input.prefix}/lib/etcd-lifeboat`) },
+      content: { text: wrapperText(`${input.prefix}/lib/etcd-lifeboat`, systemNode) },
     },
     ...systemd.filter((file) => !isUnit(file)),
     ...systemd.filter(isUnit),
@@ -70,12 +73,17 @@ function systemFile(name: string, text: string, input: InstallInput): InstallFil
 const NODE_FLAGS = ['--max-semi-space-size=2'];
 
 /**
- * Returns the `lifeboat` shell script of an installed package. The script runs the bundled Node.
+ * Returns the `lifeboat` shell script of an installed package.
  *
  * @param libraryDirectory - The absolute path of the directory with `node` and `lifeboat.mjs`.
+ * @param systemNode - Runs instead of the Node in this directory.
  */
-export function wrapperText(libraryDirectory: string): string {
-  return scriptText([`library='${libraryDirectory.replaceAll("'", `'\\''`)}'`]);
+export function wrapperText(libraryDirectory: string, systemNode?: string): string {
+  return scriptText([`library=${quoted(libraryDirectory)}`], systemNode);
+}
+
+function quoted(word: string): string {
+  return `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 /** Returns the script for the tarball. It works in any directory and through a symbolic link. */
@@ -86,12 +94,12 @@ export function relativeWrapperText(): string {
   ]);
 }
 
-function scriptText(findLibrary: readonly string[]): string {
+function scriptText(findLibrary: readonly string[], systemNode?: string): string {
   return `#!/bin/sh
-# Runs etcd-lifeboat with its bundled Node.
+# Runs etcd-lifeboat with ${systemNode === undefined ? 'its bundled Node' : 'the Node of the system'}.
 ${findLibrary.join('\n')}
 # NODE_OPTIONS is meant for other Node programs on this host.
 unset NODE_OPTIONS
-exec "$library/node" ${NODE_FLAGS.join(' ')} "$library/lifeboat.mjs" "$@"
+exec ${systemNode === undefined ? '"$library/node"' : quoted(systemNode)} ${NODE_FLAGS.join(' ')} "$library/lifeboat.mjs" "$@"
 `;
 }

@@ -53,10 +53,18 @@ export async function carryOutInstall(
   release: string,
   signal: AbortSignal,
 ): Promise<AgentOutcome> {
-  const { input, files, stale } = plan;
-  const isChange = changesAnything(plan);
-  if (plan.createsUser) await createSystemUser(input.user, signal);
-  await makeConfigDirectory(input.user, signal);
+  if (plan.createsUser) await createSystemUser(plan.input.user, signal);
+  await makeConfigDirectory(plan.input.user, signal);
+  await writeInstallation(plan, release, signal);
+  return plan.hasSystemd ? await startAgent(changesAnything(plan), signal) : 'no-systemd';
+}
+
+/** Writes the files of the plan and their record, and removes those of an earlier release. Fails as `carryOutInstall`. */
+export async function writeInstallation(
+  { input, files, stale }: InstallPlan,
+  release: string,
+  signal: AbortSignal,
+): Promise<void> {
   const record = {
     version: 1,
     release,
@@ -72,7 +80,6 @@ export async function carryOutInstall(
   }
   for (const path of stale) await removeDurably(path);
   await writeRecord(record, signal);
-  return plan.hasSystemd ? await startAgent(isChange, signal) : 'no-systemd';
 }
 
 async function writeRecord(record: InstalledRecord, signal: AbortSignal): Promise<void> {
@@ -84,7 +91,7 @@ async function writeRecord(record: InstalledRecord, signal: AbortSignal): Promis
 }
 
 /** Creates the directory, writable only for root and readable for the agent, because it can contain keys. Keeps an existing one. */
-async function makeConfigDirectory(user: string, signal: AbortSignal): Promise<void> {
+export async function makeConfigDirectory(user: string, signal: AbortSignal): Promise<void> {
   if (await pathExists(CONFIG_DIRECTORY)) return;
   const { stdout } = await runCheckedCommand('id', ['--group', user], { signal, timeoutMs: 60_000 });
   await mkdir(CONFIG_DIRECTORY, { mode: 0o700 });

@@ -1,4 +1,3 @@
-import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
@@ -8,10 +7,12 @@ import type { Config } from '../config/config-schema.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
 import { accountOfEtcd, canRead, type AgentAccount } from './agent-account.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
-import { hostFiles, isBelow, writableRoots, type UnitTemplates } from './host-files.ts';
+import { hostFiles, isBelow, writableRoots } from './host-files.ts';
 import type { InstallFile } from './install-layout.ts';
-
-/** The directory of the configuration. Only root can write there. */
+import { npmPackageOf } from './npm-package.ts';
+import { changesAnything } from './plan-install.ts';
+import { planNpmInstall, type NpmInstall } from './plan-npm-install.ts';
+import { readTemplates } from './read-distribution.ts';
 
 export interface SetupInput {
   readonly config: Config;
@@ -23,7 +24,7 @@ export interface SetupInput {
 }
 
 /** What the agent needs on this host, compared with what is there. */
-export interface SetupPlan {
+export interface SetupPlan extends NpmInstall {
   readonly account: AgentAccount;
   readonly agentUnit: string;
   readonly files: readonly (InstallFile & { readonly change: FileChange })[];
@@ -37,7 +38,7 @@ export interface SetupPlan {
  * Plans the files for the agent of this host. Changes nothing.
  *
  * @throws {AgentError} `SETUP_REFUSED` if a file is missing, or if the agent could not read a file outside of
- *   /etc/etcd-lifeboat; as `accountOfEtcd`.
+ *   /etc/etcd-lifeboat; as `accountOfEtcd` and `planNpmInstall`.
  */
 export async function planSetup(input: SetupInput, signal: AbortSignal): Promise<SetupPlan> {
   const { config, configFile, newText, programFile } = input;
@@ -48,7 +49,7 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const needs = { etcdUnit, agentUnit, user: account.user, directories };
   const wanted = [
     ...(newText === undefined ? [] : [configFileFor(configFile, newText, account)]),
-    ...hostFiles(needs, await readTemplates(programFile)),
+    ...hostFiles(needs, await readTemplates(templatesOf(programFile))),
   ];
   const files: (InstallFile & { change: FileChange })[] = [];
   for (const file of wanted) files.push({ ...file, change: await compareFile(file, signal) });
@@ -58,15 +59,25 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   await requireFiles(read);
   return {
     ...{ account, agentUnit, files, missingDirectories },
+    ...(await planNpmInstall(programFile, signal)),
     unreadable: await findUnreadable(read, account, signal),
   };
 }
 
 /** Reports whether the plan contains any change. */
-export function setupChangesAnything({ files, missingDirectories, unreadable }: SetupPlan): boolean {
+export function setupChangesAnything(plan: SetupPlan): boolean {
+  const { files, missingDirectories, unreadable } = plan;
   return (
-    files.some(({ change }) => change !== 'same') || missingDirectories.length > 0 || unreadable.length > 0
+    setupInstalls(plan) ||
+    files.some(({ change }) => change !== 'same') ||
+    missingDirectories.length > 0 ||
+    unreadable.length > 0
   );
+}
+
+/** Reports whether the plan installs or upgrades the program. */
+export function setupInstalls({ installation }: SetupPlan): boolean {
+  return installation !== undefined && changesAnything(installation);
 }
 
 /** The agent reads it, and only root can write it. It contains no secrets, but names of hosts and files. */
@@ -136,11 +147,7 @@ function withParents(path: string): string[] {
   return path === CONFIG_DIRECTORY ? [] : [...withParents(dirname(path)), path];
 }
 
-/** The packages have the templates beside the program, a checkout has them beside `dist/`. */
-async function readTemplates(programFile: string): Promise<UnitTemplates> {
-  const beside = join(dirname(programFile), 'systemd');
-  const directory = (await pathExists(beside)) ? beside : join(dirname(dirname(programFile)), 'systemd');
-  const names = await readdir(directory);
-  const texts = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
-  return new Map(names.map((name, index) => [name, texts[index] ?? '']));
+/** The .deb and the tarball have the templates beside the program, an npm package has them beside `dist/`. */
+function templatesOf(programFile: string): string {
+  return join(npmPackageOf(programFile) ?? dirname(programFile), 'systemd');
 }

@@ -28,23 +28,33 @@ export async function readDistribution(programFile: string): Promise<Distributio
   if (!isBundle) {
     throw new AgentError(
       'INSTALL_REFUSED',
-      `${programFile} is not from an unpacked etcd-lifeboat-VERSION-linux-ARCH.tar.gz`,
+      `${programFile} is not from an unpacked etcd-lifeboat-VERSION-linux-ARCH.tar.gz. After an installation with npm, run \`lifeboat init\``,
     );
   }
   const paths = (await Promise.all(OWN_PATHS.map((path) => filesBelow(join(root, path))))).flat();
   const files = await Promise.all(
     paths.map(async (path) => ({ path: relative(root, path), mode: (await stat(path)).mode & 0o777 })),
   );
-  const names = (await readdir(join(root, SYSTEMD))).toSorted();
-  const texts = await Promise.all(names.map((name) => readFile(join(root, SYSTEMD, name), 'utf8')));
   return {
     root,
     files: files.filter(({ path }) => path !== 'lib/etcd-lifeboat/installed.json'),
-    systemd: new Map(names.map((name, index) => [name, texts[index] ?? ''])),
+    systemd: await readTemplates(join(root, SYSTEMD)),
   };
 }
 
-async function filesBelow(path: string): Promise<string[]> {
+/** Reads the units, drop-ins and the polkit rule in a directory, by name. */
+export async function readTemplates(directory: string): Promise<ReadonlyMap<string, string>> {
+  const names = (await readdir(directory)).toSorted();
+  const texts = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
+  return new Map(names.map((name, index) => [name, texts[index] ?? '']));
+}
+
+/**
+ * Lists a file, or all files in a directory.
+ *
+ * @throws {AgentError} `INSTALL_REFUSED` if the path does not exist.
+ */
+export async function filesBelow(path: string): Promise<string[]> {
   if (!(await pathExists(path)))
     throw new AgentError('INSTALL_REFUSED', `${path} is missing in the distribution`);
   if (!(await stat(path)).isDirectory()) return [path];

@@ -5,6 +5,7 @@ import { pathExists, namesIn } from '../../base/files/directories.ts';
 import { removeDurably } from '../../base/files/durable-file.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
 import { recordPath } from './install-layout.ts';
+import { NPM_COPY_PREFIX, npmPackageOf } from './npm-package.ts';
 import { readRecord } from './plan-install.ts';
 import { hasSystemd, runningAgents, systemctl } from './service-manager.ts';
 
@@ -16,17 +17,18 @@ interface Guards {
 /**
  * Checks that the running program can be uninstalled, and returns its installation record.
  *
- * @param programFile - `PREFIX/lib/etcd-lifeboat/lifeboat.mjs`.
+ * @param programFile - `PREFIX/lib/etcd-lifeboat/lifeboat.mjs`, or the program of an npm package.
  * @throws {AgentError} `UNINSTALL_REFUSED` if there is no record, the user is not root, or a restore is running or holds etcd.
  */
 export async function checkUninstall(programFile: string, guards: Guards): Promise<InstalledRecord> {
-  const prefix = dirname(dirname(dirname(programFile)));
+  const isFromNpm = npmPackageOf(programFile) !== undefined;
+  const prefix = isFromNpm ? NPM_COPY_PREFIX : dirname(dirname(dirname(programFile)));
   const record = await readRecord(prefix);
   if (record === undefined) {
-    throw new AgentError(
-      'UNINSTALL_REFUSED',
-      `${recordPath(prefix)} is missing, so \`lifeboat install\` did not install this program. To remove the .deb, run \`apt remove etcd-lifeboat\``,
-    );
+    const advice = isFromNpm
+      ? '`lifeboat init` has installed nothing. To remove this program, run `npm uninstall -g etcd-lifeboat`'
+      : '`lifeboat install` did not install this program. To remove the .deb, run `apt remove etcd-lifeboat`';
+    throw new AgentError('UNINSTALL_REFUSED', `${recordPath(prefix)} is missing, so ${advice}`);
   }
   if (guards.userId !== 0) {
     throw new AgentError(

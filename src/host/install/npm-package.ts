@@ -1,0 +1,53 @@
+import { basename, dirname, join, relative } from 'node:path';
+import type { Distribution } from './install-layout.ts';
+import { chooseNode, runningNode } from './node-for-agent.ts';
+import { filesBelow, readTemplates } from './read-distribution.ts';
+
+/**
+ * Where `lifeboat init` copies a program that npm installed. The agent does not run from npm's prefix: its unit may not see
+ * it, another user may own it, and npm replaces or removes it also during a restore.
+ */
+export const NPM_COPY_PREFIX = '/opt/etcd-lifeboat-npm';
+
+const LIBRARY = 'lib/etcd-lifeboat';
+const DOCUMENTS = ['README.md', 'CHANGELOG.md', 'LICENSE', 'config.example.yaml', 'docs'];
+
+/** Returns the root of the npm package or checkout that contains the program. `undefined` for the .deb and the tarball. */
+export function npmPackageOf(programFile: string): string | undefined {
+  return basename(programFile) === 'lifeboat.mjs' ? undefined : dirname(dirname(programFile));
+}
+
+/**
+ * Returns the files of an npm package in the layout of the tarball.
+ *
+ * @throws {AgentError} `INSTALL_REFUSED` if a file is missing, or if the agent cannot use the running Node.
+ */
+export async function readNpmPackage(root: string): Promise<Distribution> {
+  const node = await runningNode();
+  const isCopied = chooseNode(node) === 'copy';
+  const copies = async (name: string, target: (path: string) => string): Promise<Distribution['files']> =>
+    (await filesBelow(join(root, name))).map((source) => ({
+      path: target(relative(root, source)),
+      mode: 0o644,
+      source,
+    }));
+  const files = await Promise.all([
+    copies('dist/main.js', () => `${LIBRARY}/lifeboat.mjs`),
+    copies('systemd', (path) => `${LIBRARY}/${path}`),
+    copies('dist/licenses-of-packages.txt', (path) => inDocuments(basename(path))),
+    ...DOCUMENTS.map((name) => copies(name, inDocuments)),
+  ]);
+  return {
+    root,
+    files: [
+      ...(isCopied ? [{ path: `${LIBRARY}/node`, mode: 0o755, source: node.path }] : []),
+      ...files.flat(),
+    ],
+    ...(isCopied ? {} : { systemNode: node.path }),
+    systemd: await readTemplates(join(root, 'systemd')),
+  };
+}
+
+function inDocuments(path: string): string {
+  return `share/doc/etcd-lifeboat/${path}`;
+}
