@@ -9,7 +9,6 @@ import {
 } from '../../formats/doctor-report.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { takeEnvironment } from '../../host/config/environment.ts';
-import { readConfig } from '../read-config.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -49,7 +48,7 @@ async function checkWithoutAgent(session: Session, agentProblem: AgentError): Pr
   const { configFile, surroundings } = session;
   let config: Config;
   try {
-    config = await readConfig(configFile);
+    config = await session.readConfig();
   } catch (thrown) {
     return withoutConfig(session, agentProblem, asAgentError(thrown));
   }

@@ -15,7 +15,6 @@ import {
 } from '../../host/install/plan-setup.ts';
 import { writeInstallFile } from '../../host/install/write-install-file.ts';
 import { activeRestore } from '../host/active-restore.ts';
-import { readConfig } from '../read-config.ts';
 import { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
 import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-config.ts';
@@ -122,7 +121,7 @@ async function finish(
   const silentPeers = await waitForPeers(session, signal);
   const snapshot = await takeFirstSnapshot(session, signal);
   const recoveryFile = await writeRecoveryFile(chosen, signal);
-  const config = await readConfig(chosen.path);
+  const config = await session.readConfig();
   const canInvite = isFirst && config.mesh.tls?.isPinned === true;
   const missing = canInvite ? await hostsWithoutAgent(config, signal) : [];
   // Another run issues no new tokens.
