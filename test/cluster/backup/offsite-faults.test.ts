@@ -17,6 +17,7 @@ const skipped = whyNoS3Server();
 /** Random values cannot be compressed. So the copy has several parts. */
 const DATABASE_MIB = 28;
 const PARTS_AT_ONCE = 2;
+const THROTTLED = 'uploading (throttled: etcd has writes)';
 
 /** When the agent is killed: when it creates a file, when it sends a request, or when the server has responded. */
 type Moment = { readonly file: RegExp } | { readonly request: RegExp } | { readonly response: RegExp };
@@ -154,10 +155,12 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
   const phasesOfPush = async (fullSpeed: boolean): Promise<string[]> => {
     await removeCopies();
     const ended = new AbortController();
-    const writing = (async () => {
-      while (!ended.signal.aborted) await scene.lab.ctl(h1, 'put', 'written', 'during the upload');
-    })();
     const phases: string[] = [];
+    // On a busy machine, a whole throttled upload takes minutes.
+    const writing = (async () => {
+      while (!ended.signal.aborted && !phases.includes(THROTTLED))
+        await scene.lab.ctl(h1, 'put', 'written', 'during the upload');
+    })();
     try {
       await callAgent({
         socketPath: h1.socket,
@@ -177,7 +180,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
   };
 
   test('an upload is throttled while clients write, unless it must run at full speed', async () => {
-    expect(await phasesOfPush(false)).toContain('uploading (throttled: etcd has writes)');
+    expect(await phasesOfPush(false)).toContain(THROTTLED);
     const phases = await phasesOfPush(true);
     expect(phases).toContain('uploading');
     expect(phases.join()).not.toContain('throttled');
