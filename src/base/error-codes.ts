@@ -407,7 +407,7 @@ export const ERROR_CODES = {
   PROTOCOL_MISMATCH: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Install the same release of etcd-lifeboat on all hosts.',
+    hint: 'Install the same release of etcd-lifeboat on all hosts, and restart each agent that still runs an earlier one.',
   },
   PEER_OUTDATED: {
     retryable: false,
@@ -427,7 +427,7 @@ export const ERROR_CODES = {
   METHOD_UNKNOWN: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Install the same release of etcd-lifeboat on all hosts.',
+    hint: 'Install the same release of etcd-lifeboat on all hosts, and restart each agent that still runs an earlier one.',
   },
   TOO_MANY_REQUESTS: {
     retryable: true,
@@ -668,7 +668,7 @@ export const ERROR_CODES = {
   JOURNAL_DAMAGED: {
     retryable: false,
     exitStatus: 5,
-    hint: 'The hold on this host remains. Run `lifeboat restore status` on the other hosts to see how the operation ended. Then release this host: `lifeboat restore release`.',
+    hint: 'If this host has a hold, it remains. Run `lifeboat restore status` on the other hosts to see how the operation ended. Then release this host: `lifeboat restore release`.',
   },
 
   // Members

@@ -66,6 +66,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
         return nowMs;
       },
       activeOperation: operations.boundBy,
+      operationError: operations.known.unreadable(operations.boundBy ?? '')?.error,
       otherSnapshotUsers: () => catalog.otherUsers(),
       offsiteAccess: offsite && ((signal) => offsite.context.store.checkAccess(signal)),
       settingsProblem: (signal) => settingsProblem(parts, signal),

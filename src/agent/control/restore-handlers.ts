@@ -1,4 +1,5 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { formatTooNew } from '../../base/files/state-file.ts';
 import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
@@ -30,17 +31,17 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
     ...releaseHandler(parts),
     'restore.plan': async (request, context) => {
       const { signal, onProgress } = context;
+      operations.known.requireReadable();
       const snapshot = await snapshotOf(parts, request, context);
       onProgress({ phase: 'collecting facts from all hosts' });
       const input = { ...inputOf(request), snapshot };
-      refuseUnreadableOperation(parts);
       const plan = await withNewerCopy(parts, () => planOperation(planner(parts), input, signal), signal);
       await plans.keep(plan);
       return plan;
     },
     'restore.undo.plan': async (input, { signal, onProgress }) => {
       onProgress({ phase: 'collecting facts from all hosts' });
-      refuseUnreadableOperation(parts);
+      operations.known.requireReadable();
       const plan = await planUndo(planner(parts), input, signal);
       await plans.keep(plan);
       return plan;
@@ -107,7 +108,9 @@ async function snapshotOf(
     case 'latest':
       return 'latest';
     case 'snapshot':
-      return source.id === 'latest' ? 'latest' : { id: source.id };
+      if (source.id === 'latest') return 'latest';
+      await refuseNewerSnapshot(parts, source.id);
+      return { id: source.id };
     case 'file': {
       const onBytes = (bytes: number): void => {
         onProgress({ phase: `importing ${source.path}`, bytes });
@@ -126,6 +129,13 @@ async function snapshotOf(
       return { id: (await parts.call(agent, 'member.copy', {}, options)).id };
     }
   }
+}
+
+/** The plan would say that no host has the snapshot. A snapshot directory that hangs must not prevent a plan. */
+async function refuseNewerSnapshot({ catalog }: AgentParts, id: string): Promise<void> {
+  const unusable = await catalog.unusable().catch(() => []);
+  const newer = unusable.find((entry) => entry.id === id && entry.state === 'newer');
+  if (newer !== undefined) throw formatTooNew(id, newer.problem);
 }
 
 async function askCoordinator(
@@ -214,15 +224,4 @@ async function follow(
     else show();
   });
   return await withActualLoss(parts, ended);
-}
-
-/** The plan would be refused anyway, but the facts of a host do not have the file and the way out. */
-function refuseUnreadableOperation({ operations }: AgentParts): void {
-  const { boundBy } = operations;
-  const unreadable = boundBy === undefined ? undefined : operations.known.unreadable(boundBy);
-  if (unreadable === undefined) return;
-  throw new AgentError(
-    'OPERATION_IN_PROGRESS',
-    `this host cannot continue operation ${unreadable.id}: ${unreadable.error.message}. See on the other hosts how it ended. Then run \`lifeboat restore release ${unreadable.id}\` here`,
-  );
 }

@@ -1,6 +1,7 @@
 import { userInfo } from 'node:os';
 import type { UnusableSnapshot } from '../../backup/catalog/unusable-snapshots.ts';
 import type { StoreAccess } from '../../backup/stores/remote-job-types.ts';
+import type { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
@@ -53,6 +54,8 @@ export interface RunningAgent {
   /** Returns the time on a peer, in milliseconds since the epoch. Throws the same errors as `Mesh.request`. */
   readonly clockOf: (peer: string, signal: AbortSignal) => Promise<number>;
   readonly activeOperation: string | undefined;
+  /** Why the agent cannot read or continue that operation. No restore can start then. */
+  readonly operationError: AgentError | undefined;
   /** The other agents that use the snapshot directory. */
   readonly otherSnapshotUsers: () => Promise<readonly string[]>;
   /** Looks at the store for off-site copies. `undefined` if none is configured. */

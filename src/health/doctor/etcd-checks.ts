@@ -158,6 +158,9 @@ function visibilityCheck({ users, pid }: EtcdFacts): Check {
 
 async function holdCheck({ supervisor, agent }: DoctorContext): Promise<Check> {
   if ('unavailable' in supervisor) return skipped('supervisor.hold', supervisor.unavailable);
+  const error = agent?.operationError;
+  if (error !== undefined)
+    return fail('supervisor.hold', `no restore can start: ${error.message}`, error.hint);
   return checkHold(await supervisor.heldBy(), agent?.activeOperation, await supervisor.fencedBy());
 }
 

@@ -1,4 +1,5 @@
 import type { Catalog } from '../../backup/catalog/catalog.ts';
+import { splitUnusable, unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
@@ -62,9 +63,10 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
   const { answers, status, member } = reading;
   const willRun = await etcdToRun(host, member?.version, signal);
   const { remark, ...identity } = await clusterOf(inspection, member, signal);
-  const [remarks, data] = await Promise.all([
+  const [remarks, data, tooNew] = await Promise.all([
     findRemarks({ ...host, etcd: inspection.etcd, version: member?.version }, signal),
     readData(inspection, { status, members: member?.members }, signal),
+    findTooNew(catalog),
   ]);
   return {
     agent: host.agent,
@@ -80,7 +82,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     ...space,
     ...snapshots,
     problems: await problemsOf(inspection, { answers, ...member, quorum: quorumOfMember(member) }, signal),
-    remarks: remark === undefined ? remarks : [...remarks, remark],
+    remarks: [...remarks, remark, tooNew].filter((each) => each !== undefined),
     ...(await bootFacts(host, signal)),
     ...(activeOperation === undefined ? {} : { activeOperation }),
     ...identity,
@@ -96,6 +98,14 @@ function runningFacts({ member, problem }: ListedMemberReading): Pick<HostFacts,
     ...(member === undefined ? {} : { etcd: member }),
     ...(problem === undefined ? {} : { etcdProblem: problem }),
   };
+}
+
+/** Such snapshots can have newer data than the one that the plan chooses. */
+async function findTooNew(catalog: Catalog): Promise<string | undefined> {
+  // `snapshotsProblem` reports a directory that cannot be read.
+  const { needUpgrade } = splitUnusable(await catalog.unusable().catch(() => []));
+  const [example] = needUpgrade;
+  return example && unusableSnapshotsText(needUpgrade.length, `${example.id}: ${example.message}`);
 }
 
 async function bootFacts(

@@ -93,7 +93,10 @@ export class Operations {
     return this.#known.boundBy;
   }
 
-  get known(): Pick<KnownOperations, 'find' | 'unreadable' | 'released' | 'unsettled' | 'releasedIds'> {
+  get known(): Pick<
+    KnownOperations,
+    'find' | 'unreadable' | 'requireReadable' | 'released' | 'unsettled' | 'releasedIds'
+  > {
     return this.#known;
   }
 

@@ -7,7 +7,7 @@ import { signText } from '../../../src/mesh/agent-signature.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { openHealthyScene, refused, save, type Scene } from '../restore-scene.ts';
+import { openHealthyScene, plan, refused, save, type Scene } from '../restore-scene.ts';
 
 // Files as a later release can write them. state-files.test.ts covers the other state files.
 
@@ -93,7 +93,10 @@ test('a snapshot and a copy of a newer version are refused by name, are not call
       message: expect.stringContaining(UPGRADE) as string,
     });
   }
+  const chosen = await refused(scene, host, 'restore', 'plan', '--discard-current', '--snapshot', id);
+  expect(chosen.code).toBe('FORMAT_TOO_NEW');
   await saveAndPush();
+  expect((await plan(scene, host, '--discard-current')).measured.warnings.join()).toContain(UPGRADE);
   for (const path of [local, offsite]) expect(await readdir(join(path, '..'))).toHaveLength(2);
 });
 

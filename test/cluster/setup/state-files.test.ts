@@ -215,15 +215,21 @@ async function expectStuckUntilReleased(written: ReadonlyMap<string, Buffer>, co
   const [[path, bytes] = ['', Buffer.alloc(0)]] = written;
   await scene.lab.startAgent(host);
   const refusal = await refused(scene, host, 'restore', 'plan', '--discard-current');
-  expect(refusal.message).toContain(path);
+  expect(refusal).toMatchObject({ code, message: expect.stringContaining(path) as string });
+  const { hosts } = await scene.lab.ask(host, 'doctor', { all: false });
+  expect(hosts[0]?.checks).toContainEqual(
+    expect.objectContaining({ status: 'fail', found: expect.stringContaining(path) as string }),
+  );
   const view = await viewAt(scene, host, operation);
   expect(view).toMatchObject({ phase: 'stuck', failure: { code } });
   expect(view?.failure?.message).toContain(path);
   expect(await readFile(path)).toEqual(bytes);
 
-  const command = commandIn(refusal.message, 'lifeboat restore release');
-  expect(view?.next.at(-1)).toContain(command);
-  await scene.lab.json(host, ...command.split(' ').slice(1), '--yes');
+  expect(refusal.hint).toContain(
+    code === 'FORMAT_TOO_NEW' ? 'Install the release' : '`lifeboat restore release`',
+  );
+  const [command = ''] = view?.next.at(-1)?.split('#') ?? [];
+  await scene.lab.json(host, ...command.trim().split(' ').slice(1), '--yes');
   await expectWorking();
 }
 
