@@ -111,8 +111,7 @@ function finalOf<M extends ControlMethod>(
 
 function remoteError(error: Extract<ControlLine, { type: 'error' }>['error']): AgentError {
   const { code, message } = error;
-  if (code === 'METHOD_UNKNOWN' && message.startsWith('unknown method: POST '))
-    return otherRelease(message, code);
+  if (code === 'METHOD_UNKNOWN' && message.includes(' POST /v1/')) return otherRelease(message, code);
   if (code === 'USAGE' && OTHER_PARAMS.test(message)) return otherRelease(message);
   if (isErrorCode(code)) {
     return new AgentError(code, message, { details: (error.details ?? {}) as AgentError['details'] });

@@ -5,6 +5,7 @@ import { buildRelease, programIn } from '../../../tools/release/build-release.ts
 import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
+import { lifeboat } from '../../support/lifeboat-command.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
@@ -127,6 +128,8 @@ test(`a plan names the hosts that still run ${FIRST}, and after their upgrade it
   await lab.ctl(h1, 'put', 'after', 'the snapshot');
   const made = await plan(scene, h1, '--discard-current');
   await lab.json(h1, 'restore', 'run', '--confirm', made.hash);
+  const { stderr } = await lifeboat(['--socket', h1.socket, 'drill', 'run']);
+  expect(stderr).toContain('Restart it, so that it runs the installed release');
   await upgrade(scene, h1);
 
   for (const flags of [[], ['--without', 'h3']]) {
