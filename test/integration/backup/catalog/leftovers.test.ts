@@ -50,7 +50,7 @@ test('opening removes an unfinished manifest and keeps the old one', async () =>
 
 test('list reports manifests that are damaged or belong to another snapshot', async () => {
   await using directory = await temporaryDirectory();
-  await place(directory.path, ID, { 'snapshot.db': 'x', 'manifest.json': '{"version": 7}' });
+  await place(directory.path, ID, { 'snapshot.db': 'x', 'manifest.json': '{"version": 1}' });
   await place(directory.path, OTHER, {
     'snapshot.db': 'x',
     'manifest.json': formatManifest(sampleManifest()),

@@ -76,7 +76,7 @@ test('a damaged mark forbids a start without data, until the agent sees a member
   const path = join(state.path, 'guard-start');
   await writeFile(path, '{"clusterId":"cd');
   await marks.guardStart();
-  expect(await marks.evidenceOfData()).toContain(`${path} is damaged`);
+  expect(await marks.evidenceOfData()).toContain(`${path} cannot be used`);
   await marks.recordData({ clusterId: OTHER, memberId: OTHER });
   expect(await marks.evidenceOfData()).toContain(`this host had member ${OTHER}`);
 });
