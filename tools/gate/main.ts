@@ -19,13 +19,15 @@ import { filesThatRan, findProblems, skipsOf } from './find-problems.ts';
 
 /** They read and write the files of etcd, whose content depends on its release. */
 const FORMATS = ['test/integration/etcd/data-directory', 'test/integration/health/member-data'];
+/** It begins on 3.4, and upgrades to all other releases by itself. */
+const UPGRADE = 'test/integration/etcd/data-directory/upgrade.test.ts';
 const RESTORE = 'test/scenes/lost-quorum.test.ts';
 
 /** What also runs on releases other than the system's. Most clusters use 3.6. */
 const ON_OTHER_RELEASES = [
-  { minor: '3.6', suite: 'scenes, file formats', files: ['test/scenes', ...FORMATS] },
-  { minor: '3.5', suite: 'restore', files: [RESTORE] },
-  { minor: '3.7', suite: 'restore', files: [RESTORE] },
+  { minor: '3.6', suite: 'scenes, file formats', args: ['test/scenes', ...FORMATS, '--exclude', UPGRADE] },
+  { minor: '3.5', suite: 'restore', args: [RESTORE] },
+  { minor: '3.7', suite: 'restore', args: [RESTORE] },
 ];
 
 const started = performance.now();
@@ -76,10 +78,10 @@ async function runRow(etcd: string, suite: string, run: TestRun): Promise<Row> {
   return { etcd, node: process.versions.node, suite, outcome };
 }
 
-async function runOnOtherRelease({ minor, suite, files }: (typeof ON_OTHER_RELEASES)[number]): Promise<Row> {
+async function runOnOtherRelease({ minor, suite, args }: (typeof ON_OTHER_RELEASES)[number]): Promise<Row> {
   const etcd = await builtEtcd(minor);
   if ('missing' in etcd) throw new Error(`etcd ${etcd.version} is missing: ${etcd.missing}`);
-  return await runRow(etcd.version, suite, { args: files, etcdDirectory: etcd.directory });
+  return await runRow(etcd.version, suite, { args, etcdDirectory: etcd.directory });
 }
 
 /**
