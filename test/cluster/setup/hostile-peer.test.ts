@@ -90,6 +90,10 @@ test('a hostile peer stops no etcd, and strangers on the network do not prevent 
 
   using _flood = flood(scene.hosts);
   await scene.lab.startAgent(h3);
+  // The agent answers commands before it has its links.
+  await expect
+    .poll(async () => (await scene.lab.ask(h1, 'status', {})).peers.map(({ state }) => state), PATIENT)
+    .toEqual(['connected', 'connected']);
   const { exitCode } = await run(scene, h1, await plan(scene, h1));
   expect(exitCode).toBe(0);
   await expectContentsEverywhere(scene, held);
