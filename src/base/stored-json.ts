@@ -28,7 +28,7 @@ export interface UnusableText {
 export type StoredText<T> = { readonly state: 'read'; readonly value: T } | UnusableText;
 
 const MAX_ISSUES = 5;
-/** Two files in an off-site store call it `format`. */
+/** The names of the field with the version. Two off-site files use `format`. */
 const VERSION_FIELDS = new Set<unknown>(['version', 'format']);
 
 /**

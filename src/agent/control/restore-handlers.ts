@@ -131,8 +131,9 @@ async function snapshotOf(
   }
 }
 
-/** The plan would say that no host has the snapshot. A snapshot directory that hangs must not prevent a plan. */
+/** Without this check, the plan would say that no host has the snapshot. */
 async function refuseNewerSnapshot({ catalog }: AgentParts, id: string): Promise<void> {
+  // A snapshot directory that hangs must not prevent a plan.
   const unusable = await catalog.unusable().catch(() => []);
   const newer = unusable.find((entry) => entry.id === id && entry.state === 'newer');
   if (newer !== undefined) throw formatTooNew(id, newer.problem);

@@ -295,7 +295,7 @@ export class Catalog {
   async remove(id: string, options: { readonly force: boolean }): Promise<void> {
     const entry = await this.#snapshots.read(id);
     if (entry === undefined) throw unknownSnapshot(id);
-    // The snapshot can be pinned, or be the last verified one.
+    // This release cannot see whether the snapshot is pinned, or is the last verified one.
     if (entry.state === 'newer' && !options.force) throw formatTooNew(id, entry.problem);
     const pin = 'manifest' in entry ? entry.manifest.pin : undefined;
     if (pin !== undefined) throw new AgentError('SNAPSHOT_PINNED', `${id} is pinned: ${pin.reason}`);

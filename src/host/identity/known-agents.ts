@@ -34,7 +34,7 @@ const URL_OF_AGENT = /^wss:\/\/(\[[0-9a-fA-F:.]{2,45}\]|[A-Za-z0-9._-]{1,253}):\
 const ENTRY =
   /^agent (\S+) (\S+) (\d{1,15})\n((?:-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n)+)/gm;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n/g;
-/** Version 1 has no such first line. */
+/** The first line of the list from version 2 on. Version 1 does not have this line. */
 const NEWER_VERSION = /^version (\d{1,9}) (\S+)\n/;
 const NO_URL = '-';
 

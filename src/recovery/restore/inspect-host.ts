@@ -100,7 +100,7 @@ function runningFacts({ member, problem }: ListedMemberReading): Pick<HostFacts,
   };
 }
 
-/** Such snapshots can have newer data than the one that the plan chooses. */
+/** Returns a warning about snapshots of a newer release. They can have newer data than the plan. */
 async function findTooNew(catalog: Catalog): Promise<string | undefined> {
   // `snapshotsProblem` reports a directory that cannot be read.
   const { needUpgrade } = splitUnusable(await catalog.unusable().catch(() => []));
