@@ -56,6 +56,11 @@ class RequestCopy implements LogFollower {
     this.#add({ position: entry.index - this.#afterIndex, payload: requestForNewCluster(entry) });
   }
 
+  discardFrom(index: number): void {
+    // In the new log, a repeated position replaces the same entries.
+    this.#lastIndex = Math.min(this.#lastIndex, Math.max(this.#afterIndex, index - 1));
+  }
+
   commit(): void {
     // All entries are copied, whether they are known to be committed or not.
   }

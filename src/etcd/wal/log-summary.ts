@@ -13,6 +13,8 @@ import type { WalRecord } from './record-reader.ts';
 /** Receives the parts of a log in their order. */
 export interface LogFollower {
   entry(entry: RaftEntry): void;
+  /** A later leader replaced the entries from this index on. They were never committed. */
+  discardFrom(index: number): void;
   commit(index: number): void;
   snapshot(snapshot: SnapshotMark): void;
 }
@@ -63,6 +65,7 @@ export class LogSummary {
   /** A repeated index replaces the earlier entries from there on, which were never committed. */
   #append(entry: RaftEntry | undefined): string | undefined {
     if (entry === undefined) return 'the record is not a valid raft entry';
+    if (entry.index <= this.last.index) this.#follower?.discardFrom(entry.index);
     this.last = { index: entry.index, term: entry.term };
     this.#follower?.entry(entry);
     return undefined;
@@ -78,7 +81,11 @@ export class LogSummary {
   #mark(snapshot: SnapshotMark | undefined): string | undefined {
     if (snapshot === undefined) return 'the record is not a valid raft snapshot';
     this.snapshotIndex = snapshot.index;
-    if (snapshot.index > this.last.index) this.last = { index: snapshot.index, term: snapshot.term };
+    // The snapshot of a later leader replaces the whole log, also a longer one (etcd: raft/raft.go, restore).
+    const isReplacing = snapshot.term > this.last.term && this.last.term > 0;
+    if (isReplacing) this.#follower?.discardFrom(this.commitIndex + 1);
+    if (isReplacing || snapshot.index > this.last.index)
+      this.last = { index: snapshot.index, term: snapshot.term };
     this.#follower?.snapshot(snapshot);
     return undefined;
   }

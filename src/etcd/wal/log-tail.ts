@@ -6,7 +6,7 @@ import {
   type RaftEntry,
   type SnapshotMark,
 } from './record-data.ts';
-import { writeKindOf, type WriteKind } from './write-kind.ts';
+import { changesAuth, writeKindOf, type WriteKind } from './write-kind.ts';
 
 /** The state to which the entries of a log are added. */
 export interface TailStart {
@@ -16,6 +16,20 @@ export interface TailStart {
   readonly acceptsPuts: boolean;
   /** The newest known members. Without it, the log must begin at its first entry. */
   readonly configuration: Configuration | undefined;
+}
+
+/** What one entry does. */
+interface Effect {
+  readonly kind: WriteKind;
+  readonly authIndex?: number;
+}
+
+/** What a series of entries does. */
+interface Tally {
+  puts: number;
+  maybe: number;
+  acceptsPuts: boolean;
+  authIndex?: number;
 }
 
 /**
@@ -29,10 +43,9 @@ export class LogTail implements LogFollower {
   changes: (MemberChange & { readonly index: number })[] = [];
   /** The first entry that neither the state nor the log contains. */
   missingIndex: number | undefined;
-  #acceptsPuts: boolean;
-  #committed = { puts: 0, maybe: 0 };
-  /** The kinds of the entries from `#firstIndex` on. They are not known to be committed. */
-  #uncommitted: WriteKind[] = [];
+  #committed: Tally;
+  /** The entries from `#firstIndex` on. They are not known to be committed. */
+  #uncommitted: Effect[] = [];
   #firstIndex: number;
   /** The last index up to which `changes` is complete. */
   #readIndex: number;
@@ -40,13 +53,24 @@ export class LogTail implements LogFollower {
   constructor({ appliedIndex, acceptsPuts, configuration }: TailStart) {
     this.configuration = configuration ?? { index: 0, members: [] };
     this.#readIndex = this.configuration.index;
-    this.#acceptsPuts = acceptsPuts;
+    this.#committed = { puts: 0, maybe: 0, acceptsPuts };
     this.#firstIndex = appliedIndex + 1;
   }
 
   /** The number of entries that certainly raise the revision, and of those that can. */
   get writes(): { readonly puts: number; readonly maybe: number } {
-    return addKinds(this.#committed, this.#uncommitted);
+    const { puts, maybe } = addEffects(this.#committed, this.#uncommitted);
+    return { puts, maybe };
+  }
+
+  /** The number of puts that are known to be committed. */
+  get committedPuts(): number {
+    return this.#committed.puts;
+  }
+
+  /** The index of the last entry that can have changed users, roles or authentication. */
+  get authIndex(): number | undefined {
+    return addEffects(this.#committed, this.#uncommitted).authIndex;
   }
 
   entry(entry: RaftEntry): void {
@@ -54,9 +78,14 @@ export class LogTail implements LogFollower {
     this.#followMembers(entry);
   }
 
+  discardFrom(index: number): void {
+    this.#uncommitted.splice(Math.max(0, index - this.#firstIndex));
+    this.changes = this.changes.filter((change) => change.index < index);
+  }
+
   commit(index: number): void {
     const known = this.#uncommitted.splice(0, Math.max(0, index + 1 - this.#firstIndex));
-    this.#committed = addKinds(this.#committed, known);
+    this.#committed = addEffects(this.#committed, known);
     this.#firstIndex += known.length;
   }
 
@@ -74,16 +103,13 @@ export class LogTail implements LogFollower {
     const position = index - this.#firstIndex;
     if (position < 0) return;
     if (position > this.#uncommitted.length) this.#skipTo(index);
-    // A repeated index replaces the earlier entry and all entries after it.
-    this.#uncommitted.length = Math.min(this.#uncommitted.length, index - this.#firstIndex);
     const kind = changesMembers ? 'none' : writeKindOf(payload);
-    if (kind === 'restriction') this.#acceptsPuts = false;
-    this.#uncommitted.push(kind === 'put' && !this.#acceptsPuts ? 'maybe' : kind);
+    this.#uncommitted.push(!changesMembers && changesAuth(payload) ? { kind, authIndex: index } : { kind });
   }
 
   #skipTo(index: number): void {
     this.missingIndex ??= this.#firstIndex + this.#uncommitted.length;
-    this.#committed = this.writes;
+    this.#committed = addEffects(this.#committed, this.#uncommitted);
     this.#uncommitted = [];
     this.#firstIndex = index;
   }
@@ -92,18 +118,18 @@ export class LogTail implements LogFollower {
     if (index > this.#readIndex + 1) this.configuration = undefined;
     if (index <= (this.configuration?.index ?? 0)) return;
     this.#readIndex = index;
-    while ((this.changes.at(-1)?.index ?? 0) >= index) this.changes.pop();
     const change = changesMembers ? parseMemberChange(payload) : undefined;
     if (change !== undefined) this.changes.push({ ...change, index });
   }
 }
 
-function addKinds(
-  { puts, maybe }: { readonly puts: number; readonly maybe: number },
-  kinds: readonly WriteKind[],
-): { readonly puts: number; readonly maybe: number } {
-  return {
-    puts: puts + kinds.filter((kind) => kind === 'put').length,
-    maybe: maybe + kinds.filter((kind) => kind === 'maybe').length,
-  };
+function addEffects(before: Readonly<Tally>, effects: readonly Effect[]): Tally {
+  const tally = { ...before };
+  for (const { kind, authIndex } of effects) {
+    if (kind === 'restriction') tally.acceptsPuts = false;
+    if (kind === 'put' && tally.acceptsPuts) tally.puts += 1;
+    else if (kind === 'put' || kind === 'maybe') tally.maybe += 1;
+    if (authIndex !== undefined) tally.authIndex = authIndex;
+  }
+  return tally;
 }

@@ -23,6 +23,14 @@ const WITHOUT_KEYS: readonly number[] = [2, 3, 7, 8, 11];
 const FIRST_OF_ADMINISTRATION = 1000;
 const LAST_OF_ADMINISTRATION = 1302;
 
+/** Requests that turn authentication on or off, or that change a user or a role. */
+const AUTH_CHANGES: readonly number[] = [1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204];
+
+/** Reports whether an entry can change users, roles or authentication. None of these raises the revision. */
+export function changesAuth(payload: RecordData): boolean {
+  return AUTH_CHANGES.includes(requestTypeOf(payload) ?? 0);
+}
+
 /** Classifies the payload of an entry by its first bytes. An unknown request is `maybe`. */
 export function writeKindOf({ bytes, sizeBytes }: RecordData): WriteKind {
   if (sizeBytes === 0) return 'none';

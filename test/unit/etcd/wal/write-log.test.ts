@@ -24,6 +24,7 @@ async function readLog(directory: string) {
       const text = changesMembers ? 'members' : payload.bytes.toString('latin1', 0, 10);
       found.push(`${index} ${term} ${text}`);
     },
+    discardFrom: () => undefined,
     commit: () => undefined,
     snapshot: () => undefined,
   });

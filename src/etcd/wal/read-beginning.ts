@@ -1,0 +1,76 @@
+import { createHash } from 'node:crypto';
+import { LogSummary, type LogFollower } from './log-summary.ts';
+import type { RaftEntry } from './record-data.ts';
+import { RecordReader } from './record-reader.ts';
+import { openSegment } from './segment-file.ts';
+import { listSegments } from './segments.ts';
+
+/** The oldest part of a log. */
+export interface LogBeginning {
+  /** The index with which the oldest segment begins. 0 until etcd has removed a segment. */
+  readonly firstIndex: number;
+  /**
+   * A hash of the first request that the cluster committed, if the log still has it. etcd derives its IDs from token and
+   * URLs, so wiped members found a cluster with the old IDs. But the request has an ID from the clock.
+   */
+  readonly origin?: string;
+}
+
+/** The first request follows the first election, which writes one record for each attempt. */
+const MAX_RECORDS = 100_000;
+/** The ID is at the beginning of a request. */
+const HASHED_BYTES = 256;
+
+/**
+ * Reads the beginning of a log. Damage there only hides the origin.
+ *
+ * @throws {AgentError} `WAL_UNREADABLE`, `WAL_DAMAGED` or `CANCELLED`.
+ */
+export async function readLogBeginning(directory: string, signal: AbortSignal): Promise<LogBeginning> {
+  const [oldest] = await listSegments(directory);
+  const firstIndex = oldest?.firstIndex ?? 0;
+  if (oldest?.sequence !== 0) return { firstIndex };
+  const file = await openSegment(oldest.path, signal);
+  try {
+    const reader = new RecordReader(file, { sum: undefined });
+    const first = new FirstRequest();
+    const summary = new LogSummary(0, first);
+    for (let count = 0; count < MAX_RECORDS && !first.isDecided; count += 1) {
+      const found = reader.nextInMemory() ?? (await reader.next());
+      if (found.kind !== 'record' || summary.add(found.record) !== undefined) break;
+    }
+    return first.origin === undefined ? { firstIndex } : { firstIndex, origin: first.origin };
+  } finally {
+    await file.close();
+  }
+}
+
+class FirstRequest implements LogFollower {
+  isDecided = false;
+  origin: string | undefined;
+  #request: { readonly index: number; readonly hash: string } | undefined;
+  #lastIndex = 0;
+
+  entry({ index, changesMembers, payload }: RaftEntry): void {
+    // A member that began with a snapshot from the leader never had the first request.
+    if (index > this.#lastIndex + 1) this.isDecided = true;
+    this.#lastIndex = index;
+    if (this.#request !== undefined || changesMembers || payload.sizeBytes === 0) return;
+    const hash = createHash('sha256').update(payload.bytes.subarray(0, HASHED_BYTES)).digest('hex');
+    this.#request = { index, hash };
+  }
+
+  discardFrom(index: number): void {
+    if (this.#request !== undefined && this.#request.index >= index) this.#request = undefined;
+  }
+
+  commit(index: number): void {
+    if (this.#request === undefined || this.#request.index > index) return;
+    this.isDecided = true;
+    this.origin = this.#request.hash;
+  }
+
+  snapshot(): void {
+    // The next entry shows whether the snapshot skipped any.
+  }
+}
