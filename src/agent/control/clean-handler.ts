@@ -39,7 +39,8 @@ async function clean(
   const directories = directoriesOf(config.etcd);
   const found = await findSetAside(directories, signal, parts.operations.known.releasedIds);
   const named = operation === undefined ? {} : { operation };
-  const choices = decideClean(found, { ...named, olderThanMs, nowMs: clock.now() });
+  const { generations } = parts.history.record;
+  const choices = decideClean(found, { ...named, olderThanMs, nowMs: clock.now(), generations });
   if (confirmed === undefined) return { olderThanMs, items: itemsOf(choices, 'removable') };
   const removable = choices.flatMap(({ item, keepReason }) => (keepReason === undefined ? [item] : []));
   requireConfirmed(removable, confirmed);

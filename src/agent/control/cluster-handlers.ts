@@ -53,7 +53,8 @@ export async function readOperation(
   signal: AbortSignal,
 ): Promise<OperationView | undefined> {
   const results = await askAll(parts, 'host.operation', signal);
-  return mostInformed(results.flatMap(({ operation }) => (operation ? [withOwnCommands(operation)] : [])));
+  const views = results.flatMap(({ operation }) => (operation ? [withOwnCommands(operation)] : []));
+  return mostInformed(views, parts.history.record.generations);
 }
 
 /** Returns the revisions, and a text that changes with the state of any host. */

@@ -1,4 +1,6 @@
+import type { Generation } from '../../formats/generation.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import { inHistoryOrder } from '../history/history-order.ts';
 
 const DAY_MS = 86_400_000;
 const OVER: readonly OperationView['phase'][] = ['finished', 'aborted', 'rolled-back', 'released'];
@@ -26,9 +28,19 @@ export function withOwnCommands(view: OperationView): OperationView {
   return { ...view, next: view.next.filter((command) => COMMAND.test(command)) };
 }
 
-/** Chooses from the views of several hosts. The coordinator knows most, and after a takeover the newest one. */
-export function mostInformed(views: readonly OperationView[]): OperationView | undefined {
-  const rank = ({ operation, epoch = 0, role }: OperationView): string =>
-    `${operation} ${String(epoch).padStart(9, '0')} ${role === 'coordinator' ? 1 : 0}`;
-  return views.toSorted((a, b) => (rank(a) < rank(b) ? 1 : -1))[0];
+/**
+ * Chooses from the views of several hosts: the newest operation, or one that is not over. The coordinator knows most, and
+ * after a takeover the newest one.
+ */
+export function mostInformed(
+  views: readonly OperationView[],
+  generations: readonly Generation[] = [],
+): OperationView | undefined {
+  const ended = new Set(views.filter(isOver).map(({ operation }) => operation));
+  const running = views.filter(({ operation }) => !ended.has(operation));
+  const newest = inHistoryOrder(running.length > 0 ? running : views, generations, (view) => view).at(-1);
+  const rank = ({ epoch = 0, role }: OperationView): number => 2 * epoch + Number(role === 'coordinator');
+  return views
+    .filter(({ operation }) => operation === newest?.operation)
+    .sort((a, b) => rank(b) - rank(a))[0];
 }

@@ -4,6 +4,8 @@ import type { LogEnd } from '../../formats/snapshot-manifest.ts';
 
 /** The cluster of a snapshot and its revision there. The manifest of an imported file has no cluster. */
 export interface SnapshotPosition {
+  readonly id?: string | undefined;
+  readonly authEnabled?: boolean | undefined;
   readonly clusterId?: string | undefined;
   readonly revision: number;
   /** Present if the snapshot has all entries of a member's log. */
@@ -27,14 +29,19 @@ export function snapshotRelation(
   return wasUndone(manifest.clusterId, line, generations) ? 'discarded' : 'foreign';
 }
 
-/** Returns a cluster and its ancestors, each with the last revision that they have in common. */
-function ancestorsOf(clusterId: string, generations: readonly Generation[]): Map<string, number> {
+/**
+ * Returns a cluster and the clusters that it replaced, each with the last revision that they have in common. That is 0 for
+ * a cluster whose data a later restore passed over, by a snapshot of an earlier cluster.
+ */
+export function ancestorsOf(clusterId: string, generations: readonly Generation[]): Map<string, number> {
   const line = new Map<string, number>();
   let upTo = Infinity;
   for (let current: string | undefined = clusterId; current !== undefined && !line.has(current);) {
-    line.set(current, upTo);
     const made: Generation | undefined = generations.find((each) => each.clusterId === current);
-    upTo = Math.min(upTo, made?.restoredRevision ?? 0);
+    const { restoredRevision = 0, revisionBump = 0 } = made ?? {};
+    const isPassedOver = revisionBump > 0 && upTo < restoredRevision + revisionBump;
+    line.set(current, isPassedOver ? 0 : upTo);
+    if (!isPassedOver) upTo = Math.min(upTo, restoredRevision);
     current = made?.parentClusterId;
   }
   return line;

@@ -1,4 +1,5 @@
 import type { Generation } from '../../formats/generation.ts';
+import { inHistoryOrder } from './history-order.ts';
 
 /** The oldest generations are dropped beyond this number, so that peers cannot fill the disk. */
 const MOST_GENERATIONS = 256;
@@ -22,9 +23,8 @@ export function mergeGenerations(
     byOperation.set(one.operation, kept);
     changed.push(kept);
   }
-  // An operation's id begins with its time.
-  const sorted = [...byOperation.values()].sort((a, b) => (a.operation < b.operation ? -1 : 1));
-  const generations = sorted.slice(-MOST_GENERATIONS);
+  const all = [...byOperation.values()];
+  const generations = inHistoryOrder(all, all, (one) => one).slice(-MOST_GENERATIONS);
   return { generations, changed: changed.filter((one) => generations.includes(one)) };
 }
 

@@ -1,25 +1,21 @@
 import type { Generation } from '../../formats/generation.ts';
-import type { SnapshotPosition } from './ancestry.ts';
+import { ancestorsOf, type SnapshotPosition } from './ancestry.ts';
 
 /**
- * Returns by how much all restores since the snapshot raised the revision. These revisions contain
- * no writes. If the snapshot has no cluster ID, its revision decides which restores are newer.
+ * Returns how many revisions of a cluster after the snapshot contain no writes, because restores skipped them. A restore
+ * whose cluster a later one passed over does not count: the later step includes its step.
  */
 export function revisionsRaisedSince(
-  { clusterId: ancestor, revision }: SnapshotPosition,
+  { revision }: Pick<SnapshotPosition, 'revision'>,
   clusterId: string | undefined,
   generations: readonly Generation[],
 ): number {
+  if (clusterId === undefined) return 0;
+  const line = ancestorsOf(clusterId, generations);
   let raised = 0;
-  const seen = new Set<string>();
-  for (let current = clusterId; current !== undefined && current !== ancestor && !seen.has(current);) {
-    seen.add(current);
-    const made = generations.find((each) => each.clusterId === current);
-    if (made === undefined) break;
-    const { restoredRevision, revisionBump = 0, parentClusterId } = made;
-    if (ancestor === undefined && revision >= restoredRevision + revisionBump) break;
-    raised += revisionBump;
-    current = parentClusterId;
+  for (const { clusterId: made, restoredRevision, revisionBump = 0 } of generations) {
+    if ((line.get(made) ?? 0) === 0) continue;
+    raised += Math.max(0, restoredRevision + revisionBump - Math.max(restoredRevision, revision));
   }
   return raised;
 }

@@ -1,3 +1,6 @@
+import type { Generation } from '../../formats/generation.ts';
+import { inHistoryOrder, lastOperationOf } from '../../health/history/history-order.ts';
+
 /** Data that an operation set aside on this host. */
 export interface SetAside {
   readonly path: string;
@@ -16,6 +19,7 @@ export interface CleanInput {
   readonly operation?: string;
   readonly olderThanMs: number;
   readonly nowMs: number;
+  readonly generations: readonly Generation[];
 }
 
 export interface CleanChoice {
@@ -26,22 +30,24 @@ export interface CleanChoice {
 
 /**
  * Decides which set-aside data can be removed. The newest data is needed to undo the last
- * operation, so it is removed only if `operation` names that operation. Without `operation`, data
- * that is younger than `olderThanMs` stays too.
+ * operation, so it is removed only if `operation` names that operation. The same holds for the data
+ * from before the last restore. Without `operation`, data that is younger than `olderThanMs` stays too.
  */
 export function decideClean(found: readonly SetAside[], input: CleanInput): CleanChoice[] {
-  const newestMs = Math.max(...found.map(({ sinceMs }) => sinceMs));
-  return [...found]
-    .sort((a, b) => a.sinceMs - b.sinceMs || (a.path < b.path ? -1 : 1))
-    .map((item) => ({ item, keepReason: keepReason(item, input, newestMs) }));
+  const byTime = found.toSorted((a, b) => a.sinceMs - b.sinceMs || (a.path < b.path ? -1 : 1));
+  const sorted = inHistoryOrder(byTime, input.generations, (item) => item);
+  const newest = [sorted.at(-1)?.operation, lastOperationOf(input.generations)];
+  return sorted.map((item) => ({
+    item,
+    keepReason: keepReason(item, input, newest.includes(item.operation)),
+  }));
 }
 
-function keepReason(item: SetAside, input: CleanInput, newestMs: number): string | undefined {
+function keepReason(item: SetAside, input: CleanInput, isNewest: boolean): string | undefined {
   const { operation, olderThanMs, nowMs } = input;
   if (operation !== undefined)
     return item.operation === operation ? undefined : 'belongs to another operation';
-  if (item.sinceMs >= newestMs)
-    return `newest set-aside data; to remove it: lifeboat restore clean ${item.operation}`;
+  if (isNewest) return `newest set-aside data; to remove it: lifeboat restore clean ${item.operation}`;
   // If the clock was set back, the age can be negative. The data then stays.
   return nowMs - item.sinceMs >= olderThanMs ? undefined : 'not old enough';
 }

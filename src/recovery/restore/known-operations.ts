@@ -1,6 +1,8 @@
 import { AgentError } from '../../base/agent-error.ts';
+import type { Generation } from '../../formats/generation.ts';
 import type { ReleaseRecord } from '../../formats/host-release.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import { inHistoryOrder } from '../../health/history/history-order.ts';
 import { ReleasedOperation } from './journal/released-operation.ts';
 import { removeStoredOperation, storeRelease } from './journal/stored-operations.ts';
 import type { UnreadableOperation } from './journal/unreadable-operation.ts';
@@ -12,9 +14,11 @@ export class KnownOperations {
   readonly #readable = new Map<string, LocalOperation>();
   readonly #unreadable = new Map<string, UnreadableOperation>();
   readonly #released = new Map<string, ReleasedOperation>();
+  readonly #generations: () => readonly Generation[];
 
-  constructor(agent: string) {
+  constructor(agent: string, generations: () => readonly Generation[]) {
     this.#agent = agent;
+    this.#generations = generations;
   }
 
   add(operation: LocalOperation): void {
@@ -84,8 +88,26 @@ export class KnownOperations {
     ];
     return [
       ...[...this.#unreadable.values()].map((operation) => operation.view(this.#agent)),
-      ...others.sort((a, b) => (a.operation < b.operation ? 1 : -1)),
+      ...this.newestFirst(others, ({ operation }) => operation),
     ];
+  }
+
+  /** Sorts by the restore history, not by the clocks of the coordinators. */
+  newestFirst<T>(items: readonly T[], idOf: (item: T) => string): T[] {
+    return inHistoryOrder(items, this.#generations(), (item) => {
+      const operation = idOf(item);
+      return { operation, foundClusterId: this.find(operation)?.plan.decided.supersedes?.clusterId };
+    }).reverse();
+  }
+
+  /** The highest revision with which a restore can have started etcd on this host. */
+  get startedRevision(): number | undefined {
+    const raised = this.all().flatMap((operation) => {
+      const { decided } = operation.plan;
+      const revisions = 'undoes' in decided ? undefined : decided.revisions;
+      return revisions?.action === 'bump' && operation.view().commit === 'commit' ? [revisions.to] : [];
+    });
+    return raised.length === 0 ? undefined : Math.max(...raised);
   }
 
   /**
@@ -97,7 +119,7 @@ export class KnownOperations {
    */
   get(id: string | undefined): LocalOperation {
     const known = [...this.#readable.keys(), ...this.#released.keys()];
-    const wanted = id ?? this.boundBy ?? known.sort().at(-1);
+    const wanted = id ?? this.boundBy ?? this.newestFirst(known, (one) => one)[0];
     if (wanted === undefined)
       throw new AgentError('OPERATION_UNKNOWN', 'this host has no record of a restore');
     this.requireReadable(wanted);
@@ -149,7 +171,7 @@ const MAX_ENDED_OPERATIONS = 20;
 export async function settleEnded(known: KnownOperations, stateDir: string): Promise<void> {
   const ended = known.all().filter((operation) => operation.isSettled);
   for (const operation of ended) await operation.participant.journal.trim();
-  const byAge = ended.sort((a, b) => (a.id < b.id ? 1 : -1));
+  const byAge = known.newestFirst(ended, ({ id }) => id);
   for (const operation of byAge.slice(MAX_ENDED_OPERATIONS)) {
     known.forget(operation);
     await operation.close();

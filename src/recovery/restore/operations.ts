@@ -62,7 +62,7 @@ export class Operations {
 
   private constructor(options: OperationsOptions) {
     this.#options = options;
-    this.#known = new KnownOperations(options.host.agent);
+    this.#known = new KnownOperations(options.host.agent, () => options.history.record.generations);
     this.#hooks = new HookRuns(options);
     this.#audits = new OperationAudits(options.audit);
   }
@@ -95,7 +95,7 @@ export class Operations {
 
   get known(): Pick<
     KnownOperations,
-    'find' | 'unreadable' | 'requireReadable' | 'released' | 'unsettled' | 'releasedIds'
+    'find' | 'unreadable' | 'requireReadable' | 'released' | 'unsettled' | 'releasedIds' | 'startedRevision'
   > {
     return this.#known;
   }
