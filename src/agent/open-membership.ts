@@ -24,6 +24,7 @@ import { settleStart } from '../recovery/start-guard/settle-start.ts';
 import { markChanged } from '../recovery/start-guard/start-guard.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
+import { planner } from './control/restore-handlers.ts';
 import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
@@ -67,10 +68,7 @@ export function openMembership(
     supervisor,
     identity,
     quorum: (signal) =>
-      quorumOfRunningEtcd(
-        { etcd, clock, requireConfigured: (aborted) => requireConfiguredEtcd(config, base, aborted) },
-        signal,
-      ),
+      quorumOfRunningEtcd({ etcd, planner: planner({ ...base, config, call: methods.call }) }, signal),
     generations: () => history.record.generations,
     peerIdentities: () => gossip.peerIdentities,
     peerCount: config.mesh.peers.length,

@@ -41,6 +41,7 @@ export async function openRestores(
     host: hostIdentity(config, { journalId, release, searchPath: environment.path }),
     supervisor,
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
+    skipsFsync: () => Promise.resolve(false),
     etcd,
     catalog,
     verifier: verifications.urgent,

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { authState } from './auth-state.ts';
 import { generation, knownMember, memberIdentity } from './generation.ts';
 import {
   agentName,
@@ -10,6 +11,7 @@ import {
   memberUrls,
   operationId,
   revision,
+  sha256Hex,
   sizeBytes,
   snapshotId,
   unitName,
@@ -38,11 +40,18 @@ const memberData = z.object({
   revision,
   /** At most this revision: a transaction or a deletion in the log does not always change something. */
   revisionAtMost: revision,
-  /** The revision of the database of a stopped member. The cluster has committed all writes up to it. */
+  /** The cluster has committed all writes up to this revision. Protocol 1 has it only for a stopped member. */
   committedRevision: revision.exactOptional(),
   /** Term and index of the newest entry in the log. Of several members, the highest pair has all committed writes. */
   lastTerm: z.int().nonnegative(),
   lastIndex: z.int().nonnegative(),
+  /** See `LogBeginning`. */
+  firstIndex: z.int().nonnegative().optional(),
+  origin: sha256Hex.optional(),
+  /** Users, roles and authentication in the database. */
+  auth: authState.optional(),
+  /** The last entry that can have changed them, if only the log has it. */
+  authIndex: z.int().nonnegative().optional(),
   /** The members of the last configuration in the log. */
   members: z.array(z.object({ id: etcdId, isLearner: z.boolean().optional() })).max(64),
 });
@@ -61,6 +70,10 @@ export const hostFacts = z.object({
   etcd: runningMember.extend({ members: z.array(memberSeen).max(64) }).optional(),
   /** Why `etcd` is missing, or why the member has no quorum or an unknown one. */
   etcdProblem: z.string().max(8192).optional(),
+  /** True if etcd accepted the connection and did not respond, as it does after a start without quorum. */
+  isEtcdSilent: z.boolean().optional(),
+  /** True if etcd runs with `--unsafe-no-fsync`. Its log can then lack acknowledged writes. */
+  skipsFsync: z.boolean().optional(),
   /** The version of the etcd program that will start. */
   etcdVersion: versionText.optional(),
   /** The path of the etcd program, if the agent can run it. */
@@ -86,6 +99,8 @@ export const hostFacts = z.object({
   /** The data on this host. Missing without data, and if it cannot be read: `dataProblem` then has the reason. */
   data: memberData.optional(),
   dataProblem: z.string().max(8192).optional(),
+  /** True if there is a data directory without a log. A start on an empty disk that failed leaves one. */
+  isLogMissing: z.boolean().optional(),
   /** The last known members of the cluster, for when etcd does not respond. */
   knownMembers: z.array(knownMember).max(64),
   /** The last known members on the hosts of other agents. */
@@ -94,7 +109,14 @@ export const hostFacts = z.object({
     .max(64)
     .optional(),
   generations: z.array(generation).max(1024),
+  /** The highest revision with which an operation started etcd here. One that was rolled back has no generation. */
+  startedRevision: revision.optional(),
   snapshots: z.array(snapshotManifest).max(2048),
+  /** Users, roles and authentication in the snapshots, by ID. */
+  snapshotAuth: z
+    .array(z.object({ id: snapshotId, auth: authState }))
+    .max(2048)
+    .optional(),
   /** Why the snapshots on this host cannot be used. */
   snapshotsProblem: z.string().max(8192).optional(),
 });
@@ -122,6 +144,8 @@ export const setAsideFacts = z.object({
     .optional(),
   /** The same data with the writes that only its write-ahead log contains. */
   newest: memberData.optional(),
+  /** See `hostFacts`. */
+  skipsFsync: z.boolean().optional(),
   problem: z.string().max(8192).optional(),
 });
 export type SetAsideFacts = z.infer<typeof setAsideFacts>;

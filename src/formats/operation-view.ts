@@ -49,6 +49,8 @@ export const operationView = z.object({
   undoneBy: operationId.optional(),
   /** The loss: as planned, and after the restore from the data of the stopped members. See `restore-plan.ts`. */
   lostRevisions: z.int().nonnegative().optional(),
+  /** Lost changes of users, roles and authentication, as text. They have no revision. */
+  lostAuth: sentence.optional(),
   lostAtMost: z.int().nonnegative().optional(),
   lossUnknown: sentence.optional(),
   commit: ballotDecision.optional(),

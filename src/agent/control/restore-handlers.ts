@@ -69,7 +69,12 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
 }
 
 /** What is needed to ask all hosts. */
-export function planner({ config, call, clock, history }: AgentParts): Planner {
+export function planner({
+  config,
+  call,
+  clock,
+  history,
+}: Pick<AgentParts, 'config' | 'call' | 'clock' | 'history'>): Planner {
   const { name } = config.agent;
   const { rejected = [] } = history.record;
   return {

@@ -7,7 +7,7 @@ import {
   type RestorePlan,
   type PlanHost,
 } from '../../formats/restore-plan.ts';
-import { lossNumber } from '../../health/assessment/loss-text.ts';
+import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
@@ -224,6 +224,13 @@ function spaceOf(seen: Measured): string {
 
 /** Describes which data the restore loses, and why more can be lost. */
 export function describeLoss(plan: RestorePlan): string[] {
+  const { lostAuth } = lossOfPlan(plan.measured);
+  if (lostAuth === undefined) return describeLostRevisions(plan);
+  if (plan.measured.lostAtMost === 0) return [`No keys, but ${lostAuth}.`];
+  return [...describeLostRevisions(plan), `Also ${lostAuth}.`];
+}
+
+function describeLostRevisions(plan: RestorePlan): string[] {
   const { decided, measured } = plan;
   const { newest, lostRevisions, lostAtMost, lossUnknown } = measured;
   const where =

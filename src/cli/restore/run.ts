@@ -3,7 +3,7 @@ import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { planHashBeginning } from '../../formats/plan-hash.ts';
 import { type OperationPlan, type UndoPlan, isUndo } from '../../formats/restore-plan.ts';
-import { lossNumber } from '../../health/assessment/loss-text.ts';
+import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
@@ -153,10 +153,11 @@ async function confirmAndRun(session: Session, plan: OperationPlan): Promise<num
 function consequencesOfPlan(plan: OperationPlan, nowMs: number): Consequences {
   const { lostKeys } = plan.measured;
   const keys = lostKeys === undefined ? '' : `: ${shortLostKeysText(lostKeys)}`;
+  const auth = lossOfPlan(plan.measured).lostAuth === undefined ? '' : '; changes of users or roles';
   return {
     action: actionOf(plan, nowMs),
     hosts: hostsText(plan.decided.hosts.map(({ agent }) => agent)),
-    lost: `${lossNumber(plan.measured)}${keys}`,
+    lost: `${lossNumber(plan.measured)}${keys}${auth}`,
   };
 }
 

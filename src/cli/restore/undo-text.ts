@@ -1,6 +1,7 @@
 import { shownHash } from '../../base/shown-hash.ts';
 import { formatCount } from '../../base/units.ts';
 import type { UndoHost, UndoPlan } from '../../formats/restore-plan.ts';
+import { lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { servingHosts } from '../../recovery/restore/expected-cluster.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -56,6 +57,8 @@ function lossLines(plan: UndoPlan): string[] {
       `Everything written since ${undoes.operation} finished. The amount is unknown because no member can be read. ${kept}`,
     ];
   const at = `${newest.agent} is at revision ${formatCount(newest.revision)}`;
+  const { lostAuth } = lossOfPlan(measured);
+  if (lostRevisions === 0 && lostAuth !== undefined) return [`No keys, but ${lostAuth}.`];
   if (lostRevisions === 0)
     return [`Nothing: no readable member has writes since ${undoes.operation} finished (${at}).`];
   const count = lostRevisions === 1 ? '1 revision' : `${formatCount(lostRevisions)} revisions`;

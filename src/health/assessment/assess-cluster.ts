@@ -4,9 +4,11 @@ import { generationsOf } from '../history/merge-generations.ts';
 import { assessLoss, type Loss } from './assess-loss.ts';
 import { assessQuorum } from './assess-quorum.ts';
 import { findClusters, type ClustersOnHosts } from './current-cluster.ts';
-import type { Answer, ClusterEvidence } from './evidence.ts';
+import type { Answer, ClusterEvidence, HostEvidence } from './evidence.ts';
 import { findContradictions } from './find-contradictions.ts';
+import { findLostAuth } from './lost-auth.ts';
 import { findNewestData, type NewestData } from './newest-data.ts';
+import { findOtherData, type OtherData } from './other-data.ts';
 
 /** What is known about a cluster before a restore. */
 export interface ClusterAssessment extends ClustersOnHosts {
@@ -15,6 +17,9 @@ export interface ClusterAssessment extends ClustersOnHosts {
   readonly generations: readonly Generation[];
   /** Missing if no host has data of the current cluster. */
   readonly newest?: NewestData;
+  /** The other clusters that can have writes of their own. */
+  readonly otherData: readonly OtherData[];
+  readonly hosts: readonly HostEvidence[];
   /** One sentence for each contradiction in the evidence. */
   readonly contradictions: readonly string[];
 }
@@ -33,14 +38,29 @@ export function assessCluster(evidence: ClusterEvidence): ClusterAssessment {
     quorum,
     generations,
     ...(newest === undefined ? {} : { newest }),
+    otherData: findOtherData({ others, hosts, generations }),
+    hosts,
     contradictions: findContradictions(hosts, others),
   };
 }
 
-/** Returns what a restore from this snapshot loses. */
-export function lossOf(
-  { clusterId, newest, generations }: ClusterAssessment,
-  snapshot: SnapshotPosition,
-): Loss {
-  return assessLoss({ snapshot, clusterId, newest, generations });
+/** Returns what a restore from this snapshot loses, in the current cluster and in every other one on the hosts. */
+export function lossOf(assessment: ClusterAssessment, snapshot: SnapshotPosition): Loss {
+  const { clusterId, newest, generations, otherData, hosts } = assessment;
+  const loss = assessLoss({ snapshot, clusterId, newest, generations });
+  const auth = findLostAuth({ snapshot, clusterId, newest, hosts });
+  const ofCurrent = auth === undefined ? loss : { ...loss, auth };
+  if (otherData.length === 0) return ofCurrent;
+  const counts = [loss, ...otherData.map((other) => assessLoss({ ...other, snapshot, generations }))].flatMap(
+    ({ known }) => known ?? [],
+  );
+  const reasons = otherData.map(
+    ({ clusterId: id, newest: { source, revision } }) =>
+      `${source} has revision ${revision} of cluster ${id}, whose writes the restore discards too`,
+  );
+  return {
+    ...ofCurrent,
+    ...(counts.length === 0 ? {} : { known: Math.max(...counts) }),
+    atMost: { unknown: [...('unknown' in loss.atMost ? [loss.atMost.unknown] : []), ...reasons].join('; ') },
+  };
 }

@@ -7,10 +7,14 @@ import type { NewestData } from './newest-data.ts';
 
 /** The number of revisions that a restore from a snapshot discards. */
 export interface Loss {
-  /** Revisions that were found in other data. Missing if the snapshot cannot be compared with it. */
+  /** Committed revisions that were found in other data. Missing if the snapshot cannot be compared with it. */
   readonly known?: number;
   /** The highest possible loss, or why it is unknown. */
   readonly atMost: Answer<number>;
+  /** Whether the newest log has or can have writes that the snapshot lacks. A copy of that member saves them. */
+  readonly isInLog?: boolean;
+  /** See `findLostAuth`. */
+  readonly auth?: string;
 }
 
 interface Lost {
@@ -33,7 +37,8 @@ export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): 
   const isReplaced = isLogReplaced(snapshot, clusterId, newest);
   const common = isReplaced ? committedRevisionOf(snapshot) : snapshot.revision;
   return {
-    known: lostSince(snapshot.revision, newest.revision),
+    known: lostSince(snapshot.revision, newest.atLeast),
+    isInLog: isReplaced || (!hasLog(snapshot, newest) && lostSince(common, highestInLog(newest)) > 0),
     atMost:
       relation === 'unknown'
         ? { unknown: 'the snapshot does not show which cluster it is from' }
@@ -46,11 +51,15 @@ export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): 
   };
 }
 
+function highestInLog({ revision, logEnd, atMost }: NewestData): number {
+  return 'value' in atMost ? atMost.value : Math.max(revision, logEnd?.revisionAtMost ?? 0);
+}
+
 /**
  * Whether the snapshot has the end of a member's log that a later leader can have replaced. With the same last term, one
  * log is the beginning of the other.
  */
-export function isLogReplaced(
+function isLogReplaced(
   { clusterId, logEnd }: SnapshotPosition,
   current: string | undefined,
   { logEnd: newest }: NewestData,
@@ -60,7 +69,7 @@ export function isLogReplaced(
 }
 
 /** Whether a snapshot has all entries of the newest log. Its exact revision is known only after etcd has applied them. */
-function hasLog({ logEnd }: SnapshotPosition, { logEnd: newest }: NewestData): boolean {
+export function hasLog({ logEnd }: SnapshotPosition, { logEnd: newest }: NewestData): boolean {
   if (logEnd === undefined || newest === undefined) return false;
   return logEnd.term > newest.lastTerm || logEnd.index >= newest.lastIndex;
 }

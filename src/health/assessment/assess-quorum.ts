@@ -8,7 +8,9 @@ import {
   type ClusterEvidence,
   type HostEvidence,
 } from './evidence.ts';
+import { homeOf } from './member-homes.ts';
 import { quorumOfMember } from './member-quorum.ts';
+import { mayRunElsewhere } from './other-members.ts';
 
 /**
  * Reports whether the cluster has quorum.
@@ -102,7 +104,9 @@ function examineVoters(
     .filter((peer) => peer.clusterId === clusterId);
   for (const member of voters) {
     const agents = lastSeen.filter(({ memberId }) => memberId === member.id).map(({ agent }) => agent);
-    const isHome = (host: HostEvidence): boolean => hasUrlOf(host, member) || agents.includes(host.agent);
+    const home = answeringHomeOf(member, evidence);
+    const isHome = (host: HostEvidence): boolean =>
+      host === home || (agents.includes(host.agent) && !runsElsewhere(member, host, evidence));
     const own = evidence.hosts.filter((host) => memberIdOf(host) === (member.id ?? '') || isHome(host));
     const doubtful = own.find((host) => !isOut(host, clusterId));
     if (doubtful !== undefined) {
@@ -118,6 +122,16 @@ function examineVoters(
     }
   }
   return { doubts, silent, lost };
+}
+
+/** Returns the host of a member, unless another machine answers at the URL of the member. */
+function answeringHomeOf(member: KnownMember, evidence: ClusterEvidence): HostEvidence | undefined {
+  const home = homeOf(member, evidence.hosts);
+  return home === undefined || runsElsewhere(member, home, evidence) ? undefined : home;
+}
+
+function runsElsewhere(member: KnownMember, host: HostEvidence, { openUrls }: ClusterEvidence): boolean {
+  return mayRunElsewhere(member, host) && member.peerUrls.some((url) => openUrls.includes(url));
 }
 
 /**
@@ -152,10 +166,6 @@ function doubtfulHosts(
       .filter(({ agent }) => !declaredDead.includes(agent))
       .map(({ agent, message }) => `${agent} is unreachable: ${message}`),
   ];
-}
-
-function hasUrlOf(host: HostEvidence, member: KnownMember): boolean {
-  return member.peerUrls.some((url) => host.peerUrls.includes(url));
 }
 
 /**

@@ -1,8 +1,9 @@
 import type { Generation } from '../../formats/generation.ts';
 import { historyStatus, type HistoryStatus } from '../history/history-status.ts';
 import { clusterOfHost, memberIdOf, servingHosts, type HostEvidence } from './evidence.ts';
+import { isBlank } from './member-logs.ts';
 
-type Evidence = Pick<HostEvidence, 'agent' | 'etcd' | 'clusterId' | 'memberId'>;
+type Evidence = Pick<HostEvidence, 'agent' | 'etcd' | 'clusterId' | 'memberId' | 'data'>;
 
 /** A cluster that some hosts have data of, although it is not the current one. */
 export interface OtherCluster {
@@ -72,7 +73,9 @@ function currentOf(
   const votes = new Map<string, number>();
   for (const [id, { hosts, replaced }] of found) {
     const newest = replaced?.newest.clusterId ?? id;
-    votes.set(newest, (votes.get(newest) ?? 0) + hosts.length);
+    // A start on an empty disk with another token founds a cluster that nobody has used.
+    const used = hosts.filter(({ data }) => data === undefined || !isBlank(data));
+    votes.set(newest, (votes.get(newest) ?? 0) + used.length);
   }
   const [best] = [...votes].sort((a, b) => b[1] - a[1]);
   // Hosts that lost their data can still know the last restore.

@@ -10,15 +10,19 @@ export type HostEvidence = Pick<
   | 'found'
   | 'etcd'
   | 'etcdProblem'
+  | 'isEtcdSilent'
+  | 'skipsFsync'
   | 'clusterId'
   | 'memberId'
   | 'data'
   | 'dataProblem'
+  | 'isLogMissing'
   | 'knownMembers'
   | 'peerMembers'
   | 'problems'
   | 'generations'
   | 'snapshots'
+  | 'snapshotAuth'
 >;
 
 /** All facts about a cluster, as collected by one agent. */
@@ -48,7 +52,7 @@ export function memberIdOf({ etcd, memberId }: Pick<HostEvidence, 'etcd' | 'memb
 
 /** Whether the host has data of this cluster. */
 export function hasDataOf(host: HostEvidence, clusterId: string | undefined): boolean {
-  return host.found !== 'absent' && clusterOfHost(host) === clusterId;
+  return host.found !== 'absent' && host.isLogMissing !== true && clusterOfHost(host) === clusterId;
 }
 
 /** Returns the hosts whose members take part in a working quorum. */

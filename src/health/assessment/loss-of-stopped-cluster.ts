@@ -1,5 +1,5 @@
 import type { Generation } from '../../formats/generation.ts';
-import type { SnapshotPosition } from '../history/ancestry.ts';
+import type { RestorePlan } from '../../formats/restore-plan.ts';
 import { assessLoss } from './assess-loss.ts';
 import type { HostEvidence } from './evidence.ts';
 import type { MeasuredLoss } from './loss-text.ts';
@@ -9,19 +9,32 @@ import { findNewestData } from './newest-data.ts';
 interface StoppedCluster {
   readonly clusterId: string;
   /** The hosts with their data, as the operation set it aside. */
-  readonly hosts: readonly Pick<HostEvidence, 'agent' | 'peerUrls' | 'data'>[];
+  readonly hosts: readonly Pick<HostEvidence, 'agent' | 'memberName' | 'peerUrls' | 'data' | 'skipsFsync'>[];
   readonly generations: readonly Generation[];
 }
 
 /** Returns what a finished restore lost, from the data of the members that it stopped. */
 export function lossOfStoppedCluster(
   { clusterId, hosts, generations }: StoppedCluster,
-  snapshot: SnapshotPosition,
+  { decided: { snapshot }, measured }: RestorePlan,
 ): MeasuredLoss {
   const newest = findNewestData({
     ...{ clusterId, generations },
-    hosts: hosts.map((host) => ({ ...host, knownMembers: [], snapshots: [] })),
+    hosts: hosts.map((host) => ({ ...host, knownMembers: [], snapshots: [snapshot] })),
     quorum: { value: false, source: 'the restore stopped all members' },
   });
-  return measuredLoss(assessLoss({ snapshot, clusterId, newest, generations }));
+  const { known, atMost } = assessLoss({ snapshot, clusterId, newest, generations });
+  const { lostRevisions: planned = 0, lossUnknown, quorum } = measured;
+  // The stop ends only the doubt about later writes. The plan also saw other snapshots and other clusters.
+  const mayHaveWritten = quorum === 'alive' || quorum === 'unknown';
+  const hasOthers = hosts.some(
+    ({ data }) =>
+      data !== undefined && data.clusterId !== clusterId && lossUnknown?.includes(data.clusterId) === true,
+  );
+  const isBelowPlan = 'value' in atMost && atMost.value < planned;
+  const staysUnknown = lossUnknown !== undefined && (!mayHaveWritten || hasOthers || isBelowPlan);
+  return measuredLoss({
+    ...(known === undefined && planned === 0 ? {} : { known: Math.max(known ?? 0, planned) }),
+    atMost: staysUnknown ? { unknown: lossUnknown } : atMost,
+  });
 }

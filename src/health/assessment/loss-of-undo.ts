@@ -1,3 +1,4 @@
+import type { Generation } from '../../formats/generation.ts';
 import type { UndoDecision } from '../../formats/restore-plan.ts';
 
 /** Returns how many revisions an undo discards: all that clients wrote since the restore. */
@@ -5,7 +6,7 @@ export function lossOfUndo(undoes: UndoDecision['undoes'], newestRevision: numbe
   return Math.max(0, newestRevision - firstRevisionOf(undoes));
 }
 
-/** Returns the first revision of the cluster that the undone operation created. */
-export function firstRevisionOf({ restoredRevision, revisionBump = 0 }: UndoDecision['undoes']): number {
+/** Returns the first revision of the cluster that a restore created. */
+export function firstRevisionOf({ restoredRevision, revisionBump = 0 }: Generation): number {
   return restoredRevision + revisionBump;
 }

@@ -4,9 +4,26 @@ import type { PlanMeasurement } from '../../formats/restore-plan.ts';
 /** The loss as the fields of a plan. */
 export type MeasuredLoss = Pick<PlanMeasurement, 'lostRevisions' | 'lostAtMost' | 'lossUnknown'>;
 
+/** The loss as a person reads it. See `findLostAuth`. */
+export type WholeLoss = MeasuredLoss & { readonly lostAuth?: string | undefined };
+
+/** The previous release refuses a new field in a plan, so lost users and roles are one of its warnings. */
+const AUTH_WARNING = 'Also lost, without a revision: ';
+
+export function lostAuthWarning(lostAuth: string): string {
+  return `${AUTH_WARNING}${lostAuth}.`;
+}
+
+export function lossOfPlan(measured: MeasuredLoss & Pick<PlanMeasurement, 'warnings'>): WholeLoss {
+  const warning = measured.warnings.find((text) => text.startsWith(AUTH_WARNING));
+  return { ...measured, lostAuth: warning?.slice(AUTH_WARNING.length, -1) };
+}
+
 /** For example `at least 170 revisions (h3 is unreachable)`. */
-export function lossText(loss: MeasuredLoss): string {
-  return `${lossNumber(loss)}${loss.lossUnknown === undefined ? '' : ` (${loss.lossUnknown})`}`;
+export function lossText(loss: WholeLoss): string {
+  const { lossUnknown, lostAuth } = loss;
+  const why = lossUnknown === undefined ? '' : ` (${lossUnknown})`;
+  return `${lossNumber(loss)}${why}${lostAuth === undefined ? '' : `, and ${lostAuth}`}`;
 }
 
 /** For example `no revisions`, `170 revisions`, `170 to 172 revisions` or `at least 170 revisions`. */

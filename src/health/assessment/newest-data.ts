@@ -1,27 +1,31 @@
 import { majorityOf } from '../../base/majority.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { Generation } from '../../formats/generation.ts';
-import type { HostFacts } from '../../formats/host-facts.ts';
 import type { Answer, HostEvidence } from './evidence.ts';
+import { homeOf, type Home } from './member-homes.ts';
+import { findWiped, newestFirst, type MemberLog, type SnapshotSeen } from './member-logs.ts';
 
-type Evidence = Pick<
-  HostEvidence,
-  'agent' | 'peerUrls' | 'data' | 'dataProblem' | 'etcd' | 'knownMembers' | 'snapshots'
->;
-type Data = NonNullable<HostFacts['data']> & { readonly agent: string };
+type Evidence = Home &
+  Pick<HostEvidence, 'agent' | 'data' | 'dataProblem' | 'skipsFsync' | 'knownMembers'> & {
+    readonly snapshots: readonly SnapshotSeen[];
+  };
 
 /** The newest data of a cluster on any host. */
 export interface NewestData {
-  /** The highest revision that was found. */
+  /** The highest revision that was found. The end of a log can have writes that were never committed. */
   readonly revision: number;
   /** Where it was found: an agent, or `snapshot ID`. */
   readonly source: string;
   /** The agent whose member has this revision. Missing if only a snapshot has it. */
   readonly agent?: string;
+  /** The cluster has certainly committed this revision. */
+  readonly atLeast: number;
   /** The highest revision that a client can have seen, or why it is unknown. */
   readonly atMost: Answer<number>;
-  /** The end of the newest log. Missing if no log could be read. */
-  readonly logEnd?: Pick<Data, 'agent' | 'lastTerm' | 'lastIndex'>;
+  /** The newest log. Missing if no log could be read. */
+  readonly logEnd?: MemberLog;
+  /** The agents whose members have the IDs of the cluster, but not its data. */
+  readonly wiped: readonly string[];
 }
 
 interface Knowledge {
@@ -31,90 +35,144 @@ interface Knowledge {
   readonly generations: readonly Generation[];
 }
 
+type Finding = Pick<NewestData, 'revision' | 'source' | 'agent'>;
+
 /** Returns the newest data of the cluster. `undefined` if no host has any data of this cluster. */
 export function findNewestData(known: Knowledge): NewestData | undefined {
   const { clusterId, hosts } = known;
-  const all = hosts.flatMap(({ agent, data }) => (data?.clusterId === clusterId ? [{ ...data, agent }] : []));
-  const last = lastOf(all);
-  const answering = hosts.flatMap(({ agent, etcd }) =>
-    etcd?.clusterId === clusterId ? [{ revision: etcd.revision, source: agent, agent }] : [],
+  const found = hosts.flatMap(({ agent, data }) =>
+    data?.clusterId === clusterId ? [{ ...data, agent }] : [],
   );
-  const snapshots = hosts
-    .flatMap((host) => host.snapshots)
-    .filter((manifest) => manifest.clusterId === clusterId && manifest.grade !== 'failed')
-    .map((manifest) => ({ revision: committedRevisionOf(manifest), source: `snapshot ${manifest.id}` }));
-  const logs = last === undefined ? [] : [{ revision: last.revision, source: last.agent, agent: last.agent }];
-  const [newest] = [...logs, ...answering, ...snapshots].sort((a, b) => b.revision - a.revision);
+  const wiped = findWiped(found, snapshotsOf(known)).map(({ agent }) => agent);
+  const all = newestFirst(found.filter(({ agent }) => !wiped.includes(agent)));
+  const [last] = all;
+  const committed = committedFindings(known, all, wiped);
+  const logs = last === undefined ? [] : [findingOf(last.agent, last.revision)];
+  const newest = highestOf([...logs, ...committed]);
   if (newest === undefined) return undefined;
-  const atMost = highestPossible(known, withoutCopies(all, known), newest);
-  return { ...newest, atMost, ...(last === undefined ? {} : { logEnd: last }) };
+  const witnesses = withoutCopies(all, known);
+  const certain = highestOf(committed);
+  const atMost = highestPossible(known, { witnesses, wiped, certain });
+  const limit = 'value' in atMost ? atMost.value : Infinity;
+  return {
+    ...{ ...newest, revision: Math.min(newest.revision, limit), atMost, wiped },
+    atLeast: Math.min(Math.max(certain?.revision ?? 0, revisionOfMajority(witnesses)), limit),
+    ...(last === undefined ? {} : { logEnd: last }),
+  };
+}
+
+/** Returns the revisions that running members, logs and snapshots show as committed. */
+function committedFindings(
+  known: Knowledge,
+  logs: readonly MemberLog[],
+  wiped: readonly string[],
+): Finding[] {
+  const { clusterId, hosts } = known;
+  const answering = hosts.flatMap(({ agent, etcd }) =>
+    etcd?.clusterId === clusterId && !wiped.includes(agent) ? [findingOf(agent, etcd.revision)] : [],
+  );
+  const snapshots = snapshotsOf(known).map((one) => ({
+    revision: committedRevisionOf(one),
+    source: `snapshot ${one.id ?? ''}`,
+  }));
+  const stored = logs.map(({ agent, committedRevision = 0 }) => findingOf(agent, committedRevision));
+  return [...answering, ...stored, ...snapshots];
+}
+
+function snapshotsOf({ clusterId, hosts }: Knowledge): SnapshotSeen[] {
+  return hosts
+    .flatMap((host) => host.snapshots)
+    .filter((snapshot) => snapshot.clusterId === clusterId && snapshot.grade !== 'failed');
+}
+
+function findingOf(agent: string, revision: number): Finding {
+  return { revision, source: agent, agent };
+}
+
+function highestOf(findings: readonly Finding[]): Finding | undefined {
+  return findings.toSorted((a, b) => b.revision - a.revision)[0];
+}
+
+/** Returns the revision that a majority has from the same leader. That is committed, even if no member knows it yet. */
+function revisionOfMajority(logs: readonly MemberLog[]): number {
+  const [last] = logs;
+  if (last === undefined) return 0;
+  const ofLeader = logsOfVoters(last, logs).filter(({ lastTerm }) => lastTerm === last.lastTerm);
+  const revisions = ofLeader.map(({ revision }) => revision).sort((a, b) => b - a);
+  return revisions[majorityOf(votersOf(last).length) - 1] ?? 0;
+}
+
+interface Logs {
+  /** The newest first. */
+  readonly witnesses: readonly MemberLog[];
+  readonly wiped: readonly string[];
+  /** The highest revision that is known to be committed. */
+  readonly certain: Finding | undefined;
 }
 
 /**
  * Returns the highest revision that the cluster can have reached. Each acknowledged write is in the logs of a majority
- * of the members, so the data of a majority contains all of them.
+ * of the members, so the data of a majority contains all of them. The newest log decides who the members are: the true
+ * member list is at most one change ahead of it, and majorities of two such lists have a member in common.
  */
-function highestPossible(
-  { hosts, quorum }: Knowledge,
-  readable: readonly Data[],
-  newest: Pick<NewestData, 'revision' | 'source'>,
-): Answer<number> {
+function highestPossible({ hosts, quorum }: Knowledge, { witnesses, wiped, certain }: Logs): Answer<number> {
   if ('unknown' in quorum) return { unknown: `the cluster may still accept writes: ${quorum.unknown}` };
   if (quorum.value) return { unknown: 'the cluster accepts writes' };
-  const last = lastOf(readable);
-  if (last === undefined) return { unknown: withProblems('no data of a member could be read', hosts) };
-  const gap = missingMajority(last, readable);
-  if (gap !== undefined) return { unknown: withProblems(gap, hosts) };
-  if (newest.revision <= last.revisionAtMost)
-    return { value: last.revisionAtMost, source: `the log of ${last.agent}` };
+  const unknown = (text: string): Answer<number> => ({ unknown: withProblems(text, hosts, wiped) });
+  const [last] = witnesses;
+  if (last === undefined) return unknown('no data of a member could be read');
+  const voters = votersOf(last).length;
+  if (voters === 0) return unknown(`the log of ${last.agent} has no member list`);
+  const synced = logsOfVoters(last, witnesses).filter(({ agent }) => !skipsFsync(agent, hosts));
+  const found = synced.length;
+  if (found < majorityOf(voters))
+    return unknown(`the complete data of only ${found} of ${voters} members could be read`);
+  // With more logs than a majority, several have all committed entries. What one of them lacks was never committed.
+  const complete = synced.slice(0, Math.ceil(voters / 2) - (voters - found));
+  const value = Math.min(...complete.map(({ revisionAtMost }) => revisionAtMost));
+  if (certain === undefined || certain.revision <= value)
+    return { value, source: `the log of ${last.agent}` };
   return {
-    unknown: `${newest.source} has revision ${newest.revision}, but the newest member is at ${last.revisionAtMost}. The members have lost data`,
+    unknown: `${certain.source} has revision ${certain.revision}, but the newest member is at ${value}. The members have lost data`,
   };
 }
 
+function votersOf({ members }: MemberLog): string[] {
+  return members.filter(({ isLearner }) => isLearner !== true).map(({ id }) => id);
+}
+
+/** Returns the first log of each voter. */
+function logsOfVoters(last: MemberLog, logs: readonly MemberLog[]): MemberLog[] {
+  const voters = new Set(votersOf(last));
+  return logs.filter(({ memberId }) => voters.delete(memberId));
+}
+
+function skipsFsync(agent: string, hosts: readonly Evidence[]): boolean {
+  return hosts.some((host) => host.agent === agent && host.skipsFsync === true);
+}
+
 /** Leaves out data on a host that is not the member's own. It can be an old copy. */
-function withoutCopies(all: readonly Data[], { hosts, generations }: Knowledge): Data[] {
+function withoutCopies(all: readonly MemberLog[], { hosts, generations }: Knowledge): MemberLog[] {
   const members = [
     ...hosts.flatMap(({ etcd, knownMembers }) => [...(etcd?.members ?? []), ...knownMembers]),
     ...generations.flatMap((generation) => generation.members ?? []),
   ];
   return all.filter(({ memberId, agent }) => {
-    const urls = hosts.find((host) => host.agent === agent)?.peerUrls ?? [];
     const known = members.filter(({ id }) => id === memberId);
-    return known.length === 0 || known.some(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
+    // A list from before the first start of a member has no name for it.
+    const named = known.filter(({ name }) => name !== '');
+    const entries = named.length > 0 ? named : known;
+    return known.length === 0 || entries.some((member) => homeOf(member, hosts)?.agent === agent);
   });
 }
 
-/**
- * Returns the data whose log ends with the highest term and index. It contains every committed entry that any of the
- * logs contains: raft elects a leader by the same rule. Other logs can have more entries that were never committed.
- */
-function lastOf(readable: readonly Data[]): Data | undefined {
-  return readable.reduce<Data | undefined>(
-    (best, one) => (best === undefined || isAhead(one, best) ? one : best),
-    undefined,
-  );
-}
-
-function isAhead(a: Omit<Data, 'agent'>, b: Omit<Data, 'agent'>): boolean {
-  return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
-}
-
-/**
- * Returns a reason if the data of a majority cannot be read. The newest log decides who the members are: the true member
- * list is at most one change ahead of it, and majorities of two such lists have a member in common.
- */
-function missingMajority(last: Data, readable: readonly Data[]): string | undefined {
-  const voters = last.members.filter(({ isLearner }) => isLearner !== true);
-  if (voters.length === 0) return `the log of ${last.agent} has no member list`;
-  const found = voters.filter(({ id }) => readable.some(({ memberId }) => memberId === id)).length;
-  if (found >= majorityOf(voters.length)) return undefined;
-  return `the data of only ${found} of ${voters.length} members could be read`;
-}
-
-function withProblems(text: string, hosts: readonly Evidence[]): string {
-  const problems = hosts.flatMap(({ agent, dataProblem }) =>
-    dataProblem === undefined ? [] : [`${agent}: ${dataProblem}`],
-  );
+function withProblems(text: string, hosts: readonly Evidence[], wiped: readonly string[]): string {
+  const problems = hosts.flatMap(({ agent, data, dataProblem, skipsFsync: isUnsafe }) => {
+    if (wiped.includes(agent))
+      return [`${agent}: its log has lost its earlier entries, as after a start on an empty disk`];
+    if (dataProblem !== undefined) return [`${agent}: ${dataProblem}`];
+    const isVoid = isUnsafe === true && data !== undefined;
+    return isVoid ? [`${agent}: with --unsafe-no-fsync, its log can lack acknowledged writes`] : [];
+  });
   return [text, ...problems].join('; ');
 }

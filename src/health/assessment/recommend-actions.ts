@@ -1,8 +1,8 @@
 import { majorityOf } from '../../base/majority.ts';
 import { shownHash } from '../../base/shown-hash.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
-import type { ClusterAssessment } from './assess-cluster.ts';
-import { isLogReplaced } from './assess-loss.ts';
+import type { SnapshotPosition } from '../history/ancestry.ts';
+import { lossOf, type ClusterAssessment } from './assess-cluster.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
@@ -13,10 +13,9 @@ import {
   type HostEvidence,
   type SilentHost,
 } from './evidence.ts';
-import { lossText } from './loss-text.ts';
+import { lossOfPlan, lossText } from './loss-text.ts';
 import { measuredLoss } from './measured-loss.ts';
 import { quorumOfMember } from './member-quorum.ts';
-import type { NewestData } from './newest-data.ts';
 import { urlsOfOtherMembers } from './other-members.ts';
 import { restoreLostData } from './restore-lost-data.ts';
 
@@ -59,13 +58,13 @@ function chooseCluster(
 }
 
 /** A cluster with quorum needs no restore, unless it lost data. Its failed members can be repaired one by one. */
-function repairMembers({ hosts, silent }: Evidence, { clusterId }: ClusterAssessment): Proposal[] {
+function repairMembers({ hosts, silent }: Evidence, assessment: ClusterAssessment): Proposal[] {
   const serving = servingHosts(hosts);
   const lostData = restoreLostData(serving, hosts);
   if (lostData !== undefined) return [lostData];
   const repairs = hosts
     .filter((host) => !serving.includes(host) && host.etcd?.isLearner !== true)
-    .map((host) => repairMember(host, clusterId));
+    .map((host) => repairMember(host, assessment));
   const actions = [...repairs, ...silent.map(recoverHost)];
   if (actions.length > 0) return actions;
   const unseen = urlsOfOtherMembers(hosts, serving);
@@ -79,10 +78,10 @@ function repairMembers({ hosts, silent }: Evidence, { clusterId }: ClusterAssess
   ];
 }
 
-function repairMember(host: HostEvidence, clusterId: string | undefined): Proposal {
+function repairMember(host: HostEvidence, assessment: ClusterAssessment): Proposal {
   const { agent, found } = host;
   if (hasDoubt(host)) return checkHost(host);
-  if (!holdsData(host, clusterId)) return rejoin(host, 'the host has no data of the cluster');
+  if (!holdsData(host, assessment)) return rejoin(host, 'the host has no data of the cluster');
   if (found === 'restarting')
     return rejoin(host, 'etcd exits again and again. If its log shows damaged data');
   if (found === 'running') return checkHost(host);
@@ -99,7 +98,10 @@ function recoverCluster(
   const lost = silent.filter(({ agent }) => !declaredDead.includes(agent));
   const needed = majorityOf(members);
   const down = holders.filter(({ found }) => found !== 'running');
-  const proposals: Proposal[] = hosts.filter(hasDoubt).map(checkHost);
+  // After a start without quorum, etcd does not respond. That needs no check of its own.
+  const isExpected = ({ isEtcdSilent, problems }: HostEvidence): boolean =>
+    'value' in quorum && isEtcdSilent === true && problems.length === 0;
+  const proposals = hosts.filter((host) => hasDoubt(host) && !isExpected(host)).map(checkHost);
   if (holders.length >= needed && down.length > 0) {
     const why = `${holders.length} of ${members} members still have their data, and a quorum needs ${needed}`;
     proposals.push(startMembers(down, why));
@@ -118,28 +120,31 @@ function recoverCluster(
 
 /** A member can have newer data than the snapshot. */
 function saveFirst(
-  { hosts, declaredDead }: Evidence,
-  { newest, quorum, clusterId }: ClusterAssessment,
+  evidence: Evidence,
+  assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
 ): Proposal[] {
+  const { hosts } = evidence;
+  const { newest, quorum } = assessment;
   const host = hosts.find(({ agent }) => agent === newest?.agent);
   if (newest === undefined || host === undefined) return [];
-  const isSaved =
-    plan === undefined ? hasSnapshot(hosts, clusterId, newest) : hasNewestData(plan, clusterId, newest);
-  if (isSaved) return [];
+  const snapshots = plan === undefined ? usableSnapshots(assessment) : [plan.decided.snapshot];
+  if (snapshots.some((snapshot) => hasNewestData(snapshot, assessment))) return [];
   const { agent } = host;
   const { atMost } = newest;
+  // The copy has the whole log of the member.
+  const saved = Math.max(newest.revision, host.data?.revisionAtMost ?? 0);
   const loss = measuredLoss({
     known: 0,
-    atMost: 'unknown' in atMost ? atMost : { ...atMost, value: Math.max(0, atMost.value - newest.revision) },
+    atMost: 'unknown' in atMost ? atMost : { ...atMost, value: Math.max(0, atMost.value - saved) },
   });
   const isStreamable = canStreamAll(host);
-  const planCommand = nextPlanCommand(quorum, declaredDead);
+  const planCommand = nextPlanCommand(quorum, evidence);
   return [
     {
       ...{ action: 'restore', hosts: hosts.map((one) => one.agent) },
       ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
-      what: `${isStreamable ? 'save a snapshot' : 'copy the data'} of ${agent} first (revision ${newest.revision}), and restore from it`,
+      what: `${isStreamable ? 'save a snapshot' : 'copy the data'} of ${agent} first (revision ${newest.revision}), and restore from it${ifDead(evidence)}`,
       loss: lossText(loss),
       command: isStreamable
         ? `lifeboat snapshot save  # on ${agent}; then ${planCommand}`
@@ -148,37 +153,45 @@ function saveFirst(
   ];
 }
 
-/** Whether a restore from a stored snapshot needs no special options, and loses nothing that is known. */
-function hasSnapshot(
-  hosts: readonly HostEvidence[],
-  clusterId: string | undefined,
-  newest: NewestData,
-): boolean {
+/** Returns the stored snapshots from which a restore needs no special options. */
+function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotPosition[] {
   return hosts
     .flatMap(({ snapshots }) => snapshots)
-    .filter(({ grade }) => grade === 'hashed' || grade === 'booted')
-    .filter((snapshot) => snapshot.clusterId === clusterId && snapshot.revision >= newest.revision)
-    .some((snapshot) => !isLogReplaced(snapshot, clusterId, newest));
+    .filter((snapshot) => snapshot.clusterId === clusterId && ['hashed', 'booted'].includes(snapshot.grade));
 }
 
-function hasNewestData(
-  { decided, measured }: RestorePlan,
-  clusterId: string | undefined,
-  newest: NewestData,
-): boolean {
-  return (measured.lostRevisions ?? 0) === 0 && !isLogReplaced(decided.snapshot, clusterId, newest);
+/** Whether a copy of the newest member would save nothing more than this snapshot. */
+function hasNewestData(snapshot: SnapshotPosition, assessment: ClusterAssessment): boolean {
+  const { known, isInLog, auth } = lossOf(assessment, snapshot);
+  // With a snapshot from another history, the operator has chosen against the present data.
+  return known === undefined || (isInLog !== true && auth === undefined);
 }
 
-/** Whether a streamed snapshot has all writes of a member. Without a leader, it lacks the end of the log. */
+/**
+ * Whether a streamed snapshot has all writes of a member. Without a leader, it lacks the end of the log, and nobody can
+ * log in.
+ */
 function canStreamAll({ etcd, data }: HostEvidence): boolean {
-  return etcd !== undefined && (data?.revisionAtMost ?? 0) <= etcd.revision;
+  if (etcd === undefined || data?.auth?.enabled === true || data?.authIndex !== undefined) return false;
+  return (data?.revisionAtMost ?? 0) <= etcd.revision;
 }
 
 /** Returns the command for another plan. Without the options of this plan, the next one would be refused. */
-function nextPlanCommand(quorum: ClusterAssessment['quorum'], declaredDead: readonly string[]): string {
-  const options = declaredDead.map((agent) => `--without ${agent}`);
+export function nextPlanCommand(
+  quorum: ClusterAssessment['quorum'],
+  { silent, declaredDead }: Evidence,
+): string {
+  const dead = new Set([...declaredDead, ...silent.map(({ agent }) => agent)]);
+  const options = [...dead].map((agent) => `--without ${agent}`);
   if ('unknown' in quorum) options.push('--discard-current');
   return [PLAN_COMMAND, ...options].join(' ');
+}
+
+/** The condition under which the operator may use `nextPlanCommand`. */
+export function ifDead({ silent, declaredDead }: Evidence): string {
+  const agents = silent.map(({ agent }) => agent).filter((agent) => !declaredDead.includes(agent));
+  if (agents.length === 0) return '';
+  return `, if ${agents.join(' and ')} cannot be repaired`;
 }
 
 function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
@@ -192,7 +205,7 @@ function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
       action: 'restore',
       hosts: decided.hosts.map(({ agent }) => agent),
       what: `restore from snapshot ${id} (revision ${revision}, ${origin})`,
-      loss: lossText(measured),
+      loss: lossText(lossOfPlan(measured)),
       ...(lostRevisions === undefined ? {} : { lostRevisions }),
       command: `lifeboat restore run --confirm ${shownHash(hash)}`,
     },
@@ -266,8 +279,10 @@ function recoverHost({ agent, message }: SilentHost): Proposal {
 }
 
 /** Whether the host has data of the cluster. The data of a fenced host belongs to another cluster. */
-function holdsData(host: HostEvidence, clusterId: string | undefined): boolean {
-  return clusterId !== undefined && hasDataOf(host, clusterId);
+function holdsData(host: HostEvidence, { clusterId, newest }: ClusterAssessment): boolean {
+  // In a new cluster, an empty log is all that there is.
+  const isWiped = newest !== undefined && newest.revision > 1 && newest.wiped.includes(host.agent);
+  return clusterId !== undefined && hasDataOf(host, clusterId) && !isWiped;
 }
 
 /**
@@ -276,9 +291,9 @@ function holdsData(host: HostEvidence, clusterId: string | undefined): boolean {
  */
 function findVoters(
   hosts: readonly HostEvidence[],
-  { clusterId, newest }: ClusterAssessment,
+  assessment: ClusterAssessment,
 ): { holders: HostEvidence[]; members: number } {
-  const best = hosts.find(({ agent }) => agent === newest?.agent);
+  const best = hosts.find(({ agent }) => agent === assessment.newest?.agent);
   const lists = [best?.data?.members, best?.etcd?.members].filter((list) => (list?.length ?? 0) > 0);
   const known = hosts.map(({ etcd, knownMembers }) => etcd?.members ?? knownMembers);
   const [voters = []] = [...lists, ...known.toSorted((a, b) => b.length - a.length)].map((list = []) =>
@@ -287,7 +302,7 @@ function findVoters(
   const seen = new Set<string>();
   const holders = hosts.filter((host) => {
     const id = memberIdOf(host);
-    if (!holdsData(host, clusterId)) return false;
+    if (!holdsData(host, assessment)) return false;
     if (id === undefined) return true;
     // A removed member, a learner, or a copy of another host's data does not count.
     if (seen.has(id) || (lists.length > 0 && !voters.includes(id))) return false;

@@ -7,8 +7,10 @@ import { databaseIn, snapDirIn, type MemberPaths } from '../../etcd/data-directo
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import { LogTail, type TailStart } from '../../etcd/wal/log-tail.ts';
+import { readLogBeginning, type LogBeginning } from '../../etcd/wal/read-beginning.ts';
 import { followWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
 import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
+import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import { lastMembers } from './last-members.ts';
 
@@ -35,19 +37,21 @@ interface Source {
 export async function readMemberData(
   { files, verifier, running }: Source,
   signal: AbortSignal,
-): Promise<Pick<HostFacts, 'data' | 'dataProblem'>> {
+): Promise<Pick<HostFacts, 'data' | 'dataProblem' | 'isLogMissing'>> {
   try {
-    if (running !== undefined) return { data: await readRunning(files, running, signal) };
+    if (running !== undefined) return { data: await readRunning({ files, verifier }, running, signal) };
     if (!(await pathExists(files.member))) return {};
     return { data: dataOfStoppedMember(await readStoppedMember(files, verifier, signal)) };
   } catch (error) {
     signal.throwIfAborted();
-    return { dataProblem: messageOf(error).slice(0, 8192) };
+    // A directory that cannot be read may have a log.
+    const isMissing = !(await hasLog(files.wal).catch(() => true));
+    return { dataProblem: messageOf(error).slice(0, 8192), ...(isMissing ? { isLogMissing: true } : {}) };
   }
 }
 
 async function readRunning(
-  { wal }: MemberPaths,
+  { files: { member, wal }, verifier }: Source,
   { etcd, status, members }: RunningMember,
   signal: AbortSignal,
 ): Promise<MemberData> {
@@ -58,19 +62,22 @@ async function readRunning(
     index: appliedIndex,
     members: members.map(({ id, isLearner = false }) => ({ id, isLearner })),
   };
-  const { facts, tail } = await readTail(wal, { appliedIndex, acceptsPuts: false, configuration }, signal);
-  if (facts.memberId !== memberId || facts.clusterId !== clusterId) {
-    const found = `member ${facts.memberId} of cluster ${facts.clusterId}`;
+  const { log, tail } = await readTail(wal, { appliedIndex, acceptsPuts: false, configuration }, signal);
+  if (log.memberId !== memberId || log.clusterId !== clusterId) {
+    const found = `member ${log.memberId} of cluster ${log.clusterId}`;
     throw new Error(`${wal} belongs to ${found}, but etcd runs member ${memberId} of cluster ${clusterId}`);
   }
-  return dataOf(facts, { revision, writes: tail.writes, members });
+  // etcd's API does not show passwords. The revision counts even if a write disturbs this read.
+  const stored = await verifier.readFactsAndMembers(databaseIn(member), signal).catch(() => undefined);
+  signal.throwIfAborted();
+  return dataOf({ log, tail, revision, auth: stored?.facts.auth, members });
 }
 
 interface StoppedMember {
-  readonly log: WalFacts;
+  readonly log: WalFacts & LogBeginning;
   /** Facts from the database, without the writes that only the log contains. */
   readonly database: KeyspaceFacts;
-  readonly writes: LogTail['writes'];
+  readonly tail: LogTail;
   /** The members of the last configuration, with their names and URLs from the database. */
   readonly members: readonly MemberRecord[];
 }
@@ -93,23 +100,26 @@ export async function readStoppedMember(
   ]);
   const { consistentIndex: appliedIndex = 0, authEnabled, alarms } = database;
   const acceptsPuts = !authEnabled && alarms.length === 0;
-  const { facts: log, tail } = await readTail(wal, { appliedIndex, acceptsPuts, configuration }, signal);
+  const { log, tail } = await readTail(wal, { appliedIndex, acceptsPuts, configuration }, signal);
   const members = lastMembers({ tail, commitIndex: log.commitIndex, appliedIndex, database: membership });
   if (members === undefined) throw new Error(`${wal} does not contain the member list`);
   const recordOf = ({ id, isLearner = false }: { id: string; isLearner?: boolean }): MemberRecord => {
     const stored = membership.members.find((known) => known.id === id);
     return { name: '', peerUrls: [], clientUrls: [], ...stored, id, isLearner };
   };
-  return { log, database, writes: tail.writes, members: members.map(recordOf) };
+  return { log, database, tail, members: members.map(recordOf) };
 }
 
-export function dataOfStoppedMember({ log, database, writes, members }: StoppedMember): MemberData {
-  const { revision } = database;
-  const data = dataOf(log, { revision, writes, members: members.map(toMemberId) });
-  return { ...data, committedRevision: revision };
+export function dataOfStoppedMember({ log, database, tail, members }: StoppedMember): MemberData {
+  const { revision, auth } = database;
+  return dataOf({ log, tail, revision, auth, members: members.map(toMemberId) });
 }
 
-async function readTail(wal: string, start: TailStart, signal: AbortSignal) {
+async function readTail(
+  wal: string,
+  start: TailStart,
+  signal: AbortSignal,
+): Promise<Pick<StoppedMember, 'log' | 'tail'>> {
   const afterIndex = Math.min(start.appliedIndex, start.configuration?.index ?? 0);
   const open = (): LogTail => new LogTail(start);
   const { facts, follower: tail } = await followWal(wal, { afterIndex, open }, signal);
@@ -118,27 +128,31 @@ async function readTail(wal: string, start: TailStart, signal: AbortSignal) {
       `the database ends at raft index ${start.appliedIndex}, but ${wal} has no entry ${tail.missingIndex}`,
     );
   }
-  return { facts, tail };
+  return { log: { ...facts, ...(await readLogBeginning(wal, signal)) }, tail };
 }
 
 function toMemberId({ id, isLearner }: MemberRecord): MemberData['members'][number] {
   return isLearner ? { id, isLearner } : { id };
 }
 
-interface Counted {
+interface Counted extends Pick<StoppedMember, 'log' | 'tail'> {
+  /** The revision before the tail. */
   readonly revision: number;
-  readonly writes: LogTail['writes'];
+  readonly auth: MemberData['auth'];
   readonly members: MemberData['members'];
 }
 
-function dataOf(
-  { clusterId, memberId, lastTerm, lastIndex }: WalFacts,
-  { revision, writes, members }: Counted,
-): MemberData {
+function dataOf({ log, tail, revision, auth, members }: Counted): MemberData {
+  const { clusterId, memberId, lastTerm, lastIndex, firstIndex, origin } = log;
+  const { writes, committedPuts, authIndex } = tail;
   return {
-    ...{ clusterId, memberId, lastTerm, lastIndex },
+    ...{ clusterId, memberId, lastTerm, lastIndex, firstIndex },
+    ...(origin === undefined ? {} : { origin }),
     revision: revision + writes.puts,
     revisionAtMost: revision + writes.puts + writes.maybe,
+    committedRevision: revision + committedPuts,
+    ...(auth === undefined ? {} : { auth }),
+    ...(authIndex === undefined ? {} : { authIndex }),
     members: [...members],
   };
 }

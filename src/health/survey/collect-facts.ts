@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { SilentHost } from '../assessment/evidence.ts';
-import { urlsOfOtherMembers } from '../assessment/other-members.ts';
+import { urlsToProbe } from '../assessment/other-members.ts';
 import { withoutOperations } from '../history/merge-generations.ts';
 
 export interface Planner {
@@ -36,7 +36,11 @@ export async function collectFacts(
     agents.map(async (agent) => {
       try {
         const found = await call(agent, 'host.facts', {}, { timeoutMs: FACTS_TIMEOUT_MS, signal });
-        facts.push({ ...found, generations: withoutOperations(found.generations, rejected) });
+        facts.push({
+          ...found,
+          found: stateOf(found),
+          generations: withoutOperations(found.generations, rejected),
+        });
       } catch (error) {
         signal.throwIfAborted();
         const isOutdated = error instanceof AgentError && error.code === 'PEER_OUTDATED';
@@ -48,13 +52,19 @@ export async function collectFacts(
   return { facts: facts.sort(byAgent), silent: silent.sort(byAgent), openUrls };
 }
 
+/** Release 0.1.0 calls every etcd that does not respond `restarting`. Only a closed port supports that. */
+function stateOf({ release, found, etcdProblem = '' }: HostFacts): HostFacts['found'] {
+  const isGuess = release === '0.1.0' && found === 'restarting' && !etcdProblem.includes('ECONNREFUSED');
+  return isGuess ? 'running' : found;
+}
+
 /** Returns the URLs of members without an answering agent that accept connections from any host. */
 async function probeMembers(
   call: CallAgent,
   facts: readonly HostFacts[],
   signal: AbortSignal,
 ): Promise<string[]> {
-  const urls = urlsOfOtherMembers(facts);
+  const urls = urlsToProbe(facts);
   if (urls.length === 0) return [];
   const found = await Promise.all(
     facts.map(({ agent }) => probeFrom(call, agent, urls, signal).catch(() => [])),

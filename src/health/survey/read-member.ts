@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { isAnswer, readMembers } from '../../etcd/client/cluster-reads.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
@@ -18,6 +18,8 @@ export interface MemberReading {
 export interface ListedMemberReading extends Partial<MemberReading> {
   /** Whether etcd responded. A refused login is a response too. */
   readonly answers: boolean;
+  /** Whether etcd let the call time out. */
+  readonly isSilent?: boolean;
   readonly member?: RunningMember & { readonly members: MemberSeen[] };
 }
 
@@ -57,6 +59,7 @@ export async function readListedMember(
     return { ...reading, answers: true, member: { ...reading.member, members } };
   } catch (error) {
     signal.throwIfAborted();
-    return { answers: reading !== undefined || isAnswer(error), problem: messageOf(error) };
+    const isSilent = error instanceof AgentError && error.code === 'ETCD_TIMEOUT';
+    return { answers: reading !== undefined || isAnswer(error), isSilent, problem: messageOf(error) };
   }
 }

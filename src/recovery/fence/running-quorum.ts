@@ -1,42 +1,36 @@
-import type { Clock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { isAnswer } from '../../etcd/client/cluster-reads.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
+import { assessQuorum } from '../../health/assessment/assess-quorum.ts';
+import { clusterOfHost } from '../../health/assessment/evidence.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { generationsOf } from '../../health/history/merge-generations.ts';
+import { collectFacts, type Planner } from '../../health/survey/collect-facts.ts';
 import { readMember } from '../../health/survey/read-member.ts';
 
 interface RunningEtcd {
   readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
-  /** Throws if the configuration is not that of the running etcd. */
-  readonly requireConfigured: (signal: AbortSignal) => Promise<void>;
-  readonly clock: Clock;
+  /** `coordinator` is the agent of this host. */
+  readonly planner: Omit<Planner, 'clock'>;
 }
-
-const ATTEMPTS = 3;
-const PAUSE_MS = 1000;
 
 /**
  * Reports whether the running etcd of this host takes part in a working quorum. An etcd that starts without quorum does
- * not respond to clients at all, so silence means "no" if the agent certainly asks the right process.
+ * not respond, but neither does one that refuses the certificate of the agent. Then the other hosts must prove that too
+ * few of its members are left.
  */
 export async function quorumOfRunningEtcd(
-  { etcd, requireConfigured, clock }: RunningEtcd,
+  { etcd, planner }: RunningEtcd,
   signal: AbortSignal,
 ): Promise<MemberQuorum> {
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
-    try {
-      return quorumOfMember((await readMember(etcd, signal)).member);
-    } catch (error) {
-      signal.throwIfAborted();
-      if (isAnswer(error)) return 'unknown';
-    }
-    await clock.sleep(PAUSE_MS, signal);
-  }
-  try {
-    await requireConfigured(signal);
-    return 'no';
-  } catch {
-    signal.throwIfAborted();
-    return 'unknown';
-  }
+  const reading = await readMember(etcd, signal).catch(() => undefined);
+  signal.throwIfAborted();
+  if (reading !== undefined) return quorumOfMember(reading.member);
+  const { facts: hosts, silent, openUrls } = await collectFacts(planner, planner.agents, signal);
+  const own = hosts.find(({ agent }) => agent === planner.coordinator);
+  // With a wrong configuration, the agent may read the data of another member.
+  if (own === undefined || own.problems.some(({ code }) => code === 'GUARD_SETTINGS')) return 'unknown';
+  const evidence = { hosts, silent, openUrls, declaredDead: [] };
+  const quorum = assessQuorum(clusterOfHost(own), evidence, generationsOf(hosts));
+  if ('unknown' in quorum) return 'unknown';
+  return quorum.value ? 'yes' : 'no';
 }

@@ -21,20 +21,20 @@ export interface ActualLoss {
  */
 export async function measureActualLoss(
   call: CallAgent,
-  { decided }: RestorePlan,
+  plan: RestorePlan,
   generations: readonly Generation[],
 ): Promise<ActualLoss> {
-  const { supersedes, hosts, operation, snapshot } = decided;
+  const { supersedes, hosts, operation } = plan.decided;
   if (supersedes === undefined) return { isComplete: true };
   const found = await Promise.all(hosts.map((host) => askHost(call, host.agent, operation)));
   const isComplete = found.every((facts) => facts !== undefined);
-  const members = hosts.flatMap(({ agent, peerUrls }, index) => {
-    const data = found[index]?.newest;
-    return data === undefined ? [] : [{ agent, peerUrls, data }];
+  const members = hosts.flatMap(({ agent, memberName, peerUrls }, index) => {
+    const { newest: data, skipsFsync } = found[index] ?? {};
+    return data === undefined ? [] : [{ agent, memberName, peerUrls, data, skipsFsync }];
   });
   if (members.length === 0) return { isComplete };
   const old = { clusterId: supersedes.clusterId, hosts: members, generations };
-  return { loss: lossOfStoppedCluster(old, snapshot), isComplete };
+  return { loss: lossOfStoppedCluster(old, plan), isComplete };
 }
 
 async function askHost(

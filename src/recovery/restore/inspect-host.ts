@@ -2,6 +2,7 @@ import type { Catalog } from '../../backup/catalog/catalog.ts';
 import { splitUnusable, unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
@@ -11,15 +12,15 @@ import { memberDirOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-probe.ts';
 import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
 import type { Failure } from '../../formats/identifiers.ts';
-import type { FoundState } from '../../formats/restore-plan.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
 import { readListedMember, type ListedMemberReading } from '../../health/survey/read-member.ts';
 import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
-import { type Supervisor, hasProcess } from '../../host/supervisor/supervisor.ts';
+import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { BootUnit } from '../../host/supervisor-kinds/supervisor-kind.ts';
+import { foundState } from './found-state.ts';
 import { clusterOfHost, type ClusterOfHost, findRemarks } from './host-remarks.ts';
 
 /** The configured identity of this host and its etcd. */
@@ -43,7 +44,11 @@ interface Inspection {
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   readonly history: HistoryStore;
   readonly activeOperation: string | undefined;
+  /** See `HostFacts`. */
+  readonly startedRevision: number | undefined;
   readonly findDifferences: FindDifferences;
+  readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
+  readonly clock: Clock;
 }
 
 /**
@@ -54,7 +59,7 @@ export type FindDifferences = (member: MemberResponse, signal: AbortSignal) => P
 
 /** Collects the facts about this host for a plan. Creates and removes a probe directory only. */
 export async function inspectHost(inspection: Inspection, signal: AbortSignal): Promise<HostFacts> {
-  const { host, supervisor, catalog, history, activeOperation } = inspection;
+  const { host, supervisor, catalog, history, activeOperation, startedRevision, clock } = inspection;
   const [reading, space, snapshots] = await Promise.all([
     readListedMember(inspection.etcd, signal),
     spaceOf(host),
@@ -63,7 +68,9 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
   const { answers, status, member } = reading;
   const willRun = await etcdToRun(host, member?.version, signal);
   const { remark, ...identity } = await clusterOf(inspection, member, signal);
-  const [remarks, data, tooNew] = await Promise.all([
+  const [found, skipsFsync, remarks, data, tooNew] = await Promise.all([
+    foundState({ supervisor, dataDir: host.dataDir, answers, clock }, signal),
+    inspection.skipsFsync(signal),
     findRemarks({ ...host, etcd: inspection.etcd, version: member?.version }, signal),
     readData(inspection, { status, members: member?.members }, signal),
     findTooNew(catalog),
@@ -76,7 +83,8 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     peerUrls: [...host.peerUrls],
     dataDir: host.dataDir,
     ...(host.walDir === undefined ? {} : { walDir: host.walDir }),
-    found: await foundState({ supervisor, dataDir: host.dataDir, answers }, signal),
+    found,
+    ...(skipsFsync ? { skipsFsync } : {}),
     ...runningFacts(reading),
     ...etcdFacts(willRun),
     ...space,
@@ -90,11 +98,17 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     knownMembers: [...(history.record.members ?? [])],
     peerMembers: Object.entries(history.record.peers ?? {}).map(([agent, member]) => ({ agent, ...member })),
     generations: [...history.record.generations],
+    ...(startedRevision === undefined ? {} : { startedRevision }),
   };
 }
 
-function runningFacts({ member, problem }: ListedMemberReading): Pick<HostFacts, 'etcd' | 'etcdProblem'> {
+function runningFacts({
+  member,
+  problem,
+  isSilent,
+}: ListedMemberReading): Pick<HostFacts, 'etcd' | 'etcdProblem' | 'isEtcdSilent'> {
   return {
+    ...(isSilent === true ? { isEtcdSilent: true } : {}),
     ...(member === undefined ? {} : { etcd: member }),
     ...(problem === undefined ? {} : { etcdProblem: problem }),
   };
@@ -139,7 +153,7 @@ async function readData(
     members,
   }: { readonly status?: MemberStatus | undefined; readonly members?: MemberSeen[] | undefined },
   signal: AbortSignal,
-): Promise<Pick<HostFacts, 'data' | 'dataProblem'>> {
+): ReturnType<typeof readMemberData> {
   const files = memberPathsOf(host);
   const running = status && members && { etcd, status, members: members.map(toMemberId) };
   return await readMemberData({ files, verifier, running }, signal);
@@ -204,30 +218,9 @@ async function requireRenamable(directory: string, kind: 'data' | 'wal'): Promis
   await probeRename(directory);
 }
 
-interface Found {
-  readonly supervisor: Supervisor;
-  readonly dataDir: string;
-  /** Whether etcd responded to a status request. */
-  readonly answers: boolean;
-}
-
-/**
- * Returns the state of this host's etcd. An etcd that exits again and again sometimes has a process,
- * but never responds: it counts as `restarting`.
- */
-export async function foundState(
-  { supervisor, dataDir, answers }: Found,
-  signal: AbortSignal,
-): Promise<FoundState> {
-  const state = await supervisor.state(signal);
-  if (hasProcess(state)) return answers ? 'running' : 'restarting';
-  if (!(await pathExists(memberDirOf(dataDir)))) return 'absent';
-  return state.state === 'starting' ? 'restarting' : 'stopped';
-}
-
 type SnapshotFacts = Pick<
   HostFacts,
-  'snapshots' | 'snapshotsProblem' | 'snapshotFreeBytes' | 'sharedFileSystem'
+  'snapshots' | 'snapshotAuth' | 'snapshotsProblem' | 'snapshotFreeBytes' | 'sharedFileSystem'
 >;
 
 /** Only the newest snapshots are sent to the coordinator, because the size of a message is limited. */
@@ -238,12 +231,18 @@ const MOST_SNAPSHOTS = 256;
  * snapshot to the data directory, so its space requirements add up there.
  */
 async function inspectSnapshots(
-  catalog: Pick<Catalog, 'directory' | 'list'>,
+  catalog: Pick<Catalog, 'directory' | 'list' | 'authOf'>,
   dataDir: string,
 ): Promise<SnapshotFacts> {
   try {
+    const snapshots = (await catalog.list()).slice(0, MOST_SNAPSHOTS);
+    const snapshotAuth: NonNullable<HostFacts['snapshotAuth']> = [];
+    for (const manifest of snapshots) {
+      const auth = await catalog.authOf(manifest);
+      if (auth !== undefined) snapshotAuth.push({ id: manifest.id, auth });
+    }
     return {
-      snapshots: (await catalog.list()).slice(0, MOST_SNAPSHOTS),
+      ...{ snapshots, snapshotAuth },
       snapshotFreeBytes: await freeSpaceBytes(catalog.directory),
       sharedFileSystem: await isSameFileSystem(dataDir, catalog.directory),
     };

@@ -9,6 +9,7 @@ import { setAsidePathsOf } from './layout.ts';
 interface Inspection {
   readonly host: Pick<HostIdentity, 'agent' | 'dataDir' | 'walDir'>;
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
+  readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
   readonly operation: string;
 }
 
@@ -17,7 +18,7 @@ interface Inspection {
  * the database and the end of the WAL. Does not verify or change the data.
  */
 export async function inspectSetAside(
-  { host, verifier, operation }: Inspection,
+  { host, verifier, skipsFsync, operation }: Inspection,
   signal: AbortSignal,
 ): Promise<SetAsideFacts> {
   const { member, wal } = setAsidePathsOf(host, operation);
@@ -44,6 +45,7 @@ export async function inspectSetAside(
         ...(clusterVersion === undefined ? {} : { clusterVersion }),
       },
       newest: dataOfStoppedMember(stopped),
+      ...((await skipsFsync(signal)) ? { skipsFsync: true } : {}),
     };
   } catch (error) {
     signal.throwIfAborted();

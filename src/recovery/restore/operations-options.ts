@@ -20,6 +20,8 @@ export interface OperationsOptions {
   readonly host: HostIdentity;
   readonly supervisor: Supervisor;
   readonly findDifferences: FindDifferences;
+  /** Whether etcd starts with `--unsafe-no-fsync`. */
+  readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
   readonly etcd: EtcdClient;
   readonly catalog: Catalog;
   readonly verifier: Verifier;

@@ -25,11 +25,14 @@ export function restoreMethods(
         {
           ...{ host, supervisor, etcd, catalog, verifier, history, findDifferences },
           activeOperation: operations.boundBy,
+          startedRevision: operations.known.startedRevision,
+          skipsFsync: options.skipsFsync,
+          clock: options.clock,
         },
         signal,
       ),
     'host.set-aside': async (_peer, { operation }, signal) =>
-      await inspectSetAside({ host, verifier, operation }, signal),
+      await inspectSetAside({ ...options, operation }, signal),
     'host.changes': async (_peer, { afterRevision }, signal) =>
       await findChangedKeys({ files: memberPathsOf(host), verifier, afterRevision }, signal),
     'snapshot.manifest': async (_peer, { id }) => await catalog.get(id),

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { freeze } from '../../support/host/freeze-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { loseMembers, openHealthyScene, plan, refused, save, threeOf } from '../restore-scene.ts';
 
@@ -41,4 +42,21 @@ test('an agent without peers does not restore while other members of its cluster
   // The agent can have read the members before they had names.
   expect(refusal.message).toContain(`no agent answers for it, but ${h2.peerUrl} accepts connections`);
   await scene.lab.ctl(h2, 'put', 'still', 'serving');
+});
+
+test('an etcd that runs and does not answer its agent can have quorum', async () => {
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    overrides: () => ({ etcd: { requestTimeoutSeconds: 1 } }),
+  });
+  const h1 = scene.lab.host(0);
+  await save(scene, h1);
+  await freeze(await scene.lab.etcdPid(h1));
+
+  expect(await refused(scene, h1, 'restore', 'plan')).toMatchObject({
+    exitCode: 3,
+    code: 'GUARD_QUORUM_UNKNOWN',
+  });
+  const { decided, measured } = await plan(scene, h1, '--discard-current');
+  expect([decided.hosts[0]?.found, measured.quorum]).toEqual(['running', 'unknown']);
 });

@@ -41,10 +41,12 @@ test('a watch from before the disaster is told "compacted", and takes no old val
   const made = await plan(scene, h1, '--discard-current');
   const { exitCode, view } = await run(scene, h1, made);
 
-  expect(view).toMatchObject({ phase: 'finished', revisionBump: STEP });
+  // One step after the two writes that the restore loses.
+  const by = STEP + 2;
+  expect(view).toMatchObject({ phase: 'finished', revisionBump: by });
   expect(exitCode).toBe(0);
-  const revision = snapshot.revision + STEP;
-  expect(made.decided.revisions).toEqual({ action: 'bump', by: STEP, to: revision });
+  const revision = snapshot.revision + by;
+  expect(made.decided.revisions).toEqual({ action: 'bump', by, to: revision });
   expect(view.result).toMatchObject({ revision, keyCount: 301 });
   await expect.poll(() => watch.compactedAt, PATIENT).toBe(revision);
   await putColours(scene, h1, 'blue');
@@ -61,7 +63,27 @@ test('a watch from before the disaster is told "compacted", and takes no old val
   const again = await plan(scene, h1, '--discard-current', '--snapshot', snapshot.id);
   const writtenSince = (await revisionOf(scene, h1)) - revision;
   expect(again.measured.lostRevisions).toBe(writtenSince);
-  expect(expectedRevision(again.decided)).toBeGreaterThan(revision + STEP / 2);
+  expect(expectedRevision(again.decided)).toBe(revision + writtenSince + STEP);
+});
+
+test('after several restores of one snapshot, each adds one step, and the loss is what clients wrote', async () => {
+  await using scene = await openHealthyScene({ hosts: 1 });
+  const h1 = scene.lab.host(0);
+  await putColours(scene, h1, 'red');
+  const { id, revision } = await save(scene, h1);
+  const flags = ['--snapshot', id, '--no-test-restore'];
+  for (const steps of [1, 2]) {
+    await run(scene, h1, await plan(scene, h1, '--discard-current', ...flags));
+    expect(await revisionOf(scene, h1)).toBe(revision + steps * STEP);
+  }
+  await putColours(scene, h1, 'green', 'yellow', 'blue');
+
+  const made = await plan(scene, h1, '--discard-current', ...flags);
+
+  const { decided, measured } = made;
+  expect(measured.lostRevisions).toBe(3);
+  expect((await run(scene, h1, made)).view).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
+  expect(expectedRevision(decided)).toBe(revision + 3 * STEP + 3);
 });
 
 test('without the raise a watch goes on as if nothing had happened, and misses what was written', async () => {

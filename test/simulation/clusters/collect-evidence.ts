@@ -34,7 +34,8 @@ function factsOf(host: TrueHost, cluster: TrueCluster): HostEvidence {
   const isMisread = fault === 'directory';
   const visible = isMisread ? undefined : disk;
   const common = {
-    ...{ agent: nameOf(number), memberName: `m${number}`, peerUrls: [urlOf(number)], problems: [] },
+    ...{ agent: nameOf(number), memberName: `m${number}`, problems: [] },
+    peerUrls: [host.isRespelled ? `http://h${number}:2380` : urlOf(number)],
     knownMembers: knownMembers(number, cluster),
     peerMembers: cluster.hosts.map((peer) => ({
       agent: nameOf(peer.number),
@@ -47,13 +48,14 @@ function factsOf(host: TrueHost, cluster: TrueCluster): HostEvidence {
     ...(visible === undefined ? {} : { ...identityOf(visible.generation, visible.member, cluster) }),
     ...(visible === undefined ? {} : { data: dataOf(visible, cluster) }),
   };
+  if (host.hasStartedEmpty) return { ...common, ...blankFacts(number, cluster) };
   if (!etcdRuns) return { ...common, found: visible === undefined ? 'absent' : 'stopped' };
   switch (fault) {
     case 'password':
     case 'certificate':
       return { ...common, found: 'running', etcdProblem: `the ${fault} was refused` };
     case 'endpoint':
-      return { ...common, found: 'restarting', problems: [mismatch(fault)] };
+      return { ...common, found: 'running', problems: [mismatch(fault)] };
     case 'unit':
       return { ...common, found: 'stopped', problems: [mismatch(fault)] };
     case 'directory':
@@ -62,6 +64,22 @@ function factsOf(host: TrueHost, cluster: TrueCluster): HostEvidence {
     case 'slow':
       return { ...common, found: 'running', ...runningFacts(host, cluster) };
   }
+}
+
+function blankFacts(
+  number: number,
+  cluster: TrueCluster,
+): Pick<HostEvidence, 'found' | 'clusterId' | 'data'> {
+  const identity = identityOf(0, number, cluster);
+  const members = generationAt(0, cluster).members.map((member) => ({ id: idOf(0, member) }));
+  const log = {
+    revision: 1,
+    revisionAtMost: 1,
+    committedRevision: 1,
+    lastTerm: 1,
+    lastIndex: members.length,
+  };
+  return { found: 'stopped', ...identity, data: { ...identity, ...log, members } };
 }
 
 function runningFacts(host: TrueHost, cluster: TrueCluster): Pick<HostEvidence, 'etcd' | 'etcdProblem'> {
@@ -80,13 +98,14 @@ function runningFacts(host: TrueHost, cluster: TrueCluster): Pick<HostEvidence, 
   };
 }
 
+/** In etcd, the first leader has term 2. */
 function dataOf(disk: TrueDisk, cluster: TrueCluster): HostEvidence['data'] {
   const { index, term, uncommitted } = disk.log;
   const revision = revisionOn(disk, cluster) + uncommitted;
   return {
     ...identityOf(disk.generation, disk.member, cluster),
     ...{ revision, revisionAtMost: revision, committedRevision: revisionOn(disk, cluster) },
-    ...{ lastTerm: term, lastIndex: index + uncommitted },
+    ...{ lastTerm: term + 1, lastIndex: index + uncommitted },
     members: membersOn(disk, cluster).map((member) => ({ id: idOf(disk.generation, member) })),
   };
 }
@@ -146,7 +165,9 @@ function manifestOf(snapshot: TrueSnapshot, host: TrueHost, cluster: TrueCluster
 export function logEndOf({ log, revision }: TrueSnapshot): { logEnd?: LogEnd } {
   if (log === undefined) return {};
   const { term, index, uncommitted } = log;
-  return { logEnd: { term, index: index + uncommitted, committedRevision: revision - uncommitted } };
+  return {
+    logEnd: { term: term + 1, index: index + uncommitted, committedRevision: revision - uncommitted },
+  };
 }
 
 /** The newest generation that this host took part in. */

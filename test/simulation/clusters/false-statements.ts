@@ -57,11 +57,16 @@ function falseLoss(judging: Judging, snapshot: TrueSnapshot): string[] {
   const { cluster, assessment, assessor } = judging;
   const { atMost, known = 0 } = assessor.lossOf(assessment, positionOf(snapshot, cluster));
   const truth = trueLoss(cluster, snapshot);
+  if (truth !== undefined && known > truth && !hasOtherWrites(cluster) && !isAlone(cluster))
+    return [`the loss is ${truth}, not at least ${known}`];
   if ('unknown' in atMost)
     return truth !== undefined && canKnowLoss(judging) ? [`the loss is unknown: ${atMost.unknown}`] : [];
   if (truth === undefined) return [`a loss of ${atMost.value} for a snapshot that is not from this history`];
   if (atMost.value < truth) return [`the loss is ${truth}, not at most ${atMost.value}`];
-  return hasOnlyCommitted(cluster, snapshot) && known !== truth ? [`the loss is ${truth}, not ${known}`] : [];
+  const isExact = hasOnlyCommitted(cluster, snapshot);
+  if (judging.isKnown && snapshot.log === undefined && isAllReadable(cluster) && atMost.value !== truth)
+    return [`all logs show a loss of ${truth}, not of up to ${atMost.value}`];
+  return isExact && known !== truth ? [`the loss is ${truth}, not ${known}`] : [];
 }
 
 /** Whether the snapshot and the newest log on any disk end with a committed entry. */
@@ -73,7 +78,35 @@ function hasOnlyCommitted({ hosts, generations }: TrueCluster, { log: copied }: 
 }
 
 function canKnowLoss({ cluster, isKnown }: Judging): boolean {
-  return isKnown && isMajorityReadable(cluster) && !hasQuorum(cluster);
+  return isKnown && isMajorityReadable(cluster) && !hasQuorum(cluster) && !hasOtherWrites(cluster);
+}
+
+/** A single member commits whatever its log has. */
+function isAlone({ generations }: TrueCluster): boolean {
+  const current = generations.at(-1);
+  return current !== undefined && membersAt(current, current.history.committed).length === 1;
+}
+
+/** Whether the restore left out so many members that the old cluster can have gone on. */
+function hasOtherWrites({ hosts, generations: [first, second] }: TrueCluster): boolean {
+  if (first === undefined || second === undefined) return false;
+  const fewest = membersAt(first, first.history.committed).length;
+  const old = hosts.filter(({ disk, hasStartedEmpty }) => disk?.generation === 0 || hasStartedEmpty);
+  return Math.max(old.length, first.members.length - second.members.length) >= majorityOf(fewest);
+}
+
+/** Whether an odd number of members, which never changed, have their disks. */
+function isAllReadable({ hosts, generations }: TrueCluster): boolean {
+  const { members = [], history } = generations.at(-1) ?? {};
+  const hasLog = (number: number): boolean =>
+    hosts.some(
+      ({ disk }) =>
+        disk?.member === number && disk.generation === generations.length - 1 && disk.log.term > 0,
+    );
+  const hasCopies = hosts.some(({ disk, number }) => disk !== undefined && disk.member !== number);
+  const ghosts = hosts.filter(({ disk }) => (disk?.log.uncommitted ?? 0) > 0).length;
+  const isPlain = members.length % 2 === 1 && history?.removals.length === 0 && !hasCopies;
+  return isPlain && ghosts < majorityOf(members.length) && members.every(hasLog);
 }
 
 /** The number of writes that a restore from the snapshot loses. `undefined` if the snapshot has other writes. */
@@ -104,7 +137,7 @@ function isMajorityReadable({ hosts, generations }: TrueCluster): boolean {
     return false;
   const { committed } = current.history;
   const readable = hosts
-    .filter(({ disk }) => disk?.generation === generations.length - 1)
+    .filter(({ disk }) => disk?.generation === generations.length - 1 && disk.log.term > 0)
     .map(({ number }) => number);
   // No member knows yet that its newest entry was committed, which can be a change of the members.
   return [committed - 1, committed].every((index) => {
@@ -174,6 +207,7 @@ function bestSnapshot(cluster: TrueCluster, evidence: ClusterEvidence): TrueSnap
 
 function planFrom(snapshot: SnapshotPosition, { known, atMost }: Loss): RestorePlan {
   const measured = {
+    warnings: [],
     ...(known === undefined ? {} : { lostRevisions: known }),
     ...('unknown' in atMost ? { lossUnknown: atMost.unknown } : { lostAtMost: atMost.value }),
   };

@@ -35,6 +35,10 @@ export interface TrueHost {
   readonly isUp: boolean;
   /** Missing if the disk was wiped. */
   readonly disk?: TrueDisk;
+  /** After the wipe, etcd started once with its first configuration. */
+  readonly hasStartedEmpty: boolean;
+  /** The member list spells the URL of this host differently than its configuration. */
+  readonly isRespelled: boolean;
   readonly etcdRuns: boolean;
   readonly agentRuns: boolean;
   /** What is wrong between the agent and etcd. */
@@ -99,6 +103,8 @@ function randomHost(
   return {
     ...{ number, network: random.below(networks), isUp },
     ...(disk === undefined ? {} : { disk }),
+    hasStartedEmpty: disk === undefined && random.chance(0.3),
+    isRespelled: random.chance(0.2),
     etcdRuns: isUp && disk?.member === number && !random.chance(trouble * 0.6),
     agentRuns: isUp && !random.chance(trouble * 0.4),
     fault: random.chance(0.25) ? random.pick(FAULTS) : 'none',

@@ -2,7 +2,9 @@ import { majorityOf } from '../../../base/majority.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-plan.ts';
 import { type ClusterAssessment, lossOf } from '../../../health/assessment/assess-cluster.ts';
+import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
 import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
+import { homeOf } from '../../../health/assessment/member-homes.ts';
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
@@ -24,13 +26,16 @@ interface Measuring {
  * Returns the measured part of a restore plan: the numbers and warnings that the operator reads.
  */
 export function measure({ seen, facts, chosen, needs, assessment, decided }: Measuring): PlanMeasurement {
+  const loss = lossOf(assessment, chosen.manifest);
   return {
     at: new Date(seen.nowMs).toISOString(),
     quorum: quorumText(assessment.quorum, facts),
     ...newestMember(assessment),
-    ...measuredLoss(lossOf(assessment, chosen.manifest)),
+    ...measuredLoss(loss),
     faultTolerance: facts.length - majorityOf(facts.length),
     warnings: [
+      ...(loss.auth === undefined ? [] : [lostAuthWarning(loss.auth)]),
+      ...majorityWarnings(assessment, decided),
       ...assessment.contradictions,
       ...warningsOf(facts, decided),
       ...testRestoreWarnings(decided, facts, chosen),
@@ -64,6 +69,17 @@ export function newestMember({ newest }: ClusterAssessment): Pick<PlanMeasuremen
 export function revisionOf({ etcd, data }: HostFacts): { revision?: number } {
   const revision = etcd?.revision ?? data?.revision;
   return revision === undefined ? {} : { revision };
+}
+
+/** A majority that is only cut off keeps its quorum, and no fence stops it. */
+function majorityWarnings({ newest, hosts }: ClusterAssessment, { without }: PlanDecision): string[] {
+  const voters = newest?.logEnd?.members.filter(({ isLearner }) => isLearner !== true).length;
+  const members = voters ?? hosts.length + without.length;
+  if (without.length === 0 || without.length < majorityOf(members)) return [];
+  const names = without.map(({ agent }) => agent).join(', ');
+  return [
+    `--without leaves out a majority (${names}: ${without.length} of ${members} members). If these hosts are only cut off, their cluster still takes writes, and you get two clusters. If they were restored among themselves, clients have already seen the new revisions. Make sure that they are off.`,
+  ];
 }
 
 function warningsOf(facts: readonly HostFacts[], decided: PlanDecision): string[] {
@@ -114,6 +130,12 @@ export function hostWarnings(facts: readonly HostFacts[], { without }: PlanDecis
         `${agent} was a learner and becomes a voting member, because a restored cluster has no learners.`,
     ),
     ...facts.flatMap(({ agent, remarks }) => (remarks ?? []).map((remark) => `${agent}: ${remark}.`)),
+    ...facts
+      .filter(({ skipsFsync }) => skipsFsync === true)
+      .map(
+        ({ agent }) =>
+          `${agent}: etcd runs with --unsafe-no-fsync. After a power cut, its data lacks acknowledged writes.`,
+      ),
     ...snapshotsProblems(facts),
     ...(unprobed.length === 0
       ? []
@@ -126,10 +148,8 @@ export function hostWarnings(facts: readonly HostFacts[], { without }: PlanDecis
 /** Reads the member lists of all hosts, because a learner itself returns no list. */
 function learnersAmong(facts: readonly HostFacts[]): string[] {
   const members = facts.flatMap((host) => host.etcd?.members ?? host.knownMembers);
-  const urls = new Set(
-    members.filter(({ isLearner }) => isLearner === true).flatMap(({ peerUrls }) => peerUrls),
-  );
+  const homes = members.filter(({ isLearner }) => isLearner === true).map((member) => homeOf(member, facts));
   return facts
-    .filter(({ etcd, peerUrls }) => etcd?.isLearner === true || peerUrls.some((url) => urls.has(url)))
+    .filter((host) => host.etcd?.isLearner === true || homes.includes(host))
     .map(({ agent }) => agent);
 }

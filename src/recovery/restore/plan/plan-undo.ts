@@ -52,6 +52,7 @@ export function decideUndo(input: UndoInput, seen: UndoCircumstances): UndoPlan 
     assessment,
     decided,
     faultTolerance,
+    oldAuth: setAside.find(({ data }) => data?.memberId === best.memberId)?.newest?.auth,
   });
   return { version: 1, hash: canonicalSha256(decided), decided, measured };
 }

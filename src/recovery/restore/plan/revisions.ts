@@ -2,12 +2,16 @@ import { AgentError } from '../../../base/agent-error.ts';
 import { formatCount } from '../../../base/units.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanRevisions } from '../../../formats/restore-plan.ts';
+import { firstRevisionOf } from '../../../health/assessment/loss-of-undo.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** The facts of a host that this decision needs. */
-type Seen = Pick<HostFacts, 'etcd' | 'snapshots'>;
+type Seen = Pick<HostFacts, 'etcd' | 'data' | 'snapshots' | 'generations' | 'startedRevision'>;
 
-/** One week with 1,500 writes per second. etcd's documentation recommends the same number. */
+/**
+ * The distance to the highest known revision, because an unreadable member may have had a higher one. One week with 1,500
+ * writes per second. etcd's documentation recommends the same number.
+ */
 const STEP = 1_000_000_000;
 
 /**
@@ -25,7 +29,7 @@ export function decideRevisions(
   snapshotRevision: number,
 ): PlanRevisions {
   if (bumpRevision === false) return { action: 'keep' };
-  const by = bumpRevision ?? safeBump(highestRevision(facts) - snapshotRevision);
+  const by = bumpRevision ?? STEP + Math.max(0, highestRevision(facts) - snapshotRevision);
   const to = snapshotRevision + by;
   if (Number.isSafeInteger(to)) return { action: 'bump', by, to };
   throw new AgentError(
@@ -35,30 +39,27 @@ export function decideRevisions(
 }
 
 /**
- * Returns a multiple of `STEP` that passes the highest known revision by at least half a step. The
- * margin is needed because an unreadable member may have had a higher revision.
- */
-function safeBump(knownLoss: number): number {
-  return STEP * (1 + Math.floor((2 * Math.max(0, knownLoss)) / STEP));
-}
-
-/**
- * Returns the highest revision of all members and snapshots, of any cluster. Clients may have seen
- * it.
+ * Returns the highest revision of all members, snapshots and earlier restores, of any cluster. Clients may have seen it.
  */
 function highestRevision(facts: readonly Seen[]): number {
-  let highest = 0;
-  for (const { etcd, snapshots } of facts) {
-    highest = Math.max(highest, etcd?.revision ?? 0, ...snapshots.map(({ revision }) => revision));
-  }
-  return highest;
+  return Math.max(
+    0,
+    ...facts.flatMap(({ etcd, data, snapshots, generations, startedRevision = 0 }) => [
+      ...[etcd?.revision ?? 0, data?.revisionAtMost ?? 0, startedRevision],
+      ...snapshots.map(({ revision }) => revision),
+      ...generations.map(firstRevisionOf),
+    ]),
+  );
 }
 
 /** Returns a warning if clients can confuse old and new revisions after the restore. */
-export function revisionWarnings({ revisions, snapshot }: PlanDecision, facts: readonly Seen[]): string[] {
+export function revisionWarnings(
+  { revisions, snapshot }: PlanDecision,
+  facts: readonly (Seen & Pick<HostFacts, 'clusterId'>)[],
+): string[] {
   const highest = highestRevision(facts);
   if (revisions?.action === 'bump') {
-    if (revisions.to > highest) return [];
+    if (revisions.to > highest) return facts.some((host) => knowsRestores(host, snapshot)) ? [] : [NO_RECORD];
     return [
       `The restore raises the revision by ${formatCount(revisions.by)} to ${formatCount(revisions.to)}, but the old cluster had already reached ${formatCount(highest)}. Clients with watches and caches may use outdated values. Restart them after the restore.`,
     ];
@@ -66,4 +67,18 @@ export function revisionWarnings({ revisions, snapshot }: PlanDecision, facts: r
   return [
     `Revisions go back to ${formatCount(snapshot.revision)}. Restart clients with watches and caches after the restore.`,
   ];
+}
+
+const NO_RECORD =
+  'No host has a record of the revisions after this snapshot. If the cluster was restored since then, clients have already seen the new revisions. Restart clients with watches and caches after the restore, or use a larger --bump-revision.';
+
+/** Whether a host would know of an earlier restore. It does not if it lost both its state directory and its data. */
+function knowsRestores(
+  { clusterId, data, generations }: Seen & Pick<HostFacts, 'clusterId'>,
+  snapshot: PlanDecision['snapshot'],
+): boolean {
+  if (generations.length > 0) return true;
+  // The data of a wiped member can have the old cluster ID.
+  if (data !== undefined && data.revisionAtMost <= 1 && snapshot.revision > 1) return false;
+  return clusterId !== undefined && clusterId === (snapshot.clusterId ?? clusterId);
 }

@@ -1,9 +1,12 @@
 import { formatCount } from '../../../base/units.ts';
+import type { AuthState } from '../../../formats/auth-state.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanMeasurement, UndoDecision } from '../../../formats/restore-plan.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import { REJOIN_COMMAND } from '../../../health/assessment/commands.ts';
 import { firstRevisionOf, lossOfUndo } from '../../../health/assessment/loss-of-undo.ts';
+import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
+import { findUndoneAuth } from '../../../health/assessment/lost-auth.ts';
 import { newestMember, ofHost, quorumText, revisionOf } from './measurement.ts';
 
 interface Measuring {
@@ -12,6 +15,8 @@ interface Measuring {
   readonly assessment: ClusterAssessment;
   readonly decided: UndoDecision;
   readonly faultTolerance: number;
+  /** Users and roles in the data that the undo returns to. */
+  readonly oldAuth: AuthState | undefined;
 }
 
 /** Returns the measured part of an undo plan: the numbers and warnings that the operator reads. */
@@ -21,15 +26,20 @@ export function measureUndo({
   assessment,
   decided,
   faultTolerance,
+  oldAuth,
 }: Measuring): PlanMeasurement {
   const { undoes } = decided;
   const { newest } = newestMember(assessment);
+  const lostAuth = findUndoneAuth(oldAuth, assessment.newest);
   return {
     at: new Date(nowMs).toISOString(),
     quorum: quorumText(assessment.quorum, facts),
     ...(newest === undefined ? {} : { newest, lostRevisions: lossOfUndo(undoes, newest.revision) }),
     faultTolerance,
-    warnings: warningsOf(facts, decided, newest?.revision),
+    warnings: [
+      ...(lostAuth === undefined ? [] : [lostAuthWarning(lostAuth)]),
+      ...warningsOf(facts, decided, newest?.revision),
+    ],
     hosts: facts.map((host) => ({
       ...{ agent: host.agent, freeBytes: host.dataFreeBytes, neededBytes: 0 },
       ...revisionOf(host),

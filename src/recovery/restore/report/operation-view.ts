@@ -3,6 +3,7 @@ import type { OperationView } from '../../../formats/operation-view.ts';
 import type { OperationPhase, ParticipantPhase } from '../../../formats/restore-journal.ts';
 import type { ParticipantReport } from '../../../formats/restore-messages.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
+import { lossOfPlan } from '../../../health/assessment/loss-text.ts';
 import type { Successor } from '../../../health/history/successors.ts';
 import type { GateRun } from '../gate/gate-run.ts';
 import type { HookRecord } from '../hooks/hook-record.ts';
@@ -62,6 +63,7 @@ export function viewOf(seen: LocalState): OperationView {
       lostRevisions: plan.measured.lostRevisions,
       lostAtMost: plan.measured.lostAtMost,
       lossUnknown: plan.measured.lossUnknown,
+      lostAuth: lossOfPlan(plan.measured).lostAuth,
       ...downtimeOf(reports, gate?.servingSinceMs),
       result: resultOf(gate),
       hooks: hooksView(seen.hooks),

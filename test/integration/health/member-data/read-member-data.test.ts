@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { messageOf } from '../../../../src/base/agent-error.ts';
@@ -189,3 +190,22 @@ test(
   },
   LOAD_TIMEOUT_MS,
 );
+
+test('wiped members that found their cluster again have the old IDs, but another origin', async () => {
+  await using cluster = await startMembers(3);
+  await putMany(cluster.member(0), 5);
+  await cluster.kill();
+  const before = await Promise.all(cluster.members.map(readStoppedMember));
+  for (const member of cluster.members.slice(1)) {
+    await rm(member.dataDir, { recursive: true });
+    cluster.start(member);
+  }
+  await cluster.untilHealthy();
+  await putMany(cluster.member(1), 5);
+  const after = await readRunningMember(cluster.member(1));
+
+  expect(new Set(before.map(({ origin }) => origin)).size).toBe(1);
+  expect(after).toMatchObject({ clusterId: before[1]?.clusterId, memberId: before[1]?.memberId });
+  expect(after.origin).toHaveLength(64);
+  expect(after.origin).not.toBe(before[1]?.origin);
+});

@@ -69,6 +69,7 @@ async function stateOfHost() {
         stateDir,
         host: { agent, journalId, memberName, peerUrls, dataDir, release: '0.1.0', searchPath: '', bootUnit },
         supervisor,
+        skipsFsync: () => Promise.resolve(false),
         findDifferences: () => Promise.resolve(undefined),
         etcd,
         catalog: catalog.catalog,

@@ -1,31 +1,60 @@
 import { expect, test } from 'vitest';
 import type { Generation } from '../../../../src/formats/generation.ts';
-import type { HostFacts } from '../../../../src/formats/host-facts.ts';
+import type { PlanDecision } from '../../../../src/formats/restore-plan.ts';
+import { snapshotRelation } from '../../../../src/health/history/ancestry.ts';
 import { revisionsRaisedSince } from '../../../../src/health/history/raised-revisions.ts';
-import { decideRevisions } from '../../../../src/recovery/restore/plan/revisions.ts';
+import { decideRevisions, revisionWarnings } from '../../../../src/recovery/restore/plan/revisions.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const STEP = 1_000_000_000;
 
-function host(revision?: number, stored: number[] = []) {
+type Seen = Parameters<typeof decideRevisions>[1][number];
+
+function host(revision?: number, stored: number[] = [], more: Partial<Seen> = {}): Seen {
   const etcd = { clusterId: 'aa', memberId: 'bb', version: '3.6.0', members: [], hasQuorum: false };
   return {
     snapshots: stored.map((at) => sampleManifest({ revision: at })),
+    generations: [],
     ...(revision === undefined ? {} : { etcd: { ...etcd, revision } }),
-  } satisfies Pick<HostFacts, 'etcd' | 'snapshots'>;
+    ...more,
+  };
 }
 
+function stoppedAt(revisionAtMost: number): Seen {
+  const log = { clusterId: 'aa', memberId: 'bb', lastTerm: 2, lastIndex: 9, members: [] };
+  return host(undefined, [], { data: { ...log, revision: 1, revisionAtMost } });
+}
+
+const undone = { ...generation(1, 'aa', 51, STEP), revokedBy: '20261129T150000Z-a1b2c3' };
+
 test.each([
-  ['nobody can be read', [host(), host()], STEP],
-  ['little is lost', [host(51), host(163)], STEP],
-  ['a later snapshot tells how far the cluster was', [host(51, [600_000_051])], 2 * STEP],
-  ['more than a step is lost', [host(STEP + 71)], 3 * STEP],
-])('the revision passes all that is known by far: %s', (_case, facts, by) => {
-  const snapshotRevision = 51;
-  const decided = decideRevisions({}, facts, snapshotRevision);
-  expect(decided).toEqual({ action: 'bump', by, to: snapshotRevision + by });
-  const furthest = Math.max(0, ...facts.map(({ etcd }) => etcd?.revision ?? 0));
-  expect(snapshotRevision + by - furthest).toBeGreaterThanOrEqual(STEP / 2);
+  ['nobody can be read', [host(), host()], 51],
+  ['little is lost', [host(51), host(163)], 163],
+  ['a later snapshot tells how far the cluster was', [host(51, [600_000_051])], 600_000_051],
+  ['earlier restores raised it', [host(20 * STEP + 71)], 20 * STEP + 71],
+  ['the member is stopped', [stoppedAt(STEP + 80)], STEP + 80],
+  [
+    'only the history knows',
+    [host(undefined, [], { generations: [generation(1, 'aa', 51, STEP)] })],
+    STEP + 51,
+  ],
+  ['a restore was undone', [host(60, [], { generations: [undone] })], STEP + 51],
+  ['a restore was rolled back', [host(60, [], { startedRevision: STEP + 60 })], STEP + 60],
+])('the revision passes all that is known by one step: %s', (_case, facts, highest) => {
+  const to = highest + STEP;
+  expect(decideRevisions({}, facts, 51)).toEqual({ action: 'bump', by: to - 51, to });
+});
+
+test('the plan warns if no host would know of an earlier restore', () => {
+  const snapshot = { revision: 51, clusterId: 'aa' };
+  const decided = { snapshot, revisions: { action: 'bump', by: STEP, to: STEP + 51 } } as PlanDecision;
+  const warnings = (facts: Seen & { clusterId?: string }) => revisionWarnings(decided, [facts]);
+  const warning = [expect.stringContaining('No host has a record')];
+  expect(warnings(host())).toEqual(warning);
+  expect(warnings({ ...stoppedAt(1), clusterId: 'aa' })).toEqual(warning);
+  expect(warnings({ ...stoppedAt(70), clusterId: 'cc' })).toEqual(warning);
+  expect(warnings({ ...host(), clusterId: 'aa' })).toEqual([]);
+  expect(warnings({ ...stoppedAt(70), clusterId: 'aa' })).toEqual([]);
 });
 
 test('the operator chooses by how much, or not at all', () => {
@@ -56,14 +85,31 @@ test('what earlier restores raised the revision by was written by nobody, and is
     generation(3, '00000000000002aa', STEP + 70, STEP),
   ];
   const now = '00000000000003aa';
-  const raised = (clusterId: string | undefined, revision: number): number =>
-    revisionsRaisedSince(clusterId === undefined ? { revision } : { clusterId, revision }, now, chain);
-  expect(raised('00000000000000aa', 51)).toBe(2 * STEP);
-  expect(raised('00000000000001aa', STEP + 60)).toBe(STEP);
-  expect(raised('00000000000002aa', STEP + 65)).toBe(STEP);
-  expect(raised(now, 2 * STEP + 80)).toBe(0);
-  // An imported file does not name its cluster: its revision tells which restores came after it.
-  expect(raised(undefined, 40)).toBe(2 * STEP);
-  expect(raised(undefined, STEP + 65)).toBe(STEP);
-  expect(raised(undefined, 2 * STEP + 80)).toBe(0);
+  const raised = (revision: number): number => revisionsRaisedSince({ revision }, now, chain);
+  expect(raised(40)).toBe(2 * STEP);
+  expect(raised(51)).toBe(2 * STEP);
+  expect(raised(STEP + 60)).toBe(STEP);
+  expect(raised(STEP + 65)).toBe(STEP);
+  expect(raised(2 * STEP + 80)).toBe(0);
+});
+
+test('the second restore of a snapshot includes the step of the first', () => {
+  const chain = [
+    generation(1, '00000000000000aa', 51, STEP),
+    generation(2, '00000000000001aa', 51, 2 * STEP),
+  ];
+  expect(revisionsRaisedSince({ revision: 51 }, '00000000000002aa', chain)).toBe(2 * STEP);
+});
+
+test('a restore of data that an earlier restore discarded makes that data the history again', () => {
+  const chain = [
+    generation(1, '00000000000000aa', 51, STEP),
+    generation(2, '00000000000001aa', 80, 2 * STEP),
+  ];
+  const relation = (clusterId: string, revision: number) =>
+    snapshotRelation({ clusterId, revision }, '00000000000002aa', chain);
+  expect(relation('00000000000000aa', 80)).toBe('own');
+  expect(relation('00000000000000aa', 81)).toBe('discarded');
+  expect(relation('00000000000001aa', STEP + 51)).toBe('discarded');
+  expect(revisionsRaisedSince({ revision: 51 }, '00000000000002aa', chain)).toBe(2 * STEP);
 });

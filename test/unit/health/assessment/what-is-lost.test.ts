@@ -1,0 +1,182 @@
+import { expect, test } from 'vitest';
+import { describeLoss } from '../../../../src/cli/restore/plan-text.ts';
+import type { HostFacts } from '../../../../src/formats/host-facts.ts';
+import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
+import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss-of-stopped-cluster.ts';
+import { recommendActions } from '../../../../src/health/assessment/recommend-actions.ts';
+import { decidePlan } from '../../../../src/recovery/restore/plan/plan-restore.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
+
+const CLUSTER = '00000000000000aa';
+const GIB = 2 ** 30;
+const SNAPSHOT = sampleManifest({ revision: 100, clusterId: CLUSTER, consistentIndex: 110 });
+const AUTH = { enabled: false, revision: 1, users: 0, roles: 0, digest: 'a'.repeat(64) };
+
+type Data = NonNullable<HostFacts['data']>;
+
+const members = [1, 2, 3].map((number) => ({
+  ...{ id: `000000000000000${number}`, name: `m${number}` },
+  ...{ peerUrls: [`http://10.0.0.${number}:2380`], clientUrls: [`http://10.0.0.${number}:2379`] },
+}));
+
+function wiped(number: number): HostFacts {
+  return {
+    ...{ agent: `h${number}`, memberName: `m${number}`, peerUrls: [`http://10.0.0.${number}:2380`] },
+    ...{
+      journalId: `00000000-0000-4000-8000-00000000000${number}`,
+      release: '0.2.0',
+      dataDir: '/var/lib/etcd',
+    },
+    ...{ dataFreeBytes: GIB, snapshotFreeBytes: GIB, sharedFileSystem: true, problems: [] },
+    ...{ found: 'absent', clusterId: CLUSTER, knownMembers: members, generations: [] },
+    ...{ snapshots: [SNAPSHOT], snapshotAuth: [{ id: SNAPSHOT.id, auth: AUTH }] },
+  };
+}
+
+function stopped(number: number, revision: number, changes: Partial<Data> = {}): HostFacts {
+  const data = {
+    ...{ clusterId: CLUSTER, memberId: `000000000000000${number}`, members, auth: AUTH },
+    ...{ revision, revisionAtMost: revision, committedRevision: revision },
+    ...{ lastTerm: 2, lastIndex: revision + 10, firstIndex: 0, origin: 'first' },
+    ...changes,
+  };
+  return { ...wiped(number), found: 'stopped', clusterId: data.clusterId, memberId: data.memberId, data };
+}
+
+function planOf(facts: HostFacts[], without: string[] = []) {
+  const flags = { skipHashCheck: false, discardCurrent: false, allowForeign: false, disarmAlarms: false };
+  return decidePlan(
+    { ...flags, snapshot: 'latest', without },
+    {
+      ...{
+        coordinator: 'h1',
+        operation: '20261123T150000Z-a1b2c3',
+        clusterToken: 'lifeboat-5d41402abc4b2a76',
+      },
+      ...{ nowMs: 0, agents: ['h1', 'h2', 'h3'], facts, openUrls: [] },
+      silent: without.map((agent) => ({ agent, message: 'no route' })),
+    },
+  );
+}
+
+function lossOf(facts: HostFacts[], without: string[] = []): string {
+  return describeLoss(planOf(facts, without)).join(' ');
+}
+
+function actionsOf(hosts: HostFacts[]): string[] {
+  const evidence = { hosts, silent: [], openUrls: [], declaredDead: [] };
+  return recommendActions(evidence, assessCluster(evidence), undefined).map(({ action }) => action);
+}
+
+test('the logs of a majority show that nothing is lost', () => {
+  expect(lossOf([stopped(1, 100), stopped(2, 100), wiped(3)])).toMatch(/^Nothing/);
+});
+
+test.each<[string, number, Partial<Data>]>([
+  ['it never had a leader', 1, { lastTerm: 1, lastIndex: 3, origin: undefined }],
+  ['it has another first request', 3, { origin: 'second' }],
+  ['it has another first request and a later term', 3, { origin: 'second', lastTerm: 9 }],
+  ['it has a later term, but fewer writes', 3, { origin: undefined, lastTerm: 9 }],
+])('the log of a wiped member is no witness, and no reason to start it: %s', (_case, revision, changes) => {
+  const facts = [stopped(1, 105), stopped(2, revision, changes), stopped(3, revision, changes)];
+  expect(lossOf(facts)).toMatch(/^At least 5 revisions.*h2: its log has lost its earlier entries/);
+  expect(actionsOf(facts)).toEqual(['restore']);
+});
+
+test('a young log is no witness for a cluster that has long removed its first segment', () => {
+  const old = stopped(1, 100, { origin: undefined, firstIndex: 90, lastTerm: 7 });
+  expect(lossOf([old, stopped(2, 3), stopped(3, 3)])).toMatch(/^Unknown/);
+  expect(lossOf([old, stopped(2, 95), wiped(3)])).toMatch(/^Nothing/);
+});
+
+test('hosts that started empty with another token do not outvote the survivor', () => {
+  const blank = { clusterId: '00000000000000bb', lastTerm: 1, lastIndex: 3 };
+  const { decided } = planOf([stopped(1, 100), stopped(2, 1, blank), stopped(3, 1, blank)]);
+  expect(decided.supersedes?.clusterId).toBe(CLUSTER);
+});
+
+test('entries that only one of all logs has were never committed', () => {
+  const leader = stopped(1, 130, { committedRevision: 110 });
+  const { measured } = planOf([leader, stopped(2, 110), stopped(3, 108)]);
+  expect(measured).toMatchObject({ lostRevisions: 10, lostAtMost: 10 });
+  expect(planOf([leader, stopped(2, 110), wiped(3)]).measured).toMatchObject({
+    lostRevisions: 10,
+    lostAtMost: 30,
+  });
+  expect(lossOf([leader, wiped(2), wiped(3)])).toMatch(/^At least 10 revisions/);
+});
+
+test('an entry in the logs of a majority is committed, although no member knows it yet', () => {
+  const facts = [1, 2].map((number) => stopped(number, 111, { committedRevision: 110 }));
+  expect(planOf([...facts, wiped(3)]).measured).toMatchObject({ lostRevisions: 11, lostAtMost: 11 });
+});
+
+test('a survivor is saved first, even if its last write is not known to be committed', () => {
+  expect(actionsOf([stopped(1, 101, { committedRevision: 100 }), wiped(2), wiped(3)])).toEqual(['restore']);
+});
+
+test('a log that was written without fsync proves nothing', () => {
+  const facts = [stopped(1, 100), { ...stopped(2, 100), skipsFsync: true }, wiped(3)];
+  expect(lossOf(facts)).toMatch(/^Unknown.*h2: with --unsafe-no-fsync/);
+});
+
+test.each<[string, Partial<Data>, string]>([
+  ['auth enable', { auth: { ...AUTH, enabled: true, digest: 'b' } }, 'every client can then read and write'],
+  ['a new user', { auth: { ...AUTH, users: 1, digest: 'b' } }, 'users: 1 now, 0 in the snapshot'],
+  ['a change that only the log has', { authIndex: 112 }, 'at the end of the log'],
+])('%s is a loss without a revision, and a reason to save the member first', (_case, changes, text) => {
+  const facts = [1, 2].map((number) => stopped(number, 100, { ...changes, lastIndex: 112 }));
+  expect(lossOf([...facts, wiped(3)])).toMatch(new RegExp(`^No keys, but .*${text}`));
+  expect(actionsOf([...facts, wiped(3)])).toEqual(['start', 'restore']);
+});
+
+test('a member that is behind the snapshot has no users that a restore loses', () => {
+  const behind = stopped(1, 90, { auth: { ...AUTH, users: 1, digest: 'b' } });
+  expect(lossOf([behind, wiped(2), wiped(3)])).not.toContain('users');
+});
+
+test('the writes of another cluster on a host are part of the loss', () => {
+  const other = stopped(3, 500, { clusterId: '00000000000000bb' });
+  expect(lossOf([stopped(1, 100), stopped(2, 100), other])).toMatch(
+    /^Unknown.*h3 has revision 500 of cluster 00000000000000bb/,
+  );
+});
+
+test('--without of a majority has a warning of its own', () => {
+  const warning = expect.stringContaining('--without leaves out a majority') as string;
+  expect(planOf([stopped(1, 100)], ['h2', 'h3']).measured.warnings).toContainEqual(warning);
+  expect(planOf([stopped(1, 100), wiped(2)], ['h3']).measured.warnings).not.toContainEqual(warning);
+});
+
+test('a member list with another spelling of the URLs changes neither the loss nor the dead hosts', () => {
+  const respelled = [stopped(1, 100), stopped(2, 100)].map((host) => ({
+    ...host,
+    peerUrls: [`http://${host.agent}.example:2380`],
+  }));
+  const { decided, measured } = planOf(respelled, ['h3']);
+  expect(measured.lostAtMost).toBe(0);
+  expect(decided.without).toEqual([{ agent: 'h3', urls: ['http://10.0.0.3:2379', 'http://10.0.0.3:2380'] }]);
+});
+
+test('a machine that answers at the old URL of an empty host with the same name can be the member', () => {
+  const hosts = [1, 2, 3].map((number) => ({ ...wiped(number), peerUrls: [`http://10.1.1.${number}:2380`] }));
+  const openUrls = members.slice(1).flatMap(({ peerUrls }) => peerUrls);
+  expect(assessCluster({ hosts, silent: [], openUrls, declaredDead: [] }).quorum).toHaveProperty('unknown');
+});
+
+test('a data directory without a log is no reason to start etcd', () => {
+  const debris = { ...wiped(2), found: 'stopped' as const, isLogMissing: true };
+  expect(actionsOf([stopped(1, 105), debris, wiped(3)])).toEqual(['restore']);
+});
+
+test('a member that is behind its own snapshot was wiped, and the finished restore still says so', () => {
+  const snapshots = [{ ...SNAPSHOT, memberId: '0000000000000001' }];
+  const alone = {
+    ...stopped(1, 3, { members: members.slice(0, 1) }),
+    knownMembers: members.slice(0, 1),
+    snapshots,
+  };
+  expect(actionsOf([alone])).toEqual([]);
+  const old = { clusterId: CLUSTER, hosts: [alone], generations: [] };
+  expect(lossOfStoppedCluster(old, planOf([alone]))).toHaveProperty('lossUnknown');
+});
