@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { EtcdAuth } from './connection-options.ts';
+import { isTimeout } from './grpc-failure.ts';
 
 /** Gets a token from etcd, or `undefined` when authentication is disabled. */
 export type Authenticate = (
@@ -8,11 +9,17 @@ export type Authenticate = (
   signal: AbortSignal,
 ) => Promise<string | undefined>;
 
-/** The token of one connection. Requested at the first use, and kept until etcd rejects it. */
+/**
+ * The token of one connection. Requested at the first use.
+ *
+ * etcd does not always reject an old token. A simple token ends with the raft index of its login, and
+ * etcd lets a request wait until it has applied this index (etcd: server/auth/simple_token.go,
+ * isValidSimpleToken). A restored cluster begins with a low index, so each call times out.
+ */
 export class AuthToken {
   readonly #auth: EtcdAuth | undefined;
   readonly #authenticate: Authenticate;
-  #known: { readonly token: string | undefined } | undefined;
+  #known: { readonly token: string | undefined; readonly isDoubted?: true } | undefined;
 
   constructor(auth: EtcdAuth | undefined, authenticate: Authenticate) {
     this.#auth = auth;
@@ -35,11 +42,20 @@ export class AuthToken {
    */
   async get(signal: AbortSignal): Promise<string | undefined> {
     if (this.#auth === undefined) return undefined;
-    if (this.#known === undefined) {
-      const password = await readPassword(this.#auth.passwordFile);
+    if (this.#known !== undefined && this.#known.isDoubted !== true) return this.#known.token;
+    const password = await readPassword(this.#auth.passwordFile);
+    try {
       this.#known = { token: await this.#authenticate({ name: this.#auth.user, password }, signal) };
+    } catch (error) {
+      // A login needs a quorum. Without one, only the doubted token can still get a snapshot.
+      if (this.#known === undefined || !isTimeout(error)) throw error;
     }
     return this.#known.token;
+  }
+
+  /** Lets the next `get` log in again. Until a login succeeds, the token stays known. */
+  doubt(token: string | undefined): void {
+    if (this.#known !== undefined && this.#known.token === token) this.#known = { token, isDoubted: true };
   }
 
   /**

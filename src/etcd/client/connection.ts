@@ -1,4 +1,4 @@
-import type { Client, MethodDefinition } from '@grpc/grpc-js';
+import { connectivityState, type Client, type MethodDefinition } from '@grpc/grpc-js';
 import { systemClock } from '../../base/clock.ts';
 import { AuthService } from '../generated/etcdserverpb/auth.ts';
 import { AuthToken } from './auth-token.ts';
@@ -6,7 +6,7 @@ import { openChannel } from './channel.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
 import { CurrentChannel } from './current-channel.ts';
 import { callUnary } from './grpc-call.ts';
-import { isAuthOff, isNotAllowed, isStaleToken } from './grpc-failure.ts';
+import { isAuthOff, isNotAllowed, isStaleToken, isTimeout } from './grpc-failure.ts';
 
 export interface CallLimits {
   readonly signal: AbortSignal;
@@ -28,6 +28,7 @@ export class EtcdConnection {
   readonly token: AuthToken;
   readonly #options: EtcdConnectionOptions;
   readonly #channel: CurrentChannel;
+  #watched: Client | undefined;
 
   constructor(options: EtcdConnectionOptions) {
     this.endpoint = options.endpoint;
@@ -65,6 +66,9 @@ export class EtcdConnection {
     try {
       return await attempt(token);
     } catch (error) {
+      // A call that needs no quorum has no other reason to wait.
+      if (isTimeout(error) && authenticate === 'on-refusal') this.token.forget(token);
+      else if (isTimeout(error)) this.token.doubt(token);
       const canRetry = token === undefined ? isNotAllowed(error) : isStaleToken(error);
       if (!this.token.isConfigured || !canRetry) throw error;
     }
@@ -100,14 +104,29 @@ export class EtcdConnection {
     credentials: { readonly name: string; readonly password: string },
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const limits = { signal, deadline: 'request' } as const;
+    const channel = await this.#channel.get();
+    const context = { endpoint: this.endpoint, channel, signal, deadline: this.#requestDeadline() };
     try {
-      return (await this.#attempt(AuthService.authenticate, credentials, { limits, token: undefined })).token;
+      return (await callUnary(AuthService.authenticate, credentials, { ...context, token: undefined })).token;
     } catch (error) {
       // A restore also restores the authentication settings. Authentication may be disabled now.
       if (isAuthOff(error)) return undefined;
       throw error;
+    } finally {
+      this.#forgetTokenAtDisconnect(channel);
     }
+  }
+
+  /** The next connection can reach another etcd process, with the data of another cluster. */
+  #forgetTokenAtDisconnect(client: Client): void {
+    const channel = client.getChannel();
+    const state = channel.getConnectivityState(false);
+    if (this.#watched === client || state === connectivityState.SHUTDOWN) return;
+    this.#watched = client;
+    channel.watchConnectivityState(state, Infinity, () => {
+      if (this.#watched === client) this.#watched = undefined;
+      this.token.forget(this.token.known);
+    });
   }
 
   #requestDeadline(): Date {

@@ -104,6 +104,11 @@ export function isNotAllowed(error: unknown): boolean {
   return error instanceof AgentError && error.code === 'ETCD_AUTH_FAILED';
 }
 
+/** Reports whether etcd did not respond in time. */
+export function isTimeout(error: unknown): boolean {
+  return error instanceof AgentError && error.code === 'ETCD_TIMEOUT';
+}
+
 /** Reports whether authentication is disabled in etcd. */
 export function isAuthOff(error: unknown): boolean {
   return error instanceof AgentError && error.message.includes('authentication is not enabled');

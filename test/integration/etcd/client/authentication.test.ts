@@ -1,7 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { asAgentError } from '../../../../src/base/agent-error.ts';
+import { AgentError, asAgentError } from '../../../../src/base/agent-error.ts';
+import { AuthToken } from '../../../../src/etcd/client/auth-token.ts';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -134,6 +135,47 @@ test('a rejected token is replaced automatically, for calls and for the stream',
   expect(await bytesStreamed(streamer)).toBeGreaterThan(0);
   caller.close();
   streamer.close();
+});
+
+test('a client logs in again after another cluster took the place of its own', async () => {
+  const open = async (clientUrl?: string): Promise<RunningEtcd> => {
+    const started = await startEtcd({
+      flags: ['--bcrypt-cost=4'],
+      ...(clientUrl === undefined ? {} : { clientUrl }),
+    });
+    await started.ctl('user', 'add', 'root:secret');
+    await started.ctl('user', 'grant-role', 'root', 'root');
+    return started;
+  };
+  await using old = await open();
+  const client = await connectAs('root', 'secret', old.endpoint);
+  // The new cluster never reaches the raft index of the login.
+  for (let count = 0; count < 50; count += 1) await client.put({ key: 'k', value: '' }, never);
+  await old.ctl('auth', 'enable');
+  await client.range({ key: 'k' }, never);
+  await old.stop('SIGKILL');
+  await using next = await open(old.endpoint);
+  await next.ctl('auth', 'enable');
+  expect((await client.range({ key: 'k' }, never)).count).toBe(0);
+  client.close();
+});
+
+test('after a timeout a client logs in again, and keeps its token while that is impossible', async () => {
+  const auth = { user: 'root', passwordFile: join(directory.path, 'any') };
+  await writeFile(auth.passwordFile, 'secret');
+  const logins = ['first', undefined, 'second'];
+  const token = new AuthToken(auth, () => {
+    const next = logins.shift();
+    return next === undefined
+      ? Promise.reject(new AgentError('ETCD_TIMEOUT', 'no quorum'))
+      : Promise.resolve(next);
+  });
+  token.doubt(await token.get(never));
+  expect([await token.get(never), await token.get(never), await token.get(never)]).toEqual([
+    'first',
+    'second',
+    'second',
+  ]);
 });
 
 async function bytesStreamed(client: EtcdClient): Promise<number> {
