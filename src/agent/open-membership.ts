@@ -2,6 +2,7 @@ import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
 import type { EtcdMember } from '../etcd/client/cluster.ts';
+import { readConnectedIds } from '../etcd/client/peer-links.ts';
 import { hasEtcdData, localIdentity } from '../etcd/data-directory/local-identity.ts';
 import { directoriesOf, memberPathsOf, type DataDirectories } from '../etcd/data-directory/paths.ts';
 import type { KnownMember } from '../formats/generation.ts';
@@ -28,6 +29,7 @@ import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import { requireConfiguredEtcd } from './require-configured-etcd.ts';
+import { etcdOptions } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 const CHECK_INTERVAL_MS = 15_000;
@@ -79,7 +81,7 @@ export function openMembership(
   const wake = openWake(clock);
   const member = { agent: config.agent.name, etcd, identity };
   methods.serve({
-    ...{ ...memberMethods(member), ...checkMethod(joins) },
+    ...{ ...memberMethods(member), ...joinMethods(joins, config) },
     ...knownMemberMethod(config.etcd, history, (signal) => factsOfMember(member, signal)),
     'generation.exchange': async (peer, params, signal) => {
       const answer = await gossip.serve(peer, params, signal);
@@ -110,9 +112,12 @@ export function openMembership(
   return { fence, joins };
 }
 
-/** A peer asks before it recommends a rejoin of this host. */
-function checkMethod(joins: JoinRunner): Partial<PeerHandlers> {
+function joinMethods(joins: JoinRunner, config: AgentOptions['config']): Partial<PeerHandlers> {
   return {
+    'member.links': async (_peer, _params, signal) => ({
+      connectedIds: await readConnectedIds(etcdOptions(config), signal),
+    }),
+    // A peer asks before it recommends a rejoin of this host.
     'member.check': async (_peer, _params, signal) => {
       await joins.check({ kind: 'rejoin' }, signal);
       return {};
@@ -156,7 +161,12 @@ function openJoins(
     const hasData = await hasEtcdData(config.etcd);
     const committedRevision =
       localEtcd.runs === 'yes' ? undefined : await revisionOfStopped({ ...config.etcd, verifier }, signal);
-    return { memberName, peerUrls, identity, hasData, committedRevision, status, localEtcd };
+    const formerMembers = history.record.generations.flatMap(({ clusterId, members = [] }) =>
+      members
+        .filter(({ agent }) => agent === config.agent.name)
+        .map(({ id }) => ({ clusterId, memberId: id })),
+    );
+    return { memberName, peerUrls, identity, formerMembers, hasData, committedRevision, status, localEtcd };
   };
   const kind = configuredKind(config);
   const peers = config.mesh.peers.map(({ name }) => name);

@@ -615,6 +615,11 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'No etcd was stopped. Open the peer port between the hosts named above, or correct `etcd.peerUrls` and the URLs on which etcd listens. Then plan again.',
   },
+  GUARD_CREDENTIALS: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'No etcd was stopped. Renew or correct the files named above, then run `lifeboat status --all`. The cluster may work again without a restore.',
+  },
   UNDO_REFUSED: {
     retryable: false,
     exitStatus: 3,
@@ -696,6 +701,11 @@ export const ERROR_CODES = {
     retryable: true,
     exitStatus: 3,
     hint: 'Nothing was changed. Wait until the existing learner is promoted, or remove it: `etcdctl member remove ID`.',
+  },
+  MEMBER_VOTER_DOWN: {
+    retryable: true,
+    exitStatus: 3,
+    hint: 'No member was removed. Start etcd on the members named above. Remove one whose data is lost with the command above, and rejoin it later. Then repeat this command.',
   },
   MEMBER_FORK: {
     retryable: false,

@@ -29,6 +29,9 @@ export const memberFacts = z.object({
 });
 export type MemberFacts = z.infer<typeof memberFacts>;
 
+/** Result of `member.links`: the members to which the member on a host is connected. Missing if unknown. */
+export const memberLinks = z.object({ connectedIds: z.array(etcdId).max(64).optional() });
+
 /** Parameters of `member.add`. The receiving host must have a member in that cluster. */
 export const memberAddRequest = z.object({ clusterId: etcdId, peerUrls: urls, isLearner: z.boolean() });
 export const memberAddResponse = z.object({ memberId: etcdId, members: z.array(memberSeen).max(64) });

@@ -18,12 +18,15 @@ import {
   memberAddResponse,
   memberChangeRequest,
   memberFacts,
+  memberLinks,
 } from './membership.ts';
 import { operationView } from './operation-view.ts';
 import {
   advanceRequest,
   gateFacts,
   gateRequest,
+  nextStartFacts,
+  nextStartRequest,
   operatorRequest,
   outcomeRequest,
   outcomeResponse,
@@ -51,6 +54,7 @@ export const PEER_METHODS = {
   'host.doctor': { since: 1, params: nothing, result: hostReport },
   'host.facts': { since: 1, params: nothing, result: hostFacts },
   'host.fingerprint': { since: 1, params: nothing, result: hostFingerprint },
+  'host.next-start': { since: 2, params: nextStartRequest, result: nextStartFacts },
   /** The operation that runs or is stuck on the host, or else the newest one that ended within a day. */
   'host.operation': { since: 1, params: nothing, result: z.object({ operation: operationView.optional() }) },
   'host.probe': { since: 0, params: probeRequest, result: probeResponse },
@@ -63,6 +67,7 @@ export const PEER_METHODS = {
   'member.copy': { since: 1, params: nothing, result: snapshotManifest },
   'member.facts': { since: 0, params: nothing, result: memberFacts },
   'member.known': { since: 1, params: knownMemberRequest, result: knownMemberAnswer },
+  'member.links': { since: 2, params: nothing, result: memberLinks },
   'member.promote': { since: 0, params: memberChangeRequest, result: nothing },
   'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
   'restore.advance': { since: 1, params: advanceRequest, result: participantReport },

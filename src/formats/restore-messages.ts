@@ -10,6 +10,7 @@ import {
   revision,
   sha256Hex,
   sizeBytes,
+  snapshotId,
 } from './identifiers.ts';
 import { ballotDecision, epoch, operationPhase, participantPhase, vote } from './restore-journal.ts';
 import { operationPlan } from './restore-plan.ts';
@@ -125,7 +126,7 @@ export const gateRequest = z.object({
   /** If set, return the HashKV at this revision, and the number of keys at `countAtRevision`. */
   hashAtRevision: revision.optional(),
   countAtRevision: revision.optional(),
-  /** If set, return whether a live key was written after this revision. */
+  /** If set, return whether clients have changed keys after this revision, or users and roles. */
   putsAfterRevision: revision.optional(),
 });
 export type GateRequest = z.infer<typeof gateRequest>;
@@ -152,10 +153,39 @@ export const gateFacts = z.object({
    * alarm, an unknown lease was revoked.
    */
   write: z.boolean().optional(),
-  hashKv: z.object({ hash: z.number(), revision }).optional(),
+  /** The hash depends on `compactRevision`, which older releases do not report. */
+  hashKv: z.object({ hash: z.number(), revision, compactRevision: z.int().optional() }).optional(),
   keyCount: z.int().nonnegative().optional(),
   putsFound: z.boolean().optional(),
   /** Time of the first successful linearizable read, in milliseconds since the epoch. */
   servingSinceMs: z.int().optional(),
 });
 export type GateFacts = z.infer<typeof gateFacts>;
+
+/** Parameters of `host.next-start`, which returns what a start of etcd on the host depends on. Read-only. */
+export const nextStartRequest = z.object({
+  /** The peer URLs of the other members. */
+  peerUrls: z.array(z.string().max(512)).max(1024),
+  /** A snapshot that the host has. */
+  snapshotId: snapshotId.optional(),
+});
+export type NextStartRequest = z.infer<typeof nextStartRequest>;
+
+/** The limits of an etcd. A missing one is unknown. */
+const etcdLimits = z.object({
+  quotaBytes: sizeBytes.optional(),
+  maxRequestBytes: sizeBytes.optional(),
+  maxTxnOps: z.int().nonnegative().optional(),
+});
+export type EtcdLimits = z.infer<typeof etcdLimits>;
+
+export const nextStartFacts = z.object({
+  limits: etcdLimits,
+  /** The requested URLs whose host name does not resolve. */
+  unresolvedUrls: z.array(z.string().max(512)).max(1024),
+  /** Why the agent or the other members could not connect to etcd. */
+  credentialProblems: z.array(z.string().max(8192)).max(16),
+  /** The release to which the cluster of the snapshot was being downgraded. */
+  downgradeTo: z.string().max(64).optional(),
+});
+export type NextStartFacts = z.infer<typeof nextStartFacts>;

@@ -20,6 +20,8 @@ export interface JoinCircumstances {
   readonly peerUrls: readonly string[];
   /** The identity of the data on this host, if any. */
   readonly identity: MemberIdentity | undefined;
+  /** The members that this host had, from the restore history and from the records of the peers. */
+  readonly formerMembers?: readonly MemberIdentity[];
   readonly status: HistoryStatus | undefined;
   /** Whether the data or WAL directory has data, even if its identity cannot be read. */
   readonly hasData: boolean;
@@ -50,7 +52,9 @@ export function decideJoin(input: JoinInput, found: JoinCircumstances): JoinDeci
   const current = currentMember(seen, clusterId, members);
   refuseIfRunning(seen, clusterId, current);
   refuseIfAhead(seen, serving);
-  const lost = lostMembers(input, members, current, seen);
+  const named = lostMembers(input, members, current, seen);
+  const former = current === undefined ? formerEntry(members, named, { ...seen, clusterId }) : [];
+  const lost = [...named, ...former];
   const { remove, reuse } = conflictingEntries(members, lost, seen);
   requireQuorumWithout(remove, members, { clusterId, peers: seen.peers });
   const left = members.filter(({ id }) => !remove.some((gone) => gone.id === id) && id !== reuse?.id);
@@ -202,8 +206,41 @@ function lostMembers(
   return current === undefined ? [{ member, why: 'it is lost and replaced by this host' }] : own;
 }
 
+/**
+ * Returns the entry of this host's lost data, if the cluster lists it under other peer URLs than the
+ * configured ones: an address instead of a name, for example. Its ID counts first, then its name.
+ */
+function formerEntry(
+  members: readonly Member[],
+  lost: readonly LostMember[],
+  {
+    formerMembers = [],
+    memberName,
+    peerUrls,
+    peers,
+    clusterId,
+  }: JoinCircumstances & { readonly clusterId: string },
+): LostMember[] {
+  const free = members.filter(({ id }) => ownerOf(id, peers) === undefined);
+  const byId = free.find(({ id }) =>
+    formerMembers.some((one) => one.clusterId === clusterId && one.memberId === id),
+  );
+  const byName = free.filter(({ name }) => name === memberName);
+  const member = byId ?? (byName.length === 1 ? byName[0] : undefined);
+  if (member === undefined || lost.some((one) => one.member === member)) return [];
+  if (member.peerUrls.some((url) => peerUrls.includes(url))) return [];
+  const which = byId === undefined ? 'it has the name of this host' : 'it was the member of this host';
+  return [{ member, why: `${which}, but its data is not on this host` }];
+}
+
+function ownerOf(memberId: string, peers: readonly MemberFacts[]): MemberFacts | undefined {
+  return peers.find((peer) => [peer.etcd?.memberId, peer.identity?.memberId].includes(memberId));
+}
+
 function requireDead(name: string, members: readonly Member[], { peers }: JoinCircumstances): Member {
-  const named = members.find((member) => member.name === name) ?? members.find(({ id }) => id === name);
+  // etcdctl prints IDs without leading zeros.
+  const named =
+    members.find(({ id }) => id === name.padStart(16, '0')) ?? members.find((member) => member.name === name);
   if (named === undefined) {
     const names = members.map((member) => member.name || member.id).join(', ');
     throw new AgentError('MEMBER_UNKNOWN', `the cluster has no member ${name}. Its members are ${names}`);
@@ -232,7 +269,7 @@ function conflictingEntries(
   const reuse = own.find((member) => member.name === '' && sameUrls(member.peerUrls, peerUrls));
   const stale = own.filter((member) => member !== reuse);
   for (const { id, name } of stale) {
-    const owner = peers.find((peer) => [peer.etcd?.memberId, peer.identity?.memberId].includes(id));
+    const owner = ownerOf(id, peers);
     if (owner === undefined) continue;
     throw new AgentError(
       'MEMBER_ALIVE',

@@ -19,8 +19,9 @@ import type { JoinInput } from './decide-join.ts';
 import type { JoinEtcdOptions } from './join-etcd.ts';
 import { joinSteps, type JoinContext } from './join-steps.ts';
 import type { JoinStore } from './join-store.ts';
-import type { PlannedJoin } from './plan-join.ts';
+import { factsOfPeers, type PlannedJoin } from './plan-join.ts';
 import { isHostUnchanged, releaseHost } from './release-host.ts';
+import { requireRoom } from './require-room.ts';
 import { targetCluster } from './target-cluster.ts';
 
 export interface JoinRunnerOptions {
@@ -287,8 +288,9 @@ export class JoinRunner {
   }
 
   #contextOf(record: () => JoinRecord): JoinContext {
-    const { store, directories: places, supervisor, etcd, joinEtcd, call, clock } = this.#options;
-    const { clusterId, through } = record().plan.decided;
+    const { store, directories: places, supervisor, etcd, joinEtcd, call, clock, log } = this.#options;
+    const { decided } = record().plan;
+    const { clusterId, through } = decided;
     return {
       record,
       save: (learned) => store.save({ ...record(), ...learned }),
@@ -296,6 +298,9 @@ export class JoinRunner {
       supervisor,
       etcd,
       cluster: targetCluster({ clusterId, through, call, clock }),
+      requireRoom: async (signal) => {
+        await requireRoom(call, decided, await factsOfPeers({ peers: through, call, log }, signal), signal);
+      },
       joinEtcd,
       clock,
       report: (words) => {

@@ -26,6 +26,8 @@ export interface JoinContext {
   readonly supervisor: Supervisor;
   readonly etcd: EtcdClient;
   readonly cluster: TargetCluster;
+  /** @throws {AgentError} `MEMBER_VOTER_DOWN` if etcd would not add this host. */
+  readonly requireRoom: (signal: AbortSignal) => Promise<void>;
   readonly joinEtcd: (signal: AbortSignal) => Promise<JoinEtcdOptions>;
   readonly clock: Clock;
   /** Reports what the step is waiting for. */
@@ -80,7 +82,7 @@ function stop({ supervisor, directories: places, record, clock }: JoinContext): 
  * entry is safe. Also verifies that no other host serves as the removed member.
  */
 function checkQuorum({ cluster, record, report }: JoinContext): RepeatableStep {
-  const { remove, etcdIs } = record().plan.decided;
+  const { remove, etcdIs, peerUrls: ownUrls } = record().plan.decided;
   let verified = false;
   return {
     name: 'check-quorum',
@@ -88,16 +90,16 @@ function checkQuorum({ cluster, record, report }: JoinContext): RepeatableStep {
     run: async (signal) => {
       report('checking that the cluster has quorum without this host');
       const members = await cluster.members(signal);
-      if (etcdIs !== undefined) {
-        const gone = members.filter(({ id }) => remove.some((one) => one.id === id));
-        const urls = gone.flatMap(({ peerUrls }) => peerUrls);
-        const reachable = await cluster.reachable(urls, signal);
-        if (reachable.length > 0)
-          throw new AgentError(
-            'MEMBER_ALIVE',
-            `etcd is stopped on this host, but ${reachable.join(', ')} still accepts connections`,
-          );
-      }
+      const gone = members.filter(({ id }) => remove.some((one) => one.id === id));
+      const listed = gone.flatMap(({ peerUrls }) => peerUrls);
+      // An entry with other URLs than those of this host can belong to a host without an agent.
+      const urls = listed.filter((url) => etcdIs !== undefined || !ownUrls.includes(url));
+      const reachable = urls.length === 0 ? [] : await cluster.reachable(urls, signal);
+      if (reachable.length > 0)
+        throw new AgentError(
+          'MEMBER_ALIVE',
+          `etcd is stopped on this host, but ${reachable.join(', ')} still accepts connections`,
+        );
       verified = true;
     },
   };
@@ -146,7 +148,7 @@ function setAside(context: JoinContext): RepeatableStep {
   };
 }
 
-function removeEntries({ cluster: door, record }: JoinContext): RepeatableStep {
+function removeEntries({ cluster: door, record, requireRoom }: JoinContext): RepeatableStep {
   const { remove } = record().plan.decided;
   return {
     name: 'remove-members',
@@ -156,6 +158,8 @@ function removeEntries({ cluster: door, record }: JoinContext): RepeatableStep {
       return !members.some(({ id }) => remove.some((gone) => gone.id === id));
     },
     run: async (signal) => {
+      // A member can have failed since the plan.
+      await requireRoom(signal);
       for (const { id } of remove) await door.remove(id, signal);
     },
   };

@@ -1,9 +1,11 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { EtcdRun } from './assess-etcd.ts';
 import { decideJoin, type JoinCircumstances, type JoinInput } from './decide-join.ts';
+import { requireRoom } from './require-room.ts';
 
 interface Looking {
   /** All configured agents except this one. */
@@ -26,7 +28,7 @@ const FACTS_TIMEOUT_MS = 15_000;
  * Collects facts from all peers and decides how this host joins. Also checks that a member to be
  * replaced is unreachable. Changes nothing.
  *
- * @throws {AgentError} The errors of `decideJoin`. `MEMBER_ALIVE` if a peer can reach the member to
+ * @throws {AgentError} The errors of `decideJoin` and `requireRoom`. `MEMBER_ALIVE` if a peer can reach the member to
  *   be replaced.
  */
 export async function planJoin(
@@ -36,8 +38,13 @@ export async function planJoin(
 ): Promise<PlannedJoin> {
   // The facts of this host can take a while. The facts of the peers must not be older.
   const own = await looking.own(signal);
-  const peers = await factsOfPeers(looking, signal);
-  const decided = decideJoin(input, { ...own, peers });
+  const [peers, recorded] = await Promise.all([
+    factsOfPeers(looking, signal),
+    recordsOfPeers(looking, own, signal),
+  ]);
+  const formerMembers = [...(own.formerMembers ?? []), ...recorded];
+  const decided = decideJoin(input, { ...own, formerMembers, peers });
+  await requireRoom(looking.call, decided, peers, signal);
   const planned = { decided, localEtcd: own.localEtcd };
   const urls = urlsOf(decided, peers);
   // The URLs of this host are probed once its etcd is stopped.
@@ -56,7 +63,27 @@ export async function planJoin(
   return planned;
 }
 
-async function factsOfPeers({ peers, call, log }: Looking, signal: AbortSignal): Promise<MemberFacts[]> {
+/** Returns the members that the peers have seen on this host. */
+async function recordsOfPeers(
+  { peers, call }: Looking,
+  { memberName, peerUrls }: Pick<JoinCircumstances, 'memberName' | 'peerUrls'>,
+  signal: AbortSignal,
+): Promise<MemberIdentity[]> {
+  const options = { timeoutMs: FACTS_TIMEOUT_MS, signal };
+  const answers = await Promise.allSettled(
+    peers.map((peer) => call(peer, 'member.known', { memberName, peerUrls }, options)),
+  );
+  return answers.flatMap((answer) => {
+    const member = answer.status === 'fulfilled' ? answer.value.member : undefined;
+    return member?.memberId === undefined ? [] : [{ clusterId: member.clusterId, memberId: member.memberId }];
+  });
+}
+
+/** Returns the facts of the peers that respond. */
+export async function factsOfPeers(
+  { peers, call, log }: Omit<Looking, 'own'>,
+  signal: AbortSignal,
+): Promise<MemberFacts[]> {
   const found = await Promise.all(
     peers.map(async (peer) => {
       try {

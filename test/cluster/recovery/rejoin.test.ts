@@ -17,6 +17,8 @@ import {
   run,
   save,
   threeOf,
+  untilStopped,
+  type Refusal,
   type Scene,
 } from '../restore-scene.ts';
 
@@ -320,3 +322,43 @@ async function expectThreeMembers({ lab, hosts }: Scene, clusterId: string): Pro
     expect((await lab.ask(host, 'status', {})).etcd).toMatchObject({ clusterId, hasQuorum: true });
   }
 }
+
+test('a rejoin is refused while etcd would not add the member, and the advice leads to a rejoin', async () => {
+  await using scene = await openHealthyScene({ hosts: 4 });
+  const { lab } = scene;
+  const [h1, h2, h3] = threeOf(scene);
+  const h4 = lab.host(3);
+  const members = async (): Promise<string[]> => (await lab.ctl(h1, 'member', 'list')).split('\n');
+  const idOf = async ({ name }: LabHost): Promise<string> =>
+    (await members()).find((line) => line.includes(`, ${name}, `))?.split(',')[0] ?? '';
+  await lab.ctl(h1, 'member', 'remove', await idOf(h4));
+  await lab.stopAgent(h3, 'SIGTERM');
+  await untilStopped(scene, h4);
+
+  // Two of three voters run. They are no majority of four.
+  const refusal = (): Promise<Refusal> => refused(scene, h4, 'member', 'rejoin');
+  await expect.poll(refusal, PATIENT).toMatchObject({ exitCode: 3, code: 'MEMBER_VOTER_DOWN' });
+  const advice = /`etcdctl (member remove \w+)`/.exec((await refusal()).message)?.[1] ?? '';
+  await lab.ctl(h2, ...advice.split(' '));
+  expect(await lab.cli(h4, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+  expect(await members()).toHaveLength(3);
+});
+
+test('a host without data takes the place of its entry, also if the entry spells the URL differently', async () => {
+  await using scene = await openHealthyScene({ hosts: 3 });
+  const [h1, , h3] = threeOf(scene);
+  const members = async (): Promise<string[]> => (await scene.lab.ctl(h1, 'member', 'list')).split('\n');
+  const id = (await members()).find((line) => line.includes(', h3, '))?.split(',')[0] ?? '';
+  await scene.lab.ctl(
+    h1,
+    'member',
+    'update',
+    id,
+    `--peer-urls=${h3.peerUrl.replace('127.0.0.1', 'localhost')}`,
+  );
+  await loseMembers(scene, [h3]);
+
+  expect(await scene.lab.cli(h3, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+  expect(await members()).toHaveLength(3);
+  expect((await members()).join()).not.toContain(id);
+});

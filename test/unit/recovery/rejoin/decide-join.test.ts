@@ -6,6 +6,7 @@ import {
   type JoinInput,
 } from '../../../../src/recovery/rejoin/decide-join.ts';
 import { initialClusterOf, joinLaunch } from '../../../../src/recovery/rejoin/join-launch.ts';
+import { requireAddingMember } from '../../../../src/recovery/rejoin/may-add-member.ts';
 
 const CLUSTER = 'c'.repeat(16);
 const OLD = 'a'.repeat(16);
@@ -280,4 +281,45 @@ test('data that the running members have lost is not set aside', () => {
     expect.objectContaining({ code: 'MEMBER_AHEAD' }),
   );
   expect(decideJoin({ kind: 'rejoin' }, seen([], { ...ahead, peers: at(900) }))).toMatchObject({ voters: 3 });
+});
+
+test('the old entry is found by its ID, then by its name, whatever its URL', () => {
+  const removed = (entry: Partial<Members[number]>, more: Partial<JoinCircumstances> = {}): string[] => {
+    const members = [...two, member(3, { peerUrls: ['http://10.0.0.3:2380'], ...entry })];
+    return decideJoin({ kind: 'rejoin' }, seen(members, more)).remove.map((one) => one.id);
+  };
+  const former = (clusterId: string, number: number) => ({
+    formerMembers: [{ clusterId, memberId: id(number) }],
+  });
+  expect(removed({})).toEqual([id(3)]);
+  expect(removed({ name: 'renamed' }, former(CLUSTER, 3))).toEqual([id(3)]);
+  expect(removed({ name: 'renamed' }, former(OLD, 3))).toEqual([]);
+  // This host once had a copy of the data of h1, or has its name.
+  expect(removed({}, former(CLUSTER, 1))).toEqual([id(3)]);
+  expect(removed({}, { memberName: 'm1' })).toEqual([]);
+});
+
+test('a member is replaced by its ID as etcdctl prints it', () => {
+  const lost = member(4, { id: '0abcdef012345678' });
+  const decided = decideJoin({ kind: 'replace', name: 'abcdef012345678' }, seen([...two, lost]));
+  expect(decided.remove).toMatchObject([{ id: lost.id }]);
+});
+
+test.each([
+  ['3.4.45', 4, 3, false],
+  ['3.4.45', 4, 4, true],
+  ['3.5.29', 4, 3, false],
+  ['3.5.30', 4, 3, true],
+  ['3.6.10', 4, 3, false],
+  ['3.6.11', 4, 3, true],
+  ['3.7.0', 4, 3, true],
+  ['3.7.0', 3, 2, false],
+  ['3.7.0', 1, 1, true],
+])('etcd %s with %i voters, of which %i run, adds a member: %s', (version, count, up, isAdded) => {
+  const voters = Array.from({ length: count }, (_, index) => member(index + 1));
+  const check = (): void => {
+    requireAddingMember(voters, [{ version, connectedIds: voters.slice(0, up).map((one) => one.id) }]);
+  };
+  if (isAdded) expect(check).not.toThrow();
+  else expect(check).toThrow(`Down: m${count} (\`etcdctl member remove ${id(count)}\`)`);
 });
