@@ -1,10 +1,12 @@
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import { crashPoints } from '../base/crash-point.ts';
 import { directoriesOf } from '../etcd/data-directory/paths.ts';
+import type { PeerHandlers } from '../formats/peer-methods.ts';
 import { findDifferences } from '../host/discovery/find-differences.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
 import { askForOutcomes } from '../recovery/restore/ask-for-outcome.ts';
+import { inspectNextStart } from '../recovery/restore/inspect-next-start.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
 import { Operations } from '../recovery/restore/operations.ts';
 import { restoreMethods } from '../recovery/restore/serve-peers.ts';
@@ -15,7 +17,7 @@ import type { LocalParts } from './open-local-parts.ts';
 import { testRestoreFactory } from './open-test-restores.ts';
 import { PeerCallAudit } from './peer-call-audit.ts';
 import { PeerMethods } from './peer-methods.ts';
-import { hostIdentity, meshOptions, restoreSettings, settingsCheck } from './settings.ts';
+import { etcdOptions, hostIdentity, meshOptions, restoreSettings, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 interface Restores {
@@ -31,8 +33,7 @@ export async function openRestores(
   opened: ShutdownStack,
 ): Promise<Restores> {
   const { config, environment, threadProgram, log } = options;
-  const { audit, clock, verifications, catalog, history, supervisor, etcd, backup, journalId, release } =
-    base;
+  const { audit, clock, verifications, catalog, history, supervisor, etcd, journalId, release } = base;
   const self = config.agent.name;
   const peerCalls = new PeerCallAudit(audit, clock);
   const methods = new PeerMethods(self, peerCalls);
@@ -47,7 +48,7 @@ export async function openRestores(
     threadProgram,
     ...{ history, audit },
     settings: restoreSettings(config, supervisor),
-    testRestoreOf: testRestoreFactory(base.testRestores, base),
+    testRestoreOf: testRestoreFactory(base.testRestores, base, methods.call),
     call: methods.call,
     download: async (download) => {
       await methods.requireMesh().download(download);
@@ -59,11 +60,7 @@ export async function openRestores(
   const operations = await Operations.open(restoreOptions);
   opened.onClose('operations', () => operations.close());
   await sweepStagingOf(options, operations);
-  methods.serve({
-    ...restoreMethods(operations, restoreOptions),
-    'member.copy': async (_peer, _params, signal) =>
-      (await backup.copy({ trigger: 'restore' }, signal)).manifest,
-  });
+  methods.serve({ ...restoreMethods(operations, restoreOptions), ...planningMethods(options, base) });
   const { agentList } = base;
   const mesh = await openMesh({
     ...meshOptions(config, { journalId, release }),
@@ -79,6 +76,19 @@ export async function openRestores(
   await operations.resume();
   askInBackground(options, { operations, methods, clock }, opened);
   return { operations, methods, mesh };
+}
+
+function planningMethods(
+  { config, threadProgram }: AgentOptions,
+  { backup, supervisor, etcd, catalog, clock }: LocalParts,
+): Pick<PeerHandlers, 'member.copy' | 'host.next-start'> {
+  const settings = { check: settingsCheck(config, supervisor), connection: etcdOptions(config) };
+  return {
+    'member.copy': async (_peer, _params, signal) =>
+      (await backup.copy({ trigger: 'restore' }, signal)).manifest,
+    'host.next-start': async (_peer, request, signal) =>
+      await inspectNextStart({ ...settings, etcd, catalog, threadProgram, clock }, request, signal),
+  };
 }
 
 /** Asks the peers how operations ended whose coordinator is silent. Ends with the agent. */

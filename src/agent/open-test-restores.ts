@@ -1,10 +1,14 @@
 import type { EtcdClient } from '../etcd/client/client.ts';
 import { memberBuilder } from '../etcd/data-directory/member-builder.ts';
+import { findEtcdToStart, smallestLimits } from '../host/discovery/next-settings.ts';
+import type { CallAgent } from '../mesh/call-agent.ts';
+import { askNextStarts } from '../recovery/restore/ask-next-starts.ts';
+import { readLimits } from '../recovery/restore/inspect-next-start.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
 import { TestRestores } from '../recovery/test-restore/test-restores.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { LocalParts } from './open-local-parts.ts';
-import { hostIdentity, loginSettings } from './settings.ts';
+import { hostIdentity, loginSettings, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 /** Time limit for reading the version of the running member. */
@@ -30,6 +34,8 @@ export async function openTestRestores(
       launch,
       login: loginSettings(config, supervisor),
       runningVersion: (timeout) => versionOf(etcd, timeout),
+      limits: async (aborted) =>
+        await readLimits(await findEtcdToStart(settingsCheck(config, supervisor), aborted), etcd, aborted),
       stallMs: config.restore.prepareStallSeconds * 1000,
       clock,
       log,
@@ -49,15 +55,19 @@ export async function openTestRestores(
 export function testRestoreFactory(
   testRestores: TestRestores,
   { catalog }: Pick<LocalParts, 'catalog'>,
+  call: CallAgent,
 ): NonNullable<OperationsOptions['testRestoreOf']> {
-  return ({ snapshot, allowNewerSnapshot, allowUntestedEtcd = false }) => {
+  return (decided) => {
+    const { snapshot, alarms, allowNewerSnapshot, allowUntestedEtcd = false } = decided;
     let hasPassed = false;
     return {
       // The grade does not show which etcd release started from the snapshot.
       isDone: async () =>
         allowUntestedEtcd ? hasPassed : (await catalog.get(snapshot.id)).grade === 'booted',
       run: async (signal, onBytes) => {
+        const starts = [...(await askNextStarts(call, decided, signal)).values()];
         const request = {
+          conditions: { limits: smallestLimits(starts.map((start) => start?.limits ?? {})), alarms },
           id: snapshot.id,
           isVerified: true,
           allowNewerSnapshot: allowNewerSnapshot === true,

@@ -11,6 +11,7 @@ import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
 import type { LogPosition } from '../wal/record-data.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase } from './change-database.ts';
+import { readDowngrade } from './downgrade.ts';
 import { keepMembership, type MembershipToKeep } from './keep-membership.ts';
 import { databaseOf, memberDirOf, snapDirOf, walDirOf } from './paths.ts';
 import { identifyCluster, type NewCluster } from './restored-cluster.ts';
@@ -83,5 +84,9 @@ export const MEMBER_JOBS = {
   'build-member': (member: MemberToBuild) => buildMember(member),
   'keep-membership': (membership: MembershipToKeep) => {
     keepMembership(membership);
+  },
+  'read-downgrade': ({ path }: { readonly path: string }) => {
+    using file = openPageFile(path);
+    return readDowngrade(file);
   },
 } as const satisfies Record<string, RunJob>;

@@ -12,6 +12,7 @@ import { etcdBucket } from '../mvcc/etcd-bucket.ts';
 import { revisionKeyOf } from '../mvcc/revision-key.ts';
 import { FIRST_TERM, memberJson, shortId, type FirstMember } from '../wal/new-log.ts';
 import type { LogPosition } from '../wal/record-data.ts';
+import { cancelDowngrade } from './downgrade.ts';
 
 /** How the database of a restored member differs from the snapshot. */
 export interface RestoredContent {
@@ -21,8 +22,8 @@ export interface RestoredContent {
 }
 
 /**
- * Computes the changes that make a snapshot the database of a restored member, as etcd's restore tool makes them. The
- * result is the same if the file has these changes already.
+ * Computes the changes that make a snapshot the database of a restored member, as etcd's restore tool makes them. Unlike
+ * the tool, also cancels a downgrade. The result is the same if the file has these changes already.
  *
  * @throws {AgentError} `SNAPSHOT_DAMAGED`, also if the file has a higher revision than the new one;
  *   `SNAPSHOT_NOT_A_DATABASE`; `FILE_UNREADABLE`.
@@ -41,6 +42,7 @@ export function changeDatabase(
     },
     members_removed: { action: 'replace', entries: [] },
     meta: { action: 'put', entries: meta },
+    ...cancelDowngrade(file),
     ...(raised === undefined ? {} : raiseRevision(file, raised)),
   });
 }

@@ -19,3 +19,13 @@ export function membershipKeeper(program: ThreadProgram): KeepMembership {
     await runInThread(program, { job: 'keep-membership', params: membership }, { signal });
   };
 }
+
+/** Runs `readDowngrade` on a database file in a worker thread. */
+export async function readDowngradeOf(
+  program: ThreadProgram,
+  path: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  return (await runInThread(program, { job: 'read-downgrade', params: { path } }, { signal })) as
+    string | undefined;
+}

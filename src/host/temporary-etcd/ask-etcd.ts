@@ -71,7 +71,8 @@ export async function readServed(
   });
 }
 
-async function connected<T>(
+/** Runs `run` with a client for the temporary etcd. */
+export async function connected<T>(
   { endpoint, auth }: EtcdAccess,
   run: (etcd: EtcdClient) => Promise<T>,
 ): Promise<T> {

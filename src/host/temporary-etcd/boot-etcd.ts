@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { spawnDetached } from '../../base/spawn-detached.ts';
+import type { EtcdLimits } from '../../formats/restore-messages.ts';
 import { endsWithin, identifyOrGone, signalEtcd, type DetachedEtcd } from '../supervisor/detached-etcd.ts';
 import { errorLines } from '../supervisor/error-lines.ts';
 import { lastLogLines } from '../supervisor/log-file.ts';
@@ -15,6 +16,7 @@ interface BootOptions {
   readonly directory: string;
   /** If it does not exist, etcd starts a new cluster. */
   readonly dataDir: string;
+  readonly limits?: EtcdLimits;
   readonly clock: Clock;
 }
 
@@ -48,7 +50,7 @@ export async function bootEtcd(options: BootOptions): Promise<TemporaryEtcd> {
   const logFile = join(directory, 'etcd.log');
   const startedAtMs = clock.now();
   const child = await spawnDetached({
-    command: [...launcher, program, ...etcdFlags(dataDir)],
+    command: [...launcher, program, ...etcdFlags(dataDir, options.limits)],
     cwd: directory,
     logFile,
   });

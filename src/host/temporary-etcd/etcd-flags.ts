@@ -1,3 +1,5 @@
+import type { EtcdLimits } from '../../formats/restore-messages.ts';
+
 /** The only member of a temporary cluster. Its peer URL is never used. */
 export const TEMPORARY_MEMBER = { name: 'temporary', peerUrl: 'http://localhost:2380' } as const;
 
@@ -12,7 +14,10 @@ const PEER_SOCKET = 'peer:1';
  * Returns the flags for a temporary etcd that listens only on Unix sockets. Elections are short,
  * because a single member needs no other votes.
  */
-export function etcdFlags(dataDir: string): string[] {
+export function etcdFlags(
+  dataDir: string,
+  { quotaBytes = -1, maxRequestBytes, maxTxnOps }: EtcdLimits = {},
+): string[] {
   const { name, peerUrl } = TEMPORARY_MEMBER;
   return [
     `--name=${name}`,
@@ -23,8 +28,10 @@ export function etcdFlags(dataDir: string): string[] {
     `--initial-advertise-peer-urls=${peerUrl}`,
     `--initial-cluster=${name}=${peerUrl}`,
     '--initial-cluster-state=new',
-    // No limit: with a limit, etcd could store an alarm in the database.
-    '--quota-backend-bytes=-1',
+    // No quota by default: with one, etcd could store an alarm in the database.
+    `--quota-backend-bytes=${quotaBytes}`,
+    ...(maxRequestBytes === undefined ? [] : [`--max-request-bytes=${maxRequestBytes}`]),
+    ...(maxTxnOps === undefined ? [] : [`--max-txn-ops=${maxTxnOps}`]),
     '--heartbeat-interval=50',
     '--election-timeout=500',
   ];

@@ -19,8 +19,11 @@ import {
   probeFrom,
 } from '../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
+import { refuseCorruptUndo } from './plan/alarms.ts';
+import { refuseFailingStarts, startWarnings } from './plan/next-starts.ts';
 import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
 import { assessSeen, decidePlan } from './plan/plan-restore.ts';
 import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
@@ -45,9 +48,12 @@ export async function planOperation(
     signal,
   );
   await requireDeadHosts(planner.call, plan, signal);
+  const starts = await askNextStarts(planner.call, plan.decided, signal);
+  refuseFailingStarts(plan.decided, starts);
   await requireReachablePeers(planner.call, plan, seen.facts, signal);
   const proposals = await checkProposals(planner.call, proposalsFor(input, seen, plan), signal);
-  return { ...plan, measured: { ...plan.measured, proposals } };
+  const warnings = [...startWarnings(plan.decided, starts), ...plan.measured.warnings];
+  return { ...plan, measured: { ...plan.measured, warnings, proposals } };
 }
 
 /** Makes a plan that undoes a finished operation. Read-only. @throws {AgentError} a guard's code. */
@@ -58,7 +64,9 @@ export async function planUndo(planner: Planner, input: UndoInput, signal: Abort
     agents.map((agent) => askSetAside(planner.call, agent, input.operation, signal)),
   );
   const plan = await addLostKeys(planner.call, decideUndo(input, { ...seen, setAside }), signal);
+  refuseCorruptUndo(plan.decided, setAside);
   await requireDeadHosts(planner.call, plan, signal);
+  refuseFailingStarts(plan.decided, await askNextStarts(planner.call, plan.decided, signal));
   await requireReachablePeers(planner.call, plan, seen.facts, signal);
   return plan;
 }

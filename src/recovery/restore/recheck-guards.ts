@@ -8,9 +8,11 @@ import { lossText } from '../../health/assessment/loss-text.ts';
 import { successorOf, type Successor } from '../../health/history/successors.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import { askNextStarts } from './ask-next-starts.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import { requireDeadHosts } from './plan-operation.ts';
 import { requireSameRelease } from './plan-versions.ts';
+import { refuseFailingStarts } from './plan/next-starts.ts';
 import { assessSeen } from './plan/plan-restore.ts';
 import type { GuardStage } from './protocol/coordinator-state.ts';
 
@@ -19,6 +21,7 @@ import type { GuardStage } from './protocol/coordinator-state.ts';
  *
  * @throws {AgentError} `GUARD_CHANGED`, `GUARD_QUORUM_ALIVE`, `GUARD_QUORUM_UNKNOWN`,
  *   `GUARD_PEERS_UNREACHABLE` or `GUARD_HOST_ALIVE` if the situation is worse than in the confirmed plan.
+ *   Also the errors of `refuseFailingStarts`.
  */
 export async function recheckGuards(
   { call, rejected }: { readonly call: CallAgent; readonly rejected: readonly string[] },
@@ -38,6 +41,7 @@ export async function recheckGuards(
     const assessment = assessSeen({ facts, silent: unreachable, openUrls }, dead);
     requireSameCluster(plan, facts, assessment);
     requireNoWorseLoss(plan, assessment);
+    refuseFailingStarts(plan.decided, await askNextStarts(call, plan.decided, signal));
     await requireReachablePeers(call, plan, facts, signal);
   }
   await requireDeadHosts(call, plan, signal);

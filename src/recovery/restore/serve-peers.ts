@@ -10,7 +10,13 @@ import type { Operations } from './operations.ts';
 
 type RestoreMethod = Exclude<
   Extract<keyof PeerHandlers, `${'host' | 'restore' | 'snapshot'}.${string}`>,
-  'host.clock' | 'host.doctor' | 'host.fingerprint' | 'host.operation' | 'host.summary' | 'snapshot.newest'
+  | 'host.clock'
+  | 'host.doctor'
+  | 'host.fingerprint'
+  | 'host.next-start'
+  | 'host.operation'
+  | 'host.summary'
+  | 'snapshot.newest'
 >;
 
 /** Returns the mesh methods that peers call to plan and run restores. */
@@ -18,7 +24,7 @@ export function restoreMethods(
   operations: Operations,
   options: OperationsOptions,
 ): Pick<PeerHandlers, RestoreMethod> {
-  const { host, supervisor, etcd, catalog, history, clock, verifier, findDifferences } = options;
+  const { host, supervisor, etcd, catalog, history, verifier, findDifferences } = options;
   return {
     'host.facts': async (_peer, _params, signal) =>
       await inspectHost(
@@ -40,13 +46,13 @@ export function restoreMethods(
     'restore.advance': async (peer, request, signal) => await operations.advance(peer, request, signal),
     'restore.outcome': (_peer, { operation }) => Promise.resolve(operations.outcomeOf(operation)),
     'restore.gate': async (_peer, request, signal) => {
-      const { plan, participant } = operations.get(request.operation);
+      const { participant } = operations.get(request.operation);
       participant.requireEpoch(request.epoch);
       // After a restart of the agent, etcd may still be stopped. That does not mean that the
       // restored data is bad.
       if (participant.state.resumed || participant.state.working)
         return { agent: host.agent, process: 'starting' };
-      return await probeGate({ agent: host.agent, plan, supervisor, etcd, clock }, request, signal);
+      return await probeGate(participant.context, etcd, request, signal);
     },
     'restore.promise': async (peer, request) => await operations.promise(peer, request),
     'restore.request': async (_peer, request) => {

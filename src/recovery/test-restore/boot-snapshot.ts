@@ -5,13 +5,22 @@ import { checkStructure } from '../../backup/catalog/check-structure.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
 import { databaseOf, snapDirOf } from '../../etcd/data-directory/paths.ts';
+import type { EtcdLimits } from '../../formats/restore-messages.ts';
+import type { PlanDecision } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { ACCESS_DENIED, readServed, untilServing, type Served } from '../../host/temporary-etcd/ask-etcd.ts';
+import {
+  ACCESS_DENIED,
+  connected,
+  readServed,
+  untilServing,
+  type Served,
+} from '../../host/temporary-etcd/ask-etcd.ts';
 import { bootEtcd, type TemporaryEtcd } from '../../host/temporary-etcd/boot-etcd.ts';
 import { EtcdEnded } from '../../host/temporary-etcd/etcd-ended.ts';
 import { TEMPORARY_MEMBER } from '../../host/temporary-etcd/etcd-flags.ts';
 import type { EtcdPrograms } from '../../host/temporary-etcd/find-programs.ts';
 import { whileEtcdWorks } from '../../host/temporary-etcd/while-etcd-works.ts';
+import { rehearseGate } from '../restore/rehearse-gate.ts';
 import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 
 export interface BootedSnapshot {
@@ -25,7 +34,13 @@ interface RefusedSnapshot {
   readonly refusal: AgentError;
 }
 
-interface Boot {
+/** How the restored cluster will run. */
+export interface Conditions {
+  readonly limits: EtcdLimits;
+  readonly alarms: PlanDecision['alarms'];
+}
+
+interface Boot extends Conditions {
   readonly context: TestRestoreContext;
   readonly programs: EtcdPrograms;
   readonly manifest: SnapshotManifest;
@@ -35,10 +50,11 @@ interface Boot {
 
 /**
  * Restores the snapshot into the scratch directory, starts a temporary etcd on the result, and
- * reads its data.
+ * reads its data. Then runs the checks of the acceptance gate, if etcd accepts the login.
  *
  * @throws {AgentError} Errors that do not concern the snapshot: `TEST_RESTORE_UNAVAILABLE` if etcd
- *   cannot run or does not respond, and the errors of `copyFileDurably` and `buildMember`.
+ *   cannot run or does not respond, and the errors of `copyFileDurably`, `buildMember` and
+ *   `rehearseGate`.
  */
 export async function bootSnapshot(
   boot: Boot,
@@ -80,15 +96,18 @@ async function serve(
   dataDir: string,
   signal: AbortSignal,
 ): Promise<BootedSnapshot | RefusedSnapshot> {
-  const { context, programs, scratch, manifest } = boot;
+  const { context, programs, scratch, manifest, limits, alarms } = boot;
   const { clock, stallMs } = context;
   const { launcher, etcd: program } = programs;
   const directory = join(scratch, 'run');
-  await using etcd = await bootEtcd({ program: program.path, launcher, directory, dataDir, clock });
+  await using etcd = await bootEtcd({ program: program.path, launcher, directory, dataDir, limits, clock });
   const access = { endpoint: etcd.endpoint, auth: context.login.auth, clock };
-  const served = await whileEtcdWorks({ etcd, stallMs, clock }, signal, (watched) =>
-    readServed(access, manifest.revision, watched),
-  );
+  const served = await whileEtcdWorks({ etcd, stallMs, clock }, signal, async (watched) => {
+    const read = await readServed(access, manifest.revision, watched);
+    if (read !== ACCESS_DENIED)
+      await connected(access, (client) => rehearseGate({ etcd: client, alarms, clock }, watched));
+    return read;
+  });
   if (served !== ACCESS_DENIED) return { served, readFrom: 'etcd' };
   return await readDatabaseFile(boot, { etcd, dataDir }, signal);
 }
@@ -165,7 +184,7 @@ async function explainEnd(boot: Boot, ended: EtcdEnded, signal: AbortSignal): Pr
  * works.
  */
 async function testEmptyStart(
-  { context, programs, scratch }: Boot,
+  { context, programs, scratch, limits }: Boot,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { clock, stallMs } = context;
@@ -175,6 +194,7 @@ async function testEmptyStart(
     launcher: programs.launcher,
     directory,
     dataDir: join(directory, 'data'),
+    limits,
     clock,
   });
   try {

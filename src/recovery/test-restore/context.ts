@@ -5,6 +5,7 @@ import type { Log } from '../../base/log/log.ts';
 import type { LoginSettings } from '../../etcd/client/read-login.ts';
 import type { BuildMember } from '../../etcd/data-directory/member-builder.ts';
 import type { Progress } from '../../formats/control.ts';
+import type { EtcdLimits } from '../../formats/restore-messages.ts';
 import type { ProgramSources } from '../../host/discovery/etcd-to-run.ts';
 
 export interface TestRestoreContext {
@@ -18,6 +19,8 @@ export interface TestRestoreContext {
   readonly login: LoginSettings;
   /** Returns the version of the running member, or `undefined` if it does not respond. */
   readonly runningVersion: (signal: AbortSignal) => Promise<string | undefined>;
+  /** Returns the limits of the member on this host. */
+  readonly limits: (signal: AbortSignal) => Promise<EtcdLimits>;
   /** The test restore fails after this time without activity. Its total time has no limit. */
   readonly stallMs: number;
   readonly clock: Clock;

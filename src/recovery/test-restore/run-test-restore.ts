@@ -7,7 +7,7 @@ import { isUntested } from '../../host/discovery/etcd-release.ts';
 import { type EtcdPrograms, findPrograms } from '../../host/temporary-etcd/find-programs.ts';
 import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 import { refuseNewerSnapshot } from '../restore/plan-versions.ts';
-import { bootSnapshot, type BootedSnapshot } from './boot-snapshot.ts';
+import { bootSnapshot, type BootedSnapshot, type Conditions } from './boot-snapshot.ts';
 import { compareServed, type Expected } from './compare-served.ts';
 import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 
@@ -17,6 +17,8 @@ export interface TestRestoreRequest {
   /** The file was verified just before. Otherwise it is verified first. */
   readonly isVerified?: boolean;
   readonly allowNewerSnapshot?: boolean;
+  /** Default: the limits of the member on this host, and no alarms. */
+  readonly conditions?: Conditions;
 }
 
 export interface TestRestoreReport {
@@ -53,8 +55,16 @@ export async function runTestRestore(
   const allowNewer = request.allowNewerSnapshot === true;
   const programs = await findProgramsFor(manifest, context, allowNewer, signal);
   const expected = await expectedOf(context, manifest, signal);
-  log.info({ id, etcd: programs.etcd }, 'test restore started');
-  const booted = await bootAndCompare(context, { manifest, programs, expected, onProgress }, signal);
+  const conditions = request.conditions ?? {
+    limits: await context.limits(signal),
+    alarms: { carried: manifest.alarms, action: 'disarm' },
+  };
+  log.info({ id, etcd: programs.etcd, limits: conditions.limits }, 'test restore started');
+  const booted = await bootAndCompare(
+    context,
+    { manifest, programs, expected, onProgress, ...conditions },
+    signal,
+  );
   const verified = await catalog.recordVerification(id, {
     grade: 'booted',
     by: `test restore on etcd ${programs.etcd.version}: ${COMPARED[booted.readFrom]}`,
@@ -115,7 +125,7 @@ async function expectedOf(
   return { revision, keyCount: verification.keyCount, hashKv: verification.hashKv, ...leases };
 }
 
-interface Trial {
+interface Trial extends Conditions {
   readonly manifest: SnapshotManifest;
   readonly programs: EtcdPrograms;
   readonly expected: Expected;

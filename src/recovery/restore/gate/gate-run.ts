@@ -27,6 +27,9 @@ const ASK_TIMEOUT_MS = 15_000;
 /** HashKV reads the whole history, so it takes far longer than other requests. */
 const HASH_TIMEOUT_MS = 30 * 60_000;
 
+/** A compaction can spoil a comparison, which can take longer than the gate may wait. So many do not count. */
+const FREE_COMPARISONS = 3;
+
 type Facts = ReadonlyMap<string, GateFacts | undefined>;
 
 /** One run of the acceptance gate: asks all hosts until the verdict is clear. */
@@ -68,9 +71,11 @@ export class GateRun {
     let request: Omit<GateRequest, 'disarm'> = baseRequest;
     const loading = new LoadingWatch();
     let idleSinceMs = clock.now();
+    let comparisons = 0;
     for (;;) {
       signal.throwIfAborted();
       const facts = await this.#ask(request, signal);
+      if (request !== baseRequest && comparisons++ < FREE_COMPARISONS) idleSinceMs = clock.now();
       const verdict = evaluateGate(plan, facts, without);
       if (verdict.type === 'passed') {
         this.#pass(verdict);
@@ -104,8 +109,7 @@ export class GateRun {
 
   /**
    * Reports whether clients may have written to the new cluster. That is the case if a host has a
-   * key that is newer than the restored revision, or if enough members are down to hide such a key.
-   * A higher revision alone does not count, because expired leases also raise it.
+   * change of keys, users or roles in its log, or if enough members are down to hide such a change.
    *
    * Waits without limit for unreachable hosts. If all hosts are reachable but the result is still
    * unknown after `timeoutMs`, returns `true`.

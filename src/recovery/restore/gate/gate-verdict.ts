@@ -95,20 +95,35 @@ function findKeyCountMismatch(plan: OperationDecision, { keyCount }: GateFacts):
 
 /** Returns the first condition that the host does not meet yet. */
 function findUnmetCondition(plan: OperationDecision, seen: GateFacts): string | undefined {
+  const revision = expectedRevision(plan);
+  const isBehind = (seen.revision ?? 0) < revision;
+  return (
+    findFailedCheck(plan.alarms, seen) ??
+    (isBehind ? `catching up, at revision ${seen.revision ?? 0} of ${revision}` : undefined)
+  );
+}
+
+type Alarms = OperationDecision['alarms'];
+
+/** Returns the first check of `probeMember` that a member has not passed. */
+export function findFailedCheck(planned: Alarms, seen: GateFacts): string | undefined {
   if (seen.process === 'starting') return 'etcd is starting';
   if (seen.problem !== undefined) return seen.problem.message;
   if (seen.leaderId === undefined) return 'no leader yet';
   if (seen.linearizableRead !== true) return 'no successful linearizable read yet';
   if (seen.write !== true) return 'no successful write yet';
-  const revision = expectedRevision(plan);
-  if ((seen.revision ?? 0) < revision) return `catching up, at revision ${seen.revision ?? 0} of ${revision}`;
-  return alarmsMatchPlan(plan, seen) ? undefined : 'the alarms do not match the plan yet';
+  const isExpected = seen.alarms?.every((alarm) => mayStay(planned, alarm)) === true;
+  return isExpected ? undefined : 'the alarms do not match the plan yet';
 }
 
-function alarmsMatchPlan({ alarms: planned }: OperationDecision, { alarms }: GateFacts): boolean {
-  if (alarms === undefined) return false;
-  const tolerated = planned.action === 'tolerate' ? planned.carried.map(({ alarm }) => alarm) : [];
-  return alarms.every(({ alarm }) => tolerated.includes(alarm));
+/** A new NOSPACE says nothing against the data. The operator can free space, and a rollback cannot. */
+function mayStay(planned: Alarms, found: Alarms['carried'][number]): boolean {
+  return isCarried(planned, found) ? planned.action === 'tolerate' : found.alarm === 'NOSPACE';
+}
+
+/** Reports whether an alarm comes from the restored data. */
+export function isCarried({ carried }: Alarms, found: Alarms['carried'][number]): boolean {
+  return carried.some(({ memberId, alarm }) => memberId === found.memberId && alarm === found.alarm);
 }
 
 function compareContents(plan: OperationDecision, facts: readonly GateFacts[]): GateVerdict {
@@ -120,6 +135,21 @@ function compareContents(plan: OperationDecision, facts: readonly GateFacts[]): 
   const hashes = facts.map(({ hashKv }) => hashKv);
   const at = first?.hashKv?.revision;
   if (at === undefined || hashes.some((hash) => hash?.revision !== at)) return { type: 'compare', revision };
+  // Each member applies a compaction at its own time, and the hash covers only what is left.
+  const compactions = new Set(hashes.flatMap((hash) => hash?.compactRevision ?? []));
+  const isUnknown = compactions.size > 0 && hashes.some((hash) => hash?.compactRevision === undefined);
+  const isEqual = new Set(hashes.map((hash) => hash?.hash)).size === 1;
+  if (compactions.size > 1 || (isUnknown && !isEqual))
+    return {
+      type: 'waiting',
+      waitingFor: ['the members are not compacted to the same revision yet'],
+      unreachable: false,
+    };
+  return compareHashes(plan, facts, at);
+}
+
+function compareHashes(plan: OperationDecision, facts: readonly GateFacts[], at: number): GateVerdict {
+  const [first] = facts;
   const different = facts.find(({ hashKv }) => hashKv?.hash !== first?.hashKv?.hash);
   if (different !== undefined || first?.hashKv === undefined) {
     const list = facts.map(({ agent, hashKv }) => `${agent} ${hashKv?.hash ?? 'none'}`).join(', ');

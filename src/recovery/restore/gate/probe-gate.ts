@@ -1,25 +1,26 @@
 import { asAgentError } from '../../../base/agent-error.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { readTextIfPresent } from '../../../base/files/durable-file.ts';
 import type { EtcdClient } from '../../../etcd/client/client.ts';
-import {
-  ALL_KEYS,
-  countKeys,
-  hashAt,
-  readMembers,
-  readLinearizably,
-} from '../../../etcd/client/cluster-reads.ts';
+import { countKeys, hashAt, readMembers, readLinearizably } from '../../../etcd/client/cluster-reads.ts';
+import { walDirIn } from '../../../etcd/data-directory/paths.ts';
 import type { GateFacts, GateRequest } from '../../../formats/restore-messages.ts';
-import type { OperationPlan } from '../../../formats/restore-plan.ts';
+import { isUndo, type PlanDecision } from '../../../formats/restore-plan.ts';
 import { workOf } from '../../../host/procfs/process-work.ts';
-import type { Supervisor } from '../../../host/supervisor/supervisor.ts';
+import { protectedLayout } from '../layout.ts';
+import type { HostContext } from '../steps/host-context.ts';
+import { logEndFile } from '../steps/prepare-undo.ts';
+import { hasClientWrites } from './client-writes.ts';
+import { isCarried } from './gate-verdict.ts';
 
-interface GateProbe {
-  readonly agent: string;
-  readonly plan: OperationPlan;
-  readonly supervisor: Supervisor;
+/** A member that started on restored data. */
+export interface ProbedMember {
   readonly etcd: EtcdClient;
+  readonly alarms: PlanDecision['alarms'];
   readonly clock: Clock;
 }
+
+type Checks = Pick<GateRequest, 'disarm' | 'hashAtRevision' | 'countAtRevision'>;
 
 /** If the revoke is lost, the lease expires after a minute. */
 const LEASE_TTL_SECONDS = 60;
@@ -31,26 +32,45 @@ const UNUSED_LEASE = '0000000000000001';
  * fails, returns the error as `problem`, because etcd may still be starting. Writes no key.
  */
 export async function probeGate(
-  probe: GateProbe,
+  context: HostContext,
+  etcd: EtcdClient,
   request: GateRequest,
   signal: AbortSignal,
 ): Promise<GateFacts> {
-  const { state, detail, pid } = await probe.supervisor.state(signal);
+  const { supervisor, host, plan, clock } = context;
+  const { state, detail, pid } = await supervisor.state(signal);
   const seen: GateFacts = {
-    agent: probe.agent,
+    agent: host.agent,
     process: state,
     ...(detail === undefined ? {} : { processDetail: detail.slice(-2000) }),
   };
   if (state === 'running') {
-    try {
-      await askEtcd(probe, request, seen, signal);
-    } catch (error) {
-      const { code, message } = asAgentError(error);
-      seen.problem = { code, message };
-    }
+    const { putsAfterRevision: revision } = request;
+    if (revision === undefined)
+      await probeMember({ etcd, alarms: plan.decided.alarms, clock }, request, seen, signal);
+    else await keepProblem(seen, findWrites(context, { etcd, revision }, seen, signal));
   }
   const work = pid === undefined || seen.clusterId !== undefined ? undefined : await workOf(pid);
   return work === undefined ? seen : { ...seen, work };
+}
+
+/** Runs the checks of the gate on a member, and adds their results to `seen`. */
+export async function probeMember(
+  member: ProbedMember,
+  checks: Checks,
+  seen: GateFacts,
+  signal: AbortSignal,
+): Promise<void> {
+  await keepProblem(seen, askEtcd(member, checks, seen, signal));
+}
+
+async function keepProblem(seen: GateFacts, asking: Promise<void>): Promise<void> {
+  try {
+    await asking;
+  } catch (error) {
+    const { code, message } = asAgentError(error);
+    seen.problem = { code, message };
+  }
 }
 
 /**
@@ -58,18 +78,16 @@ export async function probeGate(
  * even if a later request fails.
  */
 async function askEtcd(
-  probe: GateProbe,
-  request: GateRequest,
+  probe: ProbedMember,
+  request: Checks,
   seen: GateFacts,
   signal: AbortSignal,
 ): Promise<void> {
-  const { etcd, plan, clock } = probe;
+  const { etcd, clock } = probe;
   const status = await etcd.status(signal);
   seen.clusterId = status.clusterId;
   seen.memberId = status.memberId;
   seen.revision = status.revision;
-  // Runs before the requests that need a quorum, to find client writes even without a quorum.
-  await findPuts(etcd, request, seen, signal);
   if (status.leaderId === undefined) return;
   seen.leaderId = status.leaderId;
   if (request.disarm) await disarm(probe, signal);
@@ -81,19 +99,20 @@ async function askEtcd(
   seen.linearizableRead = true;
   seen.servingSinceMs = clock.now();
   seen.members = (await readMembers(etcd, signal)).members;
-  seen.write = await commitsWrites(etcd, plan, signal);
+  seen.write = await commitsWrites(etcd, signal);
   await addContentFacts(etcd, request, seen, signal);
 }
 
 async function addContentFacts(
   etcd: EtcdClient,
-  request: GateRequest,
+  request: Checks,
   seen: GateFacts,
   signal: AbortSignal,
 ): Promise<void> {
   if (request.hashAtRevision !== undefined) {
     const revision = request.hashAtRevision;
-    seen.hashKv = { hash: (await hashAt(etcd, revision, signal)).hash, revision };
+    const { hash, compactRevision } = await hashAt(etcd, revision, signal);
+    seen.hashKv = { hash, revision, compactRevision };
   }
   if (request.countAtRevision !== undefined) {
     const count = await countKeys(etcd, request.countAtRevision, signal);
@@ -101,44 +120,42 @@ async function addContentFacts(
   }
 }
 
-async function findPuts(
-  etcd: EtcdClient,
-  { putsAfterRevision }: GateRequest,
+/** Needs neither a quorum nor a login. */
+async function findWrites(
+  { plan, layout }: HostContext,
+  { etcd, revision }: { readonly etcd: EtcdClient; readonly revision: number },
   seen: GateFacts,
   signal: AbortSignal,
 ): Promise<void> {
-  if (putsAfterRevision === undefined) return;
-  const query = {
-    ...ALL_KEYS,
-    minModRevision: putsAfterRevision + 1,
-    limit: 1,
-    keysOnly: true,
-    serializable: true,
-  };
-  seen.putsFound = (await etcd.range(query, signal)).keyValues.length > 0;
+  // A restored log begins with one entry for each member.
+  const index = isUndo(plan)
+    ? Number((await readTextIfPresent(logEndFile(protectedLayout(layout)))) ?? 0)
+    : plan.decided.hosts.length;
+  const status = await etcd.status(signal).catch(() => undefined);
+  if (status !== undefined) seen.clusterId = status.clusterId;
+  const walDir = layout.wal?.dir ?? walDirIn(layout.member);
+  seen.putsFound = await hasClientWrites({ walDir, start: { index, revision }, status }, signal);
 }
 
-async function disarm({ etcd, plan }: GateProbe, signal: AbortSignal): Promise<void> {
-  const carried = new Set(plan.decided.alarms.carried.map(({ alarm }) => alarm));
+/** Leaves alarms that the new members have raised. */
+async function disarm({ etcd, alarms }: ProbedMember, signal: AbortSignal): Promise<void> {
   for (const alarm of await etcd.alarms(signal)) {
-    if (carried.has(alarm.alarm)) await etcd.disarmAlarm(alarm, signal);
+    if (isCarried(alarms, alarm)) await etcd.disarmAlarm(alarm, signal);
   }
 }
 
 /**
  * Checks that the cluster commits writes, without changing the revision. Grants and revokes a
- * lease, because both go through raft. With a NOSPACE alarm, etcd rejects grants but still commits
+ * lease, because both go through raft. Above its quota, etcd rejects grants but still commits
  * revokes. In that case, revokes an unknown lease. The error "lease not found" shows that etcd
  * committed the request.
  */
-async function commitsWrites(etcd: EtcdClient, plan: OperationPlan, signal: AbortSignal): Promise<boolean> {
-  if (plan.decided.alarms.action !== 'tolerate') {
-    const { id } = await etcd.grantLease(LEASE_TTL_SECONDS, signal);
-    await etcd.revokeLease(id, signal);
-    return true;
-  }
+async function commitsWrites(etcd: EtcdClient, signal: AbortSignal): Promise<boolean> {
+  const lease = await etcd.grantLease(LEASE_TTL_SECONDS, signal).catch((error: unknown) => {
+    if (asAgentError(error).code !== 'ETCD_NO_SPACE') throw error;
+  });
   try {
-    await etcd.revokeLease(UNUSED_LEASE, signal);
+    await etcd.revokeLease(lease?.id ?? UNUSED_LEASE, signal);
   } catch (error) {
     if (!/lease not found/i.test(asAgentError(error).message)) throw error;
   }

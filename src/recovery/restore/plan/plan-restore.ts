@@ -6,6 +6,7 @@ import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import { assessCluster, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { refuseNewerSnapshot, refuseUntestedEtcd, versionOfSnapshot } from '../plan-versions.ts';
+import { corruptionWarnings, decideAlarms } from './alarms.ts';
 import { chooseSnapshot, refuseUnverifiedSnapshot, type Candidate } from './choose-snapshot.ts';
 import {
   neededBytes,
@@ -42,7 +43,8 @@ export function decidePlan(input: PlanInput, seen: PlanCircumstances): RestorePl
   refuseLowSpace(needs);
   const decided = decide({ input, seen, facts, chosen, clusterId, testRestore });
   const measured = measure({ seen, facts, chosen, needs, assessment, decided });
-  return { version: 1, hash: canonicalSha256(decided), decided, measured };
+  const warnings = [...corruptionWarnings(decided), ...measured.warnings];
+  return { version: 1, hash: canonicalSha256(decided), decided, measured: { ...measured, warnings } };
 }
 
 /** @param without - The agents whose hosts the operator declared dead. */
@@ -67,7 +69,6 @@ interface Findings {
 
 function decide({ input, seen, facts, chosen, clusterId, testRestore }: Findings): PlanDecision {
   const { manifest, holders } = chosen;
-  const carried = manifest.alarms.map(({ memberId, alarm }) => ({ memberId, alarm }));
   return {
     operation: seen.operation,
     coordinator: seen.coordinator,
@@ -81,7 +82,7 @@ function decide({ input, seen, facts, chosen, clusterId, testRestore }: Findings
     without: input.without.map((agent) => ({ agent, urls: urlsOfOtherMembers(facts) })),
     ...(input.allowNewerSnapshot === true ? { allowNewerSnapshot: true } : {}),
     ...(input.allowUntestedEtcd === true ? { allowUntestedEtcd: true } : {}),
-    alarms: { carried, action: carried.length === 0 ? 'none' : input.disarmAlarms ? 'disarm' : 'tolerate' },
+    alarms: decideAlarms(manifest.alarms, input.disarmAlarms),
     revisions: decideRevisions(input, facts, manifest.revision),
     testRestore,
     ...(clusterId === undefined ? {} : { supersedes: supersededBy(facts, clusterId) }),

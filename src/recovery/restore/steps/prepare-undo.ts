@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { requireSound } from '../../../backup/catalog/check-structure.ts';
 import { findLoginProblem } from '../../../backup/catalog/find-login-problem.ts';
 import { AgentError } from '../../../base/agent-error.ts';
@@ -6,6 +7,7 @@ import { readTextIfPresent, writeTextDurably } from '../../../base/files/durable
 import type { OnStepBytes } from '../../../base/repeatable-step.ts';
 import { databaseIn, walDirIn } from '../../../etcd/data-directory/paths.ts';
 import { readWal } from '../../../etcd/wal/read-wal.ts';
+import type { HostLayout } from '../layout.ts';
 import type { UndoingHost } from './host-context.ts';
 import { makeDataDir } from './prepare.ts';
 import type { Step } from './step.ts';
@@ -24,6 +26,11 @@ export function verifySteps(context: UndoingHost): Step[] {
       },
     },
   ];
+}
+
+/** Contains the last raft index of the set-aside log. Later entries are from the time after the undo. */
+export function logEndFile({ staging }: HostLayout): string {
+  return join(staging, 'log-end');
 }
 
 async function verify(context: UndoingHost, signal: AbortSignal, onBytes: OnStepBytes): Promise<void> {
@@ -61,6 +68,7 @@ async function verify(context: UndoingHost, signal: AbortSignal, onBytes: OnStep
     );
   }
   await verifyLogin(context, { database, revision: host.revision }, signal);
+  await writeTextDurably(logEndFile(layout), String(log.lastIndex));
 }
 
 /**

@@ -25,6 +25,7 @@ export function testRestoreContext(
     launch: { etcdPath: etcdBinary('etcd'), searchPath: process.env['PATH'] ?? '' },
     buildMember: memberBuilder(bundledThread),
     runningVersion: () => Promise.resolve(undefined),
+    limits: () => Promise.resolve({}),
     stallMs: 30_000,
     login: {},
     clock: systemClock,

@@ -104,7 +104,7 @@ describe('what may come right is waited for', () => {
     ['a call', healthy('h2', { problem: { code: 'ETCD_TIMEOUT', message: 'too slow' } }), 'too slow'],
     [
       'an alarm to go',
-      healthy('h2', { alarms: [{ memberId: '0000000000000001', alarm: 'NOSPACE' }] }),
+      healthy('h2', { alarms: [{ memberId: '0000000000000001', alarm: 'CORRUPT' }] }),
       'the alarms do not match the plan yet',
     ],
   ])('%s', (_what, facts, words) => {
@@ -186,4 +186,24 @@ test('a member of the old cluster that lags behind catches up, and one that has 
 test('a gate that may ask nobody waits for a person', () => {
   const agents = plan.hosts.map(({ agent }) => agent);
   expect(evaluateGate(plan, new Map(), agents)).toMatchObject({ type: 'waiting', unreachable: true });
+});
+
+test('hashes are compared only at equal compact revisions', () => {
+  const typeWith = (h2: { hash: number; compactRevision?: number }): string => {
+    const hashOf = (agent: string) => (agent === 'h2' ? h2 : { hash: 42, compactRevision: 1000 });
+    const facts = ['h1', 'h2', 'h3'].map((agent) =>
+      healthy(agent, { hashKv: { revision: 1234, ...hashOf(agent) } }),
+    );
+    return evaluateGate(plan, new Map(facts.map((seen) => [seen.agent, seen]))).type;
+  };
+  expect(typeWith({ hash: 43, compactRevision: 1100 })).toBe('waiting');
+  expect(typeWith({ hash: 43, compactRevision: 1000 })).toBe('failed');
+  // An older agent reports no compact revision.
+  expect([typeWith({ hash: 43 }), typeWith({ hash: 42 })]).toEqual(['waiting', 'passed']);
+});
+
+test('a new member may raise NOSPACE, but not CORRUPT', () => {
+  const memberId = memberIds.get('h2') ?? '';
+  expect(judge(healthy('h2', { alarms: [{ memberId, alarm: 'NOSPACE' }] })).type).toBe('passed');
+  expect(judge(healthy('h2', { alarms: [{ memberId, alarm: 'CORRUPT' }] })).type).toBe('waiting');
 });

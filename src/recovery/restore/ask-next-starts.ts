@@ -1,0 +1,46 @@
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { NextStartFacts, NextStartRequest } from '../../formats/restore-messages.ts';
+import type { OperationDecision } from '../../formats/restore-plan.ts';
+import { FACTS_TIMEOUT_MS } from '../../health/survey/collect-facts.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import { servingHosts } from './expected-cluster.ts';
+import type { NextStarts } from './plan/next-starts.ts';
+
+/**
+ * Asks each host of the resulting cluster what its next start of etcd depends on.
+ *
+ * @throws {AgentError} `GUARD_HOSTS_MISSING`
+ */
+export async function askNextStarts(
+  call: CallAgent,
+  decided: OperationDecision,
+  signal: AbortSignal,
+): Promise<NextStarts> {
+  const hosts = servingHosts(decided);
+  const answers = hosts.map(async ({ agent }) => {
+    const peerUrls = hosts.filter((other) => other.agent !== agent).flatMap((other) => other.peerUrls);
+    const isHolder = !('undoes' in decided) && decided.holders.includes(agent);
+    const request = { peerUrls, ...(isHolder ? { snapshotId: decided.snapshot.id } : {}) };
+    return [agent, await ask(call, agent, request, signal)] as const;
+  });
+  return new Map(await Promise.all(answers));
+}
+
+async function ask(
+  call: CallAgent,
+  agent: string,
+  request: NextStartRequest,
+  signal: AbortSignal,
+): Promise<NextStartFacts | undefined> {
+  try {
+    return await call(agent, 'host.next-start', request, { timeoutMs: FACTS_TIMEOUT_MS, signal });
+  } catch (cause) {
+    signal.throwIfAborted();
+    const { code, message } = asAgentError(cause);
+    if (code === 'PEER_OUTDATED' || code === 'METHOD_UNKNOWN') return undefined;
+    throw new AgentError('GUARD_HOSTS_MISSING', `cannot ask ${agent} how it starts etcd: ${message}`, {
+      cause,
+      details: { hosts: [agent] },
+    });
+  }
+}

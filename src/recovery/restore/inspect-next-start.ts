@@ -1,0 +1,80 @@
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import type { Catalog } from '../../backup/catalog/catalog.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
+import { readDowngradeOf } from '../../etcd/data-directory/member-builder.ts';
+import type { EtcdLimits, NextStartFacts, NextStartRequest } from '../../formats/restore-messages.ts';
+import { findCredentialProblems } from '../../host/discovery/credential-problems.ts';
+import type { SettingsCheck } from '../../host/discovery/find-differences.ts';
+import { findEtcdToStart, limitsOf, type NextEtcd } from '../../host/discovery/next-settings.ts';
+
+interface Inspection {
+  readonly check: SettingsCheck;
+  readonly connection: EtcdConnectionOptions;
+  readonly etcd: Pick<EtcdClient, 'quotaBytes'>;
+  readonly catalog: Pick<Catalog, 'pathOf'>;
+  readonly threadProgram: ThreadProgram;
+  readonly clock: Clock;
+}
+
+/** The mesh method `host.next-start`: what a start of etcd on this host depends on. Read-only. */
+export async function inspectNextStart(
+  { check, connection, etcd, catalog, threadProgram, clock }: Inspection,
+  { peerUrls, snapshotId }: NextStartRequest,
+  signal: AbortSignal,
+): Promise<NextStartFacts> {
+  const next = await findEtcdToStart(check, signal);
+  const hasTlsPeers = peerUrls.some((url) => url.startsWith('https:'));
+  const [limits, unresolvedUrls, credentialProblems, downgradeTo] = await Promise.all([
+    readLimits(next, etcd, signal),
+    findUnresolved(peerUrls, signal),
+    findCredentialProblems({ agent: connection, etcd: next, hasTlsPeers, nowMs: clock.now() }),
+    snapshotId === undefined
+      ? undefined
+      : // The restore verifies the file, and reports its damage.
+        readDowngradeOf(threadProgram, catalog.pathOf(snapshotId), signal).catch(() => undefined),
+  ]);
+  signal.throwIfAborted();
+  return {
+    limits,
+    unresolvedUrls,
+    credentialProblems,
+    ...(downgradeTo === undefined ? {} : { downgradeTo }),
+  };
+}
+
+/** If the settings are unknown, a running etcd still reports its quota. */
+export async function readLimits(
+  next: NextEtcd | undefined,
+  etcd: Inspection['etcd'],
+  signal: AbortSignal,
+): Promise<EtcdLimits> {
+  if (next !== undefined) return limitsOf(next.launch);
+  const quotaBytes = await etcd.quotaBytes(signal).catch(() => undefined);
+  return quotaBytes === undefined ? {} : { quotaBytes };
+}
+
+/** Long enough for the resolver to give up two name servers. */
+const LOOKUP_TIMEOUT_MS = 15_000;
+
+async function findUnresolved(urls: readonly string[], signal: AbortSignal): Promise<string[]> {
+  const done = new AbortController();
+  const timeout = AbortSignal.timeout(LOOKUP_TIMEOUT_MS);
+  const late = once(AbortSignal.any([signal, timeout, done.signal]), 'abort').then(() => false);
+  const resolved = await Promise.all(urls.map((url) => Promise.race([resolves(url), late])));
+  done.abort();
+  return urls.filter((_url, index) => resolved[index] !== true);
+}
+
+async function resolves(url: string): Promise<boolean> {
+  try {
+    const { protocol, hostname } = new URL(url);
+    if (protocol.startsWith('http')) await lookup(hostname.replace(/^\[(.*)\]$/, '$1'));
+    return true;
+  } catch {
+    return false;
+  }
+}

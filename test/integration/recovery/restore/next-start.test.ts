@@ -1,0 +1,59 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { systemClock } from '../../../../src/base/clock.ts';
+import { findCredentialProblems } from '../../../../src/host/discovery/credential-problems.ts';
+import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
+import { inspectNextStart } from '../../../../src/recovery/restore/inspect-next-start.ts';
+import { makeCertificates } from '../../../support/certificates.ts';
+import { temporaryDirectory } from '../../../support/temporary-directory.ts';
+import { bundledThread } from '../../../support/thread-programs.ts';
+
+function etcdWith(...flags: string[]) {
+  const launch = { argv: ['/usr/bin/etcd', ...flags], environment: {}, workingDirectory: '/' };
+  return { launch, settings: settingsOf(launch), contained: false, unknown: [] };
+}
+
+const plain = { endpoint: 'http://127.0.0.1:1', requestTimeoutMs: 1000 };
+
+test('a host reports the limits of its stopped etcd, and the peer names that do not resolve', async () => {
+  const etcd = etcdWith('--quota-backend-bytes=5000000');
+  const check = { nextStart: () => Promise.resolve({ source: 'the agent', etcd }) };
+  const inspection = { check, connection: plain, threadProgram: bundledThread, clock: systemClock };
+  // The resolver refuses so long a label without asking a name server.
+  const unresolved = `http://${'x'.repeat(70)}:2380`;
+  const peerUrls = ['http://localhost:2380', 'http://[::1]:2380', unresolved];
+  const signal = new AbortController().signal;
+  expect(
+    await inspectNextStart(inspection as Parameters<typeof inspectNextStart>[0], { peerUrls }, signal),
+  ).toEqual({
+    limits: { quotaBytes: 5_000_000, maxRequestBytes: 1_572_864, maxTxnOps: 128 },
+    unresolvedUrls: [unresolved],
+    credentialProblems: [],
+  });
+});
+
+test('expired certificates, a wrong server name and a missing password file are found in the files', async () => {
+  await using directory = await temporaryDirectory();
+  const { caFile, certs } = await makeCertificates(directory.path, ['agent', 'server', 'peer']);
+  const fileOf = (name: string): string => certs[name]?.certFile ?? '';
+  const tls = { caFile, ...certs['agent'] };
+  const agent = { ...plain, endpoint: 'https://127.0.0.1:1', tls };
+  const flags = [`--cert-file=${fileOf('server')}`, `--peer-cert-file=${fileOf('peer')}`];
+  const etcd = etcdWith(...flags, `--trusted-ca-file=${caFile}`);
+  const good = { agent, etcd, hasTlsPeers: true, nowMs: systemClock.now() };
+  const later = { ...good, nowMs: Date.parse('2200-01-01') };
+  const expired = (...names: string[]): unknown[] =>
+    names.map((name): unknown => expect.stringContaining(`${fileOf(name)} expired at`));
+
+  expect(await findCredentialProblems(good)).toEqual([]);
+  expect(await findCredentialProblems(later)).toEqual(expired('agent', 'server', 'peer'));
+  const unused = { ...later, etcd: etcdWith(...flags), hasTlsPeers: false };
+  expect(await findCredentialProblems(unused)).toEqual(expired('server'));
+  expect(await findCredentialProblems({ ...later, etcd: undefined })).toEqual(expired('agent'));
+  const misnamed = { ...agent, tls: { ...tls, serverName: 'other' } };
+  expect((await findCredentialProblems({ ...good, agent: misnamed })).join()).toContain(fileOf('server'));
+  const auth = { user: 'root', passwordFile: join(directory.path, 'absent') };
+  expect((await findCredentialProblems({ ...good, agent: { ...plain, auth } })).join()).toContain(
+    auth.passwordFile,
+  );
+});
