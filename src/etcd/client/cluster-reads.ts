@@ -5,7 +5,7 @@ import type { EtcdMember } from './cluster.ts';
 import type { KeyValueHash } from './maintenance.ts';
 
 /** The range of all keys. A range end of one zero byte means no end. */
-export const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0) } as const;
+const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0) } as const;
 
 /**
  * etcd checks permissions after consensus. So a denied read also shows that the cluster has a

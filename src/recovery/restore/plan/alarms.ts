@@ -1,6 +1,8 @@
 import { AgentError } from '../../../base/agent-error.ts';
+import { shellWord } from '../../../base/shell-word.ts';
 import type { SetAsideFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, UndoDecision } from '../../../formats/restore-plan.ts';
+import { PLAN_COMMAND } from '../../../health/assessment/commands.ts';
 import { mostAdvanced } from './hosts.ts';
 
 type Alarms = PlanDecision['alarms'];
@@ -38,9 +40,10 @@ export function refuseCorruptUndo(
   const trusted = setAside.filter((host) => !isSuspect(host));
   const best = mostAdvanced(trusted, clusterId) ?? mostAdvanced(setAside, clusterId);
   const source = setAside.find(({ data }) => data?.memberId === best?.memberId);
+  const database = shellWord(`${source?.path ?? ''}/snap/db`);
   throw new AgentError(
     'UNDO_REFUSED',
-    `cluster ${clusterId} has the alarm CORRUPT, so it would refuse all writes. Restore the data of one member instead. On ${source?.agent ?? ''}: \`lifeboat restore plan --file ${source?.path ?? ''}/snap/db --skip-hash-check --reason 'no undo under CORRUPT' --discard-current\``,
+    `cluster ${clusterId} has the alarm CORRUPT, so it would refuse all writes. Restore the data of one member instead. On ${source?.agent ?? ''}: \`${PLAN_COMMAND} --file ${database} --skip-hash-check --reason 'no undo under CORRUPT' --discard-current\``,
   );
 }
 

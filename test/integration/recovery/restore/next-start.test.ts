@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { systemClock } from '../../../../src/base/clock.ts';
 import { findCredentialProblems } from '../../../../src/host/discovery/credential-problems.ts';
 import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
+import type { SettingsCheck } from '../../../../src/host/discovery/find-differences.ts';
 import { inspectNextStart } from '../../../../src/recovery/restore/inspect-next-start.ts';
 import { makeCertificates } from '../../../support/certificates.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -17,15 +18,21 @@ const plain = { endpoint: 'http://127.0.0.1:1', requestTimeoutMs: 1000 };
 
 test('a host reports the limits of its stopped etcd, and the peer names that do not resolve', async () => {
   const etcd = etcdWith('--quota-backend-bytes=5000000');
-  const check = { nextStart: () => Promise.resolve({ source: 'the agent', etcd }) };
-  const inspection = { check, connection: plain, threadProgram: bundledThread, clock: systemClock };
+  const check: SettingsCheck = {
+    configured: { memberName: 'default', endpoint: plain.endpoint, peerUrls: [], dataDir: '/default.etcd' },
+    supervisor: { state: () => Promise.resolve({ state: 'stopped' }) },
+    discovery: { parseYaml: () => undefined, systemctl: 'systemctl' },
+    nextStart: () => Promise.resolve({ source: 'the agent', etcd }),
+  };
+  const inspection = {
+    ...{ check, connection: plain, threadProgram: bundledThread, clock: systemClock },
+    ...{ etcd: { quotaBytes: () => Promise.resolve(undefined) }, catalog: { pathOf: () => '' } },
+  };
   // The resolver refuses so long a label without asking a name server.
   const unresolved = `http://${'x'.repeat(70)}:2380`;
   const peerUrls = ['http://localhost:2380', 'http://[::1]:2380', unresolved];
   const signal = new AbortController().signal;
-  expect(
-    await inspectNextStart(inspection as Parameters<typeof inspectNextStart>[0], { peerUrls }, signal),
-  ).toEqual({
+  expect(await inspectNextStart(inspection, { peerUrls }, signal)).toEqual({
     limits: { quotaBytes: 5_000_000, maxRequestBytes: 1_572_864, maxTxnOps: 128 },
     unresolvedUrls: [unresolved],
     credentialProblems: [],

@@ -317,9 +317,13 @@ test.each([
   ['3.7.0', 1, 1, true],
 ])('etcd %s with %i voters, of which %i run, adds a member: %s', (version, count, up, isAdded) => {
   const voters = Array.from({ length: count }, (_, index) => member(index + 1));
-  const check = (): void => {
+  let refusal = '';
+  try {
     requireAddingMember(voters, [{ version, connectedIds: voters.slice(0, up).map((one) => one.id) }]);
-  };
-  if (isAdded) expect(check).not.toThrow();
-  else expect(check).toThrow(`Down: m${count} (\`etcdctl member remove ${id(count)}\`)`);
+  } catch (error) {
+    refusal = String(error);
+  }
+  expect(refusal.split('Down: ').at(-1)).toBe(
+    isAdded ? '' : `m${count} (\`etcdctl member remove ${id(count)}\`)`,
+  );
 });
