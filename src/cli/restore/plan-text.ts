@@ -137,7 +137,7 @@ function revisionText({ snapshot, revisions }: PlanDecision): string {
 
 const ALARM_ACTIONS = {
   none: 'ignored',
-  tolerate: 'stays active in the new cluster; --disarm-alarms clears it',
+  tolerate: 'stays active in the new cluster; --disarm-alarms clears it if the snapshot fits the quota',
   disarm: 'will be cleared',
 } as const;
 

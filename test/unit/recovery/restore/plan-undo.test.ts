@@ -240,6 +240,8 @@ describe('before anything is stopped', () => {
   /** `closed`: a URL that h1 cannot reach. */
   const recheck = async (facts: readonly HostFacts[], plan = confirmed, closed = ''): Promise<void> => {
     const call = ((agent, method, params) => {
+      if (method === 'host.next-start')
+        return Promise.resolve({ limits: {}, unresolvedUrls: [], credentialProblems: [] });
       if (method !== 'host.probe') return Promise.resolve(facts.find((host) => host.agent === agent));
       const { urls } = probeRequest.parse(params);
       return Promise.resolve({ answering: urls.filter((url) => agent !== 'h1' || url !== closed) });
