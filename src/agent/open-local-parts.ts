@@ -91,6 +91,7 @@ export async function openLocalParts(
     joinStore,
     verifier,
     verifications,
+    applyLog,
     catalog,
     history,
     supervisor,

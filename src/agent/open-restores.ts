@@ -1,8 +1,11 @@
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import { crashPoints } from '../base/crash-point.ts';
-import { directoriesOf } from '../etcd/data-directory/paths.ts';
+import { OneAtATime } from '../base/one-at-a-time.ts';
+import { directoriesOf, memberPathsOf } from '../etcd/data-directory/paths.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';
+import { replayLog } from '../health/member-data/replay-log.ts';
 import { findDifferences } from '../host/discovery/find-differences.ts';
+import { findEtcdToStart } from '../host/discovery/next-settings.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
 import { askForOutcomes } from '../recovery/restore/ask-for-outcome.ts';
@@ -42,7 +45,8 @@ export async function openRestores(
     host: hostIdentity(config, { journalId, release, searchPath: environment.path }),
     supervisor,
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
-    skipsFsync: () => Promise.resolve(false),
+    skipsFsync: async (signal) =>
+      (await findEtcdToStart(settingsCheck(config, supervisor), signal))?.settings.skipsFsync === true,
     etcd,
     catalog,
     verifier: verifications.urgent,
@@ -81,10 +85,13 @@ export async function openRestores(
 
 function planningMethods(
   { config, threadProgram }: AgentOptions,
-  { backup, supervisor, etcd, catalog, clock }: LocalParts,
-): Pick<PeerHandlers, 'member.copy' | 'host.next-start'> {
+  { backup, supervisor, etcd, catalog, clock, verifications, applyLog }: LocalParts,
+): Pick<PeerHandlers, 'member.copy' | 'host.next-start' | 'host.replay'> {
   const settings = { check: settingsCheck(config, supervisor), connection: etcdOptions(config) };
+  const source = { files: memberPathsOf(config.etcd), verifier: verifications.urgent, applyLog, catalog };
+  const replays = new OneAtATime();
   return {
+    'host.replay': async (_peer, _params, signal) => await replays.run(() => replayLog(source, signal)),
     'member.copy': async (_peer, _params, signal) =>
       (await backup.copy({ trigger: 'restore' }, signal)).manifest,
     'host.next-start': async (_peer, request, signal) =>

@@ -122,6 +122,12 @@ export const hostFacts = z.object({
 });
 export type HostFacts = z.infer<typeof hostFacts>;
 
+/** Result of `host.replay`: the exact revision at the last entry of the member's log, if it can be found. Read-only. */
+export const replayedLog = z.object({
+  end: z.object({ term: z.int().nonnegative(), index: z.int().nonnegative(), revision }).optional(),
+});
+export type ReplayedLog = z.infer<typeof replayedLog>;
+
 /** `host.set-aside`: the data that an operation set aside on a host. Read-only. */
 export const setAsideRequest = z.object({ operation: operationId });
 export const setAsideFacts = z.object({
@@ -136,6 +142,8 @@ export const setAsideFacts = z.object({
       /** The last raft index that is applied to the database. */
       appliedIndex: z.int().nonnegative().optional(),
       members: z.array(knownMember.extend({ id: etcdId })).max(64),
+      /** True if a peer URL of this member leads to the host, in whatever spelling. */
+      isAtOwnUrl: z.boolean().optional(),
       alarms: z.array(alarm).max(64),
       /** The storage version in the database, if any. */
       storageVersion: versionText.optional(),

@@ -7,6 +7,7 @@ import {
   manifestRequest,
   probeRequest,
   probeResponse,
+  replayedLog,
   setAsideFacts,
   setAsideRequest,
 } from './host-facts.ts';
@@ -59,6 +60,7 @@ export const PEER_METHODS = {
   'host.operation': { since: 1, params: nothing, result: z.object({ operation: operationView.optional() }) },
   'host.probe': { since: 0, params: probeRequest, result: probeResponse },
   'host.summary': { since: 1, params: nothing, result: hostSummary },
+  'host.replay': { since: 2, params: nothing, result: replayedLog },
   'host.set-aside': { since: 1, params: setAsideRequest, result: setAsideFacts },
   'member.add': { since: 0, params: memberAddRequest, result: memberAddResponse },
   /** Whether the host would accept `lifeboat member rejoin` now. */

@@ -16,7 +16,7 @@ interface StoppedCluster {
 /** Returns what a finished restore lost, from the data of the members that it stopped. */
 export function lossOfStoppedCluster(
   { clusterId, hosts, generations }: StoppedCluster,
-  { decided: { snapshot }, measured }: RestorePlan,
+  { decided: { snapshot, discardCurrent }, measured }: RestorePlan,
 ): MeasuredLoss {
   const newest = findNewestData({
     ...{ clusterId, generations },
@@ -24,7 +24,10 @@ export function lossOfStoppedCluster(
     quorum: { value: false, source: 'the restore stopped all members' },
   });
   const { known, atMost } = assessLoss({ snapshot, clusterId, newest, generations });
-  const { lostRevisions: planned = 0, lossUnknown, quorum } = measured;
+  const { lostRevisions: planned = 0, lostAtMost, lossUnknown, quorum } = measured;
+  // The plan has replayed the log, and the members had no quorum afterwards.
+  const isSettled = !discardCurrent && lostAtMost === planned && (known ?? 0) <= planned;
+  if (isSettled) return { lostRevisions: planned, lostAtMost };
   // The stop ends only the doubt about later writes. The plan also saw other snapshots and other clusters.
   const mayHaveWritten = quorum === 'alive' || quorum === 'unknown';
   const hasOthers = hosts.some(

@@ -24,6 +24,8 @@ export interface NewestData {
   readonly atMost: Answer<number>;
   /** The newest log. Missing if no log could be read. */
   readonly logEnd?: MemberLog;
+  /** The shortest log that has all committed writes. Missing without the logs of a majority. */
+  readonly decisiveLog?: MemberLog;
   /** The agents whose members have the IDs of the cluster, but not its data. */
   readonly wiped: readonly string[];
 }
@@ -53,11 +55,13 @@ export function findNewestData(known: Knowledge): NewestData | undefined {
   const witnesses = withoutCopies(all, known);
   const certain = highestOf(committed);
   const atMost = highestPossible(known, { witnesses, wiped, certain });
+  const decisiveLog = completeLogs(witnesses, hosts).at(-1);
   const limit = 'value' in atMost ? atMost.value : Infinity;
   return {
     ...{ ...newest, revision: Math.min(newest.revision, limit), atMost, wiped },
     atLeast: Math.min(Math.max(certain?.revision ?? 0, revisionOfMajority(witnesses)), limit),
     ...(last === undefined ? {} : { logEnd: last }),
+    ...(decisiveLog === undefined ? {} : { decisiveLog }),
   };
 }
 
@@ -123,18 +127,36 @@ function highestPossible({ hosts, quorum }: Knowledge, { witnesses, wiped, certa
   if (last === undefined) return unknown('no data of a member could be read');
   const voters = votersOf(last).length;
   if (voters === 0) return unknown(`the log of ${last.agent} has no member list`);
-  const synced = logsOfVoters(last, witnesses).filter(({ agent }) => !skipsFsync(agent, hosts));
-  const found = synced.length;
-  if (found < majorityOf(voters))
+  const complete = completeLogs(witnesses, hosts);
+  if (complete.length === 0) {
+    const found = syncedLogs(witnesses, hosts).length;
     return unknown(`the complete data of only ${found} of ${voters} members could be read`);
-  // With more logs than a majority, several have all committed entries. What one of them lacks was never committed.
-  const complete = synced.slice(0, Math.ceil(voters / 2) - (voters - found));
+  }
   const value = Math.min(...complete.map(({ revisionAtMost }) => revisionAtMost));
   if (certain === undefined || certain.revision <= value)
     return { value, source: `the log of ${last.agent}` };
   return {
     unknown: `${certain.source} has revision ${certain.revision}, but the newest member is at ${value}. The members have lost data`,
   };
+}
+
+/**
+ * Returns the logs that have all committed entries. With more logs than a majority, there are several, and what one of
+ * them lacks was never committed.
+ */
+function completeLogs(witnesses: readonly MemberLog[], hosts: readonly Evidence[]): MemberLog[] {
+  const synced = syncedLogs(witnesses, hosts);
+  const voters = witnesses[0] === undefined ? 0 : votersOf(witnesses[0]).length;
+  const found = synced.length;
+  return found < majorityOf(voters) ? [] : synced.slice(0, Math.ceil(voters / 2) - (voters - found));
+}
+
+function syncedLogs(witnesses: readonly MemberLog[], hosts: readonly Evidence[]): MemberLog[] {
+  const unsafe = hosts.filter(({ skipsFsync }) => skipsFsync === true).map(({ agent }) => agent);
+  const [last] = witnesses;
+  return last === undefined
+    ? []
+    : logsOfVoters(last, witnesses).filter(({ agent }) => !unsafe.includes(agent));
 }
 
 function votersOf({ members }: MemberLog): string[] {
@@ -145,10 +167,6 @@ function votersOf({ members }: MemberLog): string[] {
 function logsOfVoters(last: MemberLog, logs: readonly MemberLog[]): MemberLog[] {
   const voters = new Set(votersOf(last));
   return logs.filter(({ memberId }) => voters.delete(memberId));
-}
-
-function skipsFsync(agent: string, hosts: readonly Evidence[]): boolean {
-  return hosts.some((host) => host.agent === agent && host.skipsFsync === true);
 }
 
 /** Leaves out data on a host that is not the member's own. It can be an old copy. */

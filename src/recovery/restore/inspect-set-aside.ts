@@ -3,11 +3,12 @@ import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import type { SetAsideFacts } from '../../formats/host-facts.ts';
 import { dataOfStoppedMember, readStoppedMember } from '../../health/member-data/read-member-data.ts';
+import { withConfiguredUrls } from '../../host/discovery/same-urls.ts';
 import type { HostIdentity } from './inspect-host.ts';
 import { setAsidePathsOf } from './layout.ts';
 
 interface Inspection {
-  readonly host: Pick<HostIdentity, 'agent' | 'dataDir' | 'walDir'>;
+  readonly host: Pick<HostIdentity, 'agent' | 'dataDir' | 'walDir' | 'peerUrls'>;
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
   readonly operation: string;
@@ -31,9 +32,12 @@ export async function inspectSetAside(
     const { log, database, members } = stopped;
     const { clusterId, memberId } = log;
     const { revision, alarms, consistentIndex, storageVersion, clusterVersion } = database;
+    const listed = members.find(({ id }) => id === memberId)?.peerUrls ?? [];
+    const urls = await withConfiguredUrls(host.peerUrls, listed);
     return {
       ...source,
       data: {
+        isAtOwnUrl: urls.some((url) => host.peerUrls.includes(url)),
         ...{ clusterId, memberId, revision, alarms: [...alarms] },
         members: members.map(({ peerUrls, clientUrls, ...named }) => ({
           ...named,

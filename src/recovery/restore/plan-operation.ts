@@ -18,6 +18,7 @@ import {
   type Planner,
   probeFrom,
 } from '../../health/survey/collect-facts.ts';
+import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
@@ -38,8 +39,11 @@ export async function planOperation(
   input: PlanInput,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
+  const found = await collectCircumstances(planner, signal);
+  const assessment = assessSeen(found, input.without);
   const seen: PlanCircumstances = {
-    ...(await collectCircumstances(planner, signal)),
+    ...found,
+    facts: await settleLoss(planner.call, { facts: found.facts, assessment }, signal),
     clusterToken: `lifeboat-${randomBytes(12).toString('hex')}`,
   };
   const plan = await addLostKeys(

@@ -15,6 +15,7 @@ type RestoreMethod = Exclude<
   | 'host.fingerprint'
   | 'host.next-start'
   | 'host.operation'
+  | 'host.replay'
   | 'host.summary'
   | 'snapshot.newest'
 >;

@@ -53,7 +53,7 @@ function describeSetAside({ path, data, problem }: Partial<SetAsideFacts> = {}):
 }
 
 function whyNotServing(
-  { memberId }: SetAsideData,
+  { memberId, isAtOwnUrl }: SetAsideData,
   members: SetAsideData['members'],
   { peerUrls }: HostFacts,
 ): string | undefined {
@@ -62,7 +62,7 @@ function whyNotServing(
     return `its set-aside data belongs to member ${memberId}, which was removed from the cluster`;
   if (member.isLearner === true)
     return 'its set-aside member is a learner, and a learner cannot be checked after the start';
-  if (member.peerUrls.some((url) => peerUrls.includes(url))) return undefined;
+  if (isAtOwnUrl === true || member.peerUrls.some((url) => peerUrls.includes(url))) return undefined;
   return `its set-aside member has the peer URLs ${member.peerUrls.join(', ')}, but the host now has ${peerUrls.join(', ')}`;
 }
 
