@@ -1,6 +1,6 @@
 import { GRADES, type Grade, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isInFuture } from './dates.ts';
-import { isVerified } from './grade.ts';
+import { canBeLatest } from './grade.ts';
 import { isReceived } from './ranking.ts';
 import type { IncompleteEntry, UnreadableEntry } from './snapshot-directory.ts';
 
@@ -18,7 +18,7 @@ export interface CatalogSummary {
   readonly count: number;
   readonly totalBytes: number;
   readonly grades: Readonly<Record<Grade | 'unreadable', number>>;
-  /** From another host only if this host has no verified snapshot of its own. Also for the next ones. */
+  /** Never a disputed one. From another host only if this host has no verified snapshot of its own. Also for the next ones. */
   readonly newestVerified: SnapshotManifest | undefined;
   readonly newestBooted: SnapshotManifest | undefined;
   /** Times for the age of the newest verified and the newest booted snapshot, see `UsableDates`. */
@@ -43,7 +43,7 @@ export async function summarize(
   const grades = Object.fromEntries(
     GRADES.map((grade) => [grade, manifests.filter((manifest) => manifest.grade === grade).length]),
   ) as Record<Grade, number>;
-  const allVerified = manifests.filter(isVerified);
+  const allVerified = manifests.filter(canBeLatest);
   // Copies from other hosts must not hide that this host takes no snapshots any more.
   const own = allVerified.filter((manifest) => !isReceived(manifest));
   const verified = own.length > 0 ? own : allVerified;

@@ -11,7 +11,8 @@ import type { AuthState } from '../../formats/auth-state.ts';
 import { withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
-import { isVerified, withVerification } from './grade.ts';
+import { findLatest } from './find-latest.ts';
+import { canBeLatest, withVerification } from './grade.ts';
 import { importFile } from './import-file.ts';
 import type { KeepDecision } from './keep-rules.ts';
 import { newestFirst, type Lineage } from './ranking.ts';
@@ -114,8 +115,9 @@ export class Catalog {
     });
   }
 
+  /** Returns the snapshot that `latest` means, which is never a disputed one. */
   async newestVerified(): Promise<SnapshotManifest | undefined> {
-    return (await this.list()).find(isVerified);
+    return (await this.list()).find(canBeLatest);
   }
 
   /**
@@ -123,7 +125,7 @@ export class Catalog {
    * @throws {AgentError} `SNAPSHOT_UNKNOWN`; `STATE_DAMAGED` or `FORMAT_TOO_NEW` if the manifest cannot be read.
    */
   async get(which: string): Promise<SnapshotManifest> {
-    if (which === 'latest') return await this.#latest();
+    if (which === 'latest') return findLatest(await this.list(), 'on this host');
     const entry = await this.#snapshots.read(which);
     if (entry === undefined) throw unknownSnapshot(which);
     if ('manifest' in entry) return this.#withUnrecorded(entry.manifest);
@@ -438,16 +440,6 @@ export class Catalog {
   #withUnrecorded(manifest: SnapshotManifest): SnapshotManifest {
     const failure = this.#unrecordedFailures.get(manifest.id);
     return failure === undefined ? manifest : withVerification(manifest, failure);
-  }
-
-  async #latest(): Promise<SnapshotManifest> {
-    const all = await this.list();
-    const newest = all.find(isVerified);
-    if (newest !== undefined) return newest;
-    throw new AgentError(
-      'SNAPSHOT_UNKNOWN',
-      `none of the ${all.length} snapshot(s) on this host is verified`,
-    );
   }
 
   /**

@@ -1,6 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isVerified } from './grade.ts';
+import { findLatest } from './find-latest.ts';
 import { newestFirst, type SnapshotOrder } from './ranking.ts';
 import type { SnapshotDirectoryReader, SnapshotEntry } from './snapshot-directory.ts';
 
@@ -46,10 +46,6 @@ async function newestVerified(
 ): Promise<SnapshotEntry> {
   const entries = (await snapshots.list()).filter((entry) => entry.state === 'readable');
   const manifests = entries.map(({ manifest }) => manifest);
-  const newest = newestFirst(manifests, order).find(isVerified);
-  if (newest !== undefined) return { state: 'readable', id: newest.id, manifest: newest };
-  throw new AgentError(
-    'SNAPSHOT_UNKNOWN',
-    `none of the ${entries.length} snapshot(s) in ${snapshots.path} is verified`,
-  );
+  const manifest = findLatest(newestFirst(manifests, order), `in ${snapshots.path}`);
+  return { state: 'readable', id: manifest.id, manifest };
 }

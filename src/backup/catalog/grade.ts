@@ -1,3 +1,4 @@
+import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { Grade, SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 
 const STRENGTH = { failed: 0, raw: 1, hashed: 2, booted: 3 } as const satisfies Record<Grade, number>;
@@ -5,6 +6,11 @@ const STRENGTH = { failed: 0, raw: 1, hashed: 2, booted: 3 } as const satisfies 
 /** Returns true if a restore may use the snapshot without `--skip-hash-check`. */
 export function isVerified(manifest: Pick<SnapshotManifest, 'grade'>): boolean {
   return manifest.grade === 'hashed' || manifest.grade === 'booted';
+}
+
+/** Returns true if the agent may choose the snapshot by itself: it is verified, and not disputed. */
+export function canBeLatest(manifest: SnapshotManifest): boolean {
+  return isVerified(manifest) && !isDisputed(manifest);
 }
 
 /** Sorts the grade of the more thorough verification first. */

@@ -1,5 +1,6 @@
+import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isVerified } from './grade.ts';
+import { canBeLatest, isVerified } from './grade.ts';
 
 /**
  * Which snapshots to keep, in restic's terms. A snapshot stays if at least one rule keeps it. The
@@ -61,6 +62,7 @@ const SLOT_RULES = Object.keys(SLOT_OF) as SlotRule[];
  *   the same rules. Unverified ones are useful if the verified ones turn out to be damaged.
  * - A `failed` snapshot takes no slot. It stays as long as a verified one in its place would stay,
  *   because an operator may need it for a manual repair.
+ * - So does a disputed one. The rules also limit their number, because a member can stay disputed.
  * - The newest verified and the newest booted snapshot always stay.
  *
  * @param newestFirst - As `newestFirst` sorts them. If several hosts prune the same store, without
@@ -73,7 +75,11 @@ export function applyKeepRules(
 ): KeepDecision[] {
   const isCounted = ({ id }: SnapshotManifest): boolean => !uncounted.has(id);
   const counting = newestFirst.filter(isCounted);
-  const verified = new SlotCounter(policy, counting.filter(isVerified));
+  const verified = new SlotCounter(policy, counting.filter(canBeLatest));
+  const disputed = new SlotCounter(
+    policy,
+    counting.filter((each) => isVerified(each) && isDisputed(each)),
+  );
   const unverified = new SlotCounter(
     policy,
     counting.filter(({ grade }) => grade === 'raw'),
@@ -81,8 +87,9 @@ export function applyKeepRules(
   const newest = newestOfGrades(newestFirst);
   const rulesFor = (manifest: SnapshotManifest): string[] => {
     if (!isCounted(manifest)) return [];
-    if (isVerified(manifest)) return verified.take(manifest);
+    if (canBeLatest(manifest)) return verified.take(manifest);
     if (manifest.grade === 'raw') return unverified.take(manifest);
+    if (isVerified(manifest) && disputed.take(manifest).length === 0) return [];
     return verified.rulesFor(manifest).length > 0 ? ['too few newer verified ones'] : [];
   };
   return newestFirst.map((manifest) => {
@@ -94,8 +101,8 @@ export function applyKeepRules(
 
 /** Returns a function with the reasons that keep the newest verified and the newest booted snapshot. */
 function newestOfGrades(newestFirst: readonly SnapshotManifest[]): (manifest: SnapshotManifest) => string[] {
-  const verified = newestFirst.find(isVerified);
-  const booted = newestFirst.find(({ grade }) => grade === 'booted');
+  const verified = newestFirst.find(canBeLatest);
+  const booted = newestFirst.find((manifest) => manifest.grade === 'booted' && canBeLatest(manifest));
   return (manifest) => [
     ...(manifest === verified ? [NEWEST_VERIFIED] : []),
     ...(manifest === booted ? [NEWEST_BOOTED] : []),

@@ -1,7 +1,9 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isInFuture } from './dates.ts';
 import { compareGrade, isVerified } from './grade.ts';
+import { laterStatesFirst } from './state-beside-keys.ts';
 
 /**
  * The relation of a snapshot to the cluster that is restored: from the cluster's own restore
@@ -16,8 +18,8 @@ const LINEAGE_ORDER = { own: 0, unknown: 1, discarded: 2, foreign: 3 } as const 
 >;
 
 /**
- * Sorts candidates for a restore, best first: by lineage, then verified before unverified, then by
- * revision, grade and time. Leaves out candidates with the grade `failed`.
+ * Sorts candidates for a restore, best first: by lineage, then undisputed before disputed, verified
+ * before unverified, then by revision, by the state beside the keys, by grade and time. Leaves out candidates with the grade `failed`.
  *
  * Lineage comes first so that discarded data is never restored automatically, however high its
  * revision is. The order is the same on every host.
@@ -26,15 +28,24 @@ export function rankCandidates<T extends { readonly manifest: SnapshotManifest }
   candidates: readonly T[],
   lineage: (manifest: SnapshotManifest) => Lineage,
 ): T[] {
-  return candidates
+  const sorted = candidates
     .filter(({ manifest }) => manifest.grade !== 'failed')
-    .map((candidate) => ({ candidate, order: LINEAGE_ORDER[lineage(candidate.manifest)] }))
-    .sort((a, b) => a.order - b.order || compareManifests(a.candidate.manifest, b.candidate.manifest))
-    .map(({ candidate }) => candidate);
+    .map((candidate) => ({
+      candidate,
+      manifest: candidate.manifest,
+      order: LINEAGE_ORDER[lineage(candidate.manifest)],
+    }))
+    .sort((a, b) => a.order - b.order || compareManifests(a.manifest, b.manifest));
+  return laterStatesFirst(sorted, ({ order, manifest }) => [
+    order,
+    isDisputed(manifest),
+    isVerified(manifest),
+  ]).map(({ candidate }) => candidate);
 }
 
 function compareManifests(a: SnapshotManifest, b: SnapshotManifest): number {
   return (
+    Number(isDisputed(a)) - Number(isDisputed(b)) ||
     Number(isVerified(b)) - Number(isVerified(a)) ||
     compareData(a, b) ||
     compareGrade(a.grade, b.grade) ||
@@ -50,7 +61,8 @@ function compareData(a: SnapshotManifest, b: SnapshotManifest): number {
   return (
     committedRevisionOf(b) - committedRevisionOf(a) ||
     (b.logEnd?.term ?? 0) - (a.logEnd?.term ?? 0) ||
-    b.revision - a.revision
+    b.revision - a.revision ||
+    (b.logEnd?.index ?? 0) - (a.logEnd?.index ?? 0)
   );
 }
 
@@ -62,14 +74,14 @@ export interface SnapshotOrder {
 
 /**
  * Sorts the snapshots of one host, newest data first: by lineage, then by revision. The clock of the
- * host may have been wrong, so the time decides only between snapshots of the same revision. There,
+ * host may have been wrong, so the time decides only between snapshots of the same revision and state. There,
  * snapshots from other hosts and dates in the future come last.
  */
 export function newestFirst(
   manifests: readonly SnapshotManifest[],
   { lineage, nowMs = Infinity }: SnapshotOrder,
 ): SnapshotManifest[] {
-  return manifests
+  const sorted = manifests
     .map((manifest) => ({ manifest, order: LINEAGE_ORDER[lineage(manifest)] }))
     .sort(
       (a, b) =>
@@ -78,8 +90,8 @@ export function newestFirst(
         Number(isReceived(a.manifest)) - Number(isReceived(b.manifest)) ||
         Number(isInFuture(a.manifest, nowMs)) - Number(isInFuture(b.manifest, nowMs)) ||
         compareTimes(a.manifest, b.manifest),
-    )
-    .map(({ manifest }) => manifest);
+    );
+  return laterStatesFirst(sorted, ({ order }) => order).map(({ manifest }) => manifest);
 }
 
 /** Whether another host sent the snapshot. All its properties are then the claims of that host. */

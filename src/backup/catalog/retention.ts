@@ -1,6 +1,7 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isVerified } from './grade.ts';
+import { canBeLatest, isVerified } from './grade.ts';
 import {
   applyKeepRules,
   NEWEST_BOOTED,
@@ -75,7 +76,7 @@ export function chooseForRoom(
   { missingBytes, ...rule }: RetentionRule & { readonly missingBytes: number },
 ): string[] {
   const expired = chooseExpired(newestFirst, rule);
-  const hasOwn = newestFirst.some((manifest) => isVerified(manifest) && !isReceived(manifest));
+  const hasOwn = newestFirst.some((manifest) => canBeLatest(manifest) && !isReceived(manifest));
   const fewest = decideRetention(newestFirst, { ...rule, keep: { last: 1 }, keepReceived: 1 });
   const dispensable = fewest.filter(({ manifest, reasons }) =>
     reasons.every((reason) => isDispensable(manifest, reason, hasOwn)),
@@ -143,7 +144,7 @@ export function findEndedHistory(
   justTaken: SnapshotManifest,
 ): SnapshotManifest[] {
   const { clusterId, revision } = justTaken;
-  if (clusterId === undefined) return [];
+  if (clusterId === undefined || isDisputed(justTaken)) return [];
   const own = all.filter((manifest) => manifest.clusterId === clusterId && !isReceived(manifest));
   const highest = findHighest(own);
   return all.filter(
@@ -156,7 +157,7 @@ export function findEndedHistory(
 function findHighest(manifests: readonly SnapshotManifest[]): Set<string> {
   const highest = new Map<string, SnapshotManifest>();
   for (const manifest of manifests) {
-    if (manifest.trigger === 'import' || manifest.grade === 'failed') continue;
+    if (manifest.trigger === 'import' || manifest.grade === 'failed' || isDisputed(manifest)) continue;
     const cluster = manifest.clusterId ?? 'unknown';
     for (const key of isVerified(manifest) ? [cluster, `${cluster} verified`] : [cluster]) {
       if (manifest.revision > (highest.get(key)?.revision ?? -1)) highest.set(key, manifest);
@@ -170,7 +171,8 @@ export function whyKept(all: readonly SnapshotManifest[], id: string): string | 
   const manifest = all.find((each) => each.id === id);
   if (manifest === undefined || !isVerified(manifest)) return undefined;
   const newestFirst = isReceived(manifest) ? all : all.filter((each) => !isReceived(each));
-  if (newestFirst.find(isVerified) === manifest) return 'is the newest verified snapshot on this host';
+  const newest = newestFirst.find(canBeLatest) ?? newestFirst.find(isVerified);
+  if (newest === manifest) return 'is the newest verified snapshot on this host';
   const { clusterId = 'unknown', endsHistory } = manifest;
   if (endsHistory === true) return `has data that cluster ${clusterId} has lost`;
   return findHighest(newestFirst).has(id) ? `has the highest revision of cluster ${clusterId}` : undefined;

@@ -1,5 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { onlyDisputed } from '../catalog/find-latest.ts';
 import { isTrusted, isUsable, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
 
 /**
@@ -17,6 +19,14 @@ export function chooseCopy(
     if (best !== undefined) return best.manifest;
     const newer = unusable.find(({ state }) => state === 'newer');
     if (newer !== undefined) refuseUnusable(unusable, newer.id);
+    const disputed = copies.find((copy) => isTrusted(copy) && isDisputed(copy.manifest))?.manifest;
+    if (disputed !== undefined) {
+      const command = `lifeboat snapshot fetch ${disputed.id} --identity-file PATH`;
+      throw new AgentError(
+        'SNAPSHOT_UNKNOWN',
+        `${onlyDisputed(disputed, 'usable copies')}. To fetch it anyway: \`${command}\``,
+      );
+    }
     const found = `none of the ${copies.length + unusable.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
     throw new AgentError('SNAPSHOT_UNKNOWN', found);
   }
@@ -55,16 +65,18 @@ export function findHigherRevision(
 }
 
 /**
- * Returns the ID of the newest copy that is unusable or not signed, if it is newer than this one. Its data may be newer,
+ * Returns the ID of the newest copy that is unusable, disputed or not signed, if it is newer than this one. Its data may be newer,
  * too: the operator must know that `latest` is not the last copy that was stored.
  */
 export function findNewerUnusable(
   { copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>,
   latest: SnapshotManifest,
 ): string | undefined {
-  const untrusted = copies.filter((copy) => !isTrusted(copy)).map(({ manifest }) => manifest.id);
+  const passedOver = copies
+    .filter((copy) => !isTrusted(copy) || isDisputed(copy.manifest))
+    .map(({ manifest }) => manifest.id);
   // IDs sort by time.
-  return [...untrusted, ...unusable.map(({ id }) => id)]
+  return [...passedOver, ...unusable.map(({ id }) => id)]
     .filter((id) => isSnapshotId(id) && id > latest.id)
     .sort()
     .at(-1);

@@ -1,5 +1,5 @@
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isVerified } from '../catalog/grade.ts';
+import { canBeLatest } from '../catalog/grade.ts';
 import {
   applyKeepRules,
   NEWEST_BOOTED,
@@ -84,7 +84,7 @@ function datedByStore(copies: readonly OffsiteCopy[]): SnapshotManifest[] {
 
 function findLastOfHosts(trusted: readonly OffsiteCopy[]): Set<OffsiteCopy> {
   const last = new Map<string, OffsiteCopy>();
-  for (const copy of trusted.filter(({ manifest }) => isVerified(manifest))) {
+  for (const copy of trusted.filter(({ manifest }) => canBeLatest(manifest))) {
     const { by, at } = copy.manifest.stored;
     const other = last.get(by);
     if (other === undefined || Date.parse(at) > Date.parse(other.manifest.stored.at)) last.set(by, copy);

@@ -4,9 +4,10 @@ import { backoffMs } from '../../base/backoff.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
-import { isVerified } from '../catalog/grade.ts';
+import { canBeLatest } from '../catalog/grade.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { HAS_LOST_DATA } from '../catalog/retention.ts';
+import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import { markBooted } from './booted-mark.ts';
 import { COPIES_PREFIX } from './copy-names.ts';
 import { isUsable, listCopies, type OffsiteCopy } from './list-copies.ts';
@@ -95,7 +96,7 @@ async function uploadIfDue(
   schedule: CopySchedule & { readonly startedAtMs: number },
   run: Run,
 ): Promise<number> {
-  const latest = (await context.catalog.list()).find(isVerified);
+  const latest = (await context.catalog.list()).find(canBeLatest);
   if (latest === undefined || schedule.isRestoring()) return NOT_READY_MS;
   const waitMs = await uploadUnlessNew(context, { ...schedule, latest }, run);
   // Also those of hosts that were lost.
@@ -165,7 +166,7 @@ function hasAllDataOf(copy: SnapshotManifest, snapshot: SnapshotManifest): boole
   if (copy.id === snapshot.id) return true;
   // The cluster of an imported file is unknown.
   const isSameCluster = copy.clusterId !== undefined && copy.clusterId === snapshot.clusterId;
-  return isSameCluster && copy.revision >= snapshot.revision;
+  return isSameCluster && hasAllOf(copy, snapshot);
 }
 
 /**

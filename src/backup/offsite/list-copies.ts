@@ -2,7 +2,7 @@ import type { UnusableText } from '../../base/stored-json.ts';
 import { parseCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { pinReasonIn } from '../../formats/offsite/copy-pin.ts';
 import { findSignatureProblem, type MeshIdentity } from '../../mesh/agent-signature.ts';
-import { isVerified } from '../catalog/grade.ts';
+import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import type { RemoteFile } from '../stores/remote-store.ts';
@@ -52,9 +52,9 @@ export function isTrusted({ signatureProblem }: OffsiteCopy): boolean {
   return signatureProblem === undefined;
 }
 
-/** Whether the copy is trusted, and its snapshot is verified. */
+/** Whether the copy is trusted, and its snapshot is verified and not disputed. */
 export function isUsable(copy: OffsiteCopy): boolean {
-  return isTrusted(copy) && isVerified(copy.manifest);
+  return isTrusted(copy) && canBeLatest(copy.manifest);
 }
 
 /**

@@ -12,7 +12,7 @@ import {
 } from '../../formats/offsite/copy-manifest.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { signText } from '../../mesh/agent-signature.ts';
-import { isVerified } from '../catalog/grade.ts';
+import { canBeLatest } from '../catalog/grade.ts';
 import { sealFile } from '../sealing/sealed-file.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
@@ -64,7 +64,7 @@ export async function prepareUpload(
 
 /** Returns the newest snapshot that is encrypted, but not completely uploaded. */
 export async function findInterrupted(context: OffsiteContext): Promise<SnapshotManifest | undefined> {
-  for (const manifest of (await context.catalog.list()).filter(isVerified)) {
+  for (const manifest of (await context.catalog.list()).filter(canBeLatest)) {
     if ((await readPrepared(pathOf(context, manifest.id))) !== undefined) return manifest;
   }
   return undefined;

@@ -1,6 +1,7 @@
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isVerified } from '../catalog/grade.ts';
+import { canBeLatest } from '../catalog/grade.ts';
 import { newestFirst, type Lineage } from '../catalog/ranking.ts';
+import { describeState } from '../catalog/state-beside-keys.ts';
 
 /** The newest verified snapshots of one host. */
 export interface HostSnapshots {
@@ -21,12 +22,12 @@ interface CopyRule {
 }
 
 /**
- * Returns whether a host may copy a snapshot to others: a verified one of the current cluster. The
+ * Returns whether a host may copy a snapshot to others: a verified, undisputed one of the current cluster. The
  * data of an imported file can be from anywhere.
  */
 export function isWorthCopying(manifest: SnapshotManifest, lineage: CopyRule['lineage']): boolean {
   return (
-    isVerified(manifest) && manifest.kind !== 'imported' && ['own', 'unknown'].includes(lineage(manifest))
+    canBeLatest(manifest) && manifest.kind !== 'imported' && ['own', 'unknown'].includes(lineage(manifest))
   );
 }
 
@@ -68,7 +69,7 @@ export function findNewerElsewhere(
   others: readonly HostSnapshots[],
   lineage: CopyRule['lineage'],
 ): MissingCopy[] {
-  const here = stored.find(isVerified);
+  const here = stored.find(canBeLatest);
   const holders = new Map<string, string[]>();
   for (const { agent, snapshots } of others)
     for (const { id } of snapshots) holders.set(id, [...(holders.get(id) ?? []), agent]);
@@ -78,9 +79,10 @@ export function findNewerElsewhere(
   return sorted.slice(0, end).map((manifest) => ({ manifest, holders: holders.get(manifest.id) ?? [] }));
 }
 
-/** Two snapshots of one cluster at the same revision have the same keys. */
+/** Two snapshots of one cluster at the same revision have the same keys, but can have other users. */
 function hasSameData(a: SnapshotManifest, b: SnapshotManifest): boolean {
   if (a.id === b.id) return true;
   const isCommitted = a.logEnd === undefined && b.logEnd === undefined;
-  return isVerified(a) && isCommitted && a.clusterId === b.clusterId && a.revision === b.revision;
+  const hasSameKeys = isCommitted && a.clusterId === b.clusterId && a.revision === b.revision;
+  return canBeLatest(a) && hasSameKeys && describeState(a) === describeState(b);
 }

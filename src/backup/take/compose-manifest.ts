@@ -6,8 +6,10 @@ import {
   type SnapshotVerification,
   type SnapshotTrigger,
 } from '../../formats/snapshot-manifest.ts';
-import type { VerifiedFacts } from '../catalog/database-facts.ts';
+import type { SoundKeyspace } from '../catalog/check-structure.ts';
+import { verifiedFacts } from '../catalog/database-facts.ts';
 import { makeSnapshotId } from '../catalog/snapshot-id.ts';
+import { authRecords } from '../catalog/state-beside-keys.ts';
 import type { BackupContext } from './backup-context.ts';
 
 export interface TakenSnapshot {
@@ -24,7 +26,7 @@ export interface TakenSnapshot {
     | 'note'
   >;
   readonly verification: Omit<SnapshotVerification, 'at'>;
-  readonly facts: VerifiedFacts;
+  readonly keyspace: SoundKeyspace;
   /** `undefined` if the member was stopped or did not respond. */
   readonly status: MemberStatus | undefined;
   /** From another source, if there is no status. */
@@ -38,15 +40,17 @@ export function composeManifest(
   { settings, clock }: Pick<BackupContext, 'settings' | 'clock'>,
   taken: TakenSnapshot,
 ): SnapshotManifest {
-  const { status, facts, startedMs, verification } = taken;
+  const { status, keyspace, startedMs } = taken;
+  const facts = verifiedFacts(keyspace);
   const { agent, memberName } = settings;
   const nowMs = clock.now();
+  const verification = { ...taken.verification, at: new Date(nowMs).toISOString() };
   return {
     version: MANIFEST_VERSION,
     id: makeSnapshotId({ atMs: startedMs, agent, revision: facts.revision, random: randomBytes(3) }),
     ...taken.file,
     grade: verification.grade,
-    verifications: [{ ...verification, at: new Date(nowMs).toISOString() }],
+    verifications: [verification, ...authRecords(keyspace.facts.auth, verification)],
     ...facts,
     ...(status === undefined ? taken.identity : identityOf(status)),
     memberName,

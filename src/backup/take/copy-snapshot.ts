@@ -5,7 +5,6 @@ import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { requireSound } from '../catalog/check-structure.ts';
-import { verifiedFacts } from '../catalog/database-facts.ts';
 import { addLogEntries } from './add-log-entries.ts';
 import type { BackupContext, SnapshotRequest } from './backup-context.ts';
 import { composeManifest } from './compose-manifest.ts';
@@ -57,9 +56,9 @@ export async function copySnapshot(
     const { bytes, keyspace } = await verifyTaken(context, reading, (options) =>
       verifier.verifyFile(draft.path, options),
     );
-    const facts = verifiedFacts(requireSound('the copy', keyspace));
+    const sound = requireSound('the copy', keyspace);
     const hashed = { sha256: bytes.sha256, sizeBytes: bytes.sizeBytes };
-    const { consistentIndex } = facts;
+    const { consistentIndex } = sound.facts;
     const isOffline = copied.method === 'offline-copy';
     const { note, walEntriesNewer, ...identity } = describeWal(wal, { consistentIndex, status, isOffline });
     onProgress({ phase: 'publishing', bytes: hashed.sizeBytes });
@@ -74,7 +73,7 @@ export async function copySnapshot(
         ...joinNotes(missing, logNote, note),
       },
       verification: { grade: 'raw', by: 'structure verified after the copy' },
-      facts,
+      keyspace: sound,
       status,
       identity,
       trigger,

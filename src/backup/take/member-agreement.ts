@@ -1,9 +1,9 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AgreementHandlers, Disagreement } from '../../formats/member-agreement.ts';
-import { contradictionOf, isDisputed, withContradiction } from '../../formats/snapshot-dispute.ts';
+import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isVerified } from '../catalog/grade.ts';
+import { canBeLatest } from '../catalog/grade.ts';
 import { isReceived } from '../catalog/ranking.ts';
 import { askMembers, type Peers } from './ask-members.ts';
 import type { BackupContext, SnapshotJudge } from './backup-context.ts';
@@ -147,7 +147,7 @@ export class MemberAgreement implements SnapshotJudge {
     earlier: readonly SnapshotManifest[],
   ): void {
     const { catalog, log } = this.#context;
-    const sound = earlier.find((each) => isVerified(each) && !isDisputed(each) && !isReceived(each));
+    const sound = earlier.find((each) => canBeLatest(each) && !isReceived(each));
     const record = async (): Promise<void> => {
       using _lock = sound === undefined ? undefined : catalog.use(sound.id);
       const comparison = await comparing;

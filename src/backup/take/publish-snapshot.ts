@@ -67,12 +67,13 @@ export async function publishSnapshot(
         (await verifyTaken(context, reading, (options) =>
           context.verifier.verifyKeyspace(draft.path, options),
         ));
-      const facts = verifiedFacts(requireSound('the new snapshot', keyspace));
+      const sound = requireSound('the new snapshot', keyspace);
+      const facts = verifiedFacts(sound);
       if (status !== undefined) await requireRevision(context, facts, status, signal);
       const isCompared = status !== undefined && (await compareHash(context, facts, status, signal));
       onProgress({ phase: 'publishing', bytes: file.sizeBytes });
       const checked = { grade: 'hashed', by: verifiedBy(origin, isCompared) } as const;
-      const manifest = composeManifest(context, { ...written, file, verification: checked, facts });
+      const manifest = composeManifest(context, { ...written, file, verification: checked, keyspace: sound });
       return await publishJudged(context, draft, manifest);
     },
     isKept,

@@ -2,12 +2,11 @@ import { AgentError } from '../../base/agent-error.ts';
 import { changeIn } from '../../base/directory-access.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { type HookCommand, type HookOutcome, runHook } from '../../base/run-hook.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isInFuture } from '../catalog/dates.ts';
-import { isVerified } from '../catalog/grade.ts';
 import type { BackupContext, OnBackupProgress, OnDurable, SnapshotRequest } from './backup-context.ts';
 import { copyMember } from './copy-member.ts';
+import { isUnchanged, type SavedUpTo } from './is-unchanged.ts';
 import { finishCopies } from './publish-snapshot.ts';
 import { saveSnapshot } from './save-snapshot.ts';
 
@@ -36,8 +35,8 @@ export interface Backup {
   readonly isRunning: boolean;
 
   /**
-   * Saves the present state of the running member. With `skipUnchanged`, does nothing if the
-   * newest verified snapshot of this agent has the same cluster and revision.
+   * Saves the present state of the running member. With `skipUnchanged`, does nothing if
+   * `isUnchanged` says so.
    *
    * @param options - `onDurable`: see `SnapshotRequest`.
    * @throws {AgentError} `SNAPSHOT_RUNNING`; `ETCD_…` if the member does not respond;
@@ -77,6 +76,7 @@ export interface Backup {
 export function createBackup(options: BackupOptions): Backup {
   const { oneAtATime, isRunning } = singleFlight();
   const hooks = new OneAtATime();
+  let saved: SavedUpTo | undefined;
   return {
     get isRunning() {
       return isRunning();
@@ -85,7 +85,7 @@ export function createBackup(options: BackupOptions): Backup {
       oneAtATime(async (release) => {
         onProgress({ phase: 'connecting', bytes: 0 });
         const status = await options.etcd.status(signal);
-        if (skipUnchanged && (await isUnchanged(options, status))) {
+        if (skipUnchanged && (await isUnchanged(options, { status, saved }, signal))) {
           options.judge?.compareSoon();
           return { skipped: 'unchanged', revision: status.revision };
         }
@@ -93,6 +93,7 @@ export function createBackup(options: BackupOptions): Backup {
         const manifest = await store(options, { trigger, signal, onProgress, ...durable }, (request) =>
           saveSnapshot(options, status, request),
         );
+        saved = { id: manifest.id, raftAppliedIndex: status.raftAppliedIndex };
         return await applyRetentionAndHook(options, manifest, { signal, release, hooks });
       }),
     copy: ({ trigger }, signal, onProgress = ignore) =>
@@ -171,19 +172,6 @@ function singleFlight(): {
   };
 }
 
-/** Ignores imported snapshots, because their cluster is unknown. */
-async function isUnchanged(
-  { catalog, settings, clock }: BackupContext,
-  status: MemberStatus,
-): Promise<boolean> {
-  const newest = (await catalog.list()).find(
-    (manifest) => isVerified(manifest) && manifest.agent === settings.agent && manifest.kind !== 'imported',
-  );
-  // A new snapshot replaces a wrong date, and its age is known.
-  if (newest === undefined || isInFuture(newest, clock.now())) return false;
-  return newest.revision === status.revision && newest.clusterId === status.clusterId;
-}
-
 async function applyRetentionAndHook(
   options: BackupOptions,
   manifest: SnapshotManifest,
@@ -210,6 +198,7 @@ function ignore(): void {
 }
 
 function environmentOf(manifest: SnapshotManifest, path: string): Record<string, string> {
+  const dispute = disputeOf(manifest);
   return {
     LIFEBOAT_SNAPSHOT_ID: manifest.id,
     LIFEBOAT_SNAPSHOT_PATH: path,
@@ -217,5 +206,6 @@ function environmentOf(manifest: SnapshotManifest, path: string): Record<string,
     LIFEBOAT_SNAPSHOT_REVISION: String(manifest.revision),
     LIFEBOAT_SNAPSHOT_SIZE_BYTES: String(manifest.sizeBytes),
     LIFEBOAT_SNAPSHOT_KIND: manifest.kind,
+    ...(dispute === undefined ? {} : { LIFEBOAT_SNAPSHOT_DISPUTED: dispute }),
   };
 }

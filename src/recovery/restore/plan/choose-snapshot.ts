@@ -1,8 +1,10 @@
+import { onlyDisputed } from '../../../backup/catalog/find-latest.ts';
 import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
 import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
 import { AgentError } from '../../../base/agent-error.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
+import { contradictionOf, disputeOf, isDisputed } from '../../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import { snapshotRelation } from '../../../health/history/ancestry.ts';
@@ -56,13 +58,34 @@ function chooseLatest(
     if (relation === 'discarded') return false;
     return (relation !== 'foreign' || input.allowForeign) && (isVerified(manifest) || input.skipHashCheck);
   });
-  const best = offered[0];
-  if (best !== undefined) return best;
+  const undisputed = offered.filter(({ manifest }) => !isDisputed(manifest));
+  const [first] = undisputed;
+  if (first !== undefined) {
+    const isAsGood = ({ manifest }: Candidate): boolean =>
+      manifest.clusterId === first.manifest.clusterId && isVerified(manifest) === isVerified(first.manifest);
+    return undisputed.find((each) => isAsGood(each) && !isNamedNow(facts, each.manifest)) ?? first;
+  }
+  const [disputed] = offered;
+  if (disputed !== undefined) {
+    const { manifest } = disputed;
+    const wayOut = `To restore it anyway, add its ID to the command: \`lifeboat restore plan --snapshot ${manifest.id}\``;
+    throw new AgentError(
+      'NO_SNAPSHOT',
+      [onlyDisputed(manifest, 'usable snapshots'), wayOut, ...snapshotsProblems(facts)].join('. '),
+    );
+  }
   const found =
     ranked.length === 0
       ? 'no agent has a snapshot'
       : `none of the ${ranked.length} snapshots is verified and belongs to this cluster. To see why one is refused, name it with --snapshot`;
   throw new AgentError('NO_SNAPSHOT', [found, ...snapshotsProblems(facts)].join('. '));
+}
+
+/** Whether the alarm CORRUPT names the member of a snapshot now. The damage is older than the alarm. */
+function isNamedNow(facts: readonly HostFacts[], { memberId }: SnapshotManifest): boolean {
+  return facts.some(({ data }) =>
+    data?.alarms.some((each) => each.alarm === 'CORRUPT' && each.memberId === memberId),
+  );
 }
 
 /** Returns a sentence for each host whose snapshots are unknown. A newer one may be among them. */
@@ -91,12 +114,20 @@ function candidatesOf(facts: readonly HostFacts[]): Candidate[] {
       }
       known.holders.push(host.agent);
       // The bytes are the same, so the best verification on any host holds for all copies.
-      if (compareGrade(manifest.grade, known.manifest.grade) < 0) known.manifest = manifest;
+      // So does a contradiction, which a host can have recorded after another one got its copy.
+      const order =
+        isContradicted(known.manifest) - isContradicted(manifest) ||
+        compareGrade(manifest.grade, known.manifest.grade);
+      if (order < 0) known.manifest = manifest;
     }
   }
   return [...found.values()].sort(
     (a, b) => Number(a.manifest.grade === 'failed') - Number(b.manifest.grade === 'failed'),
   );
+}
+
+function isContradicted(manifest: SnapshotManifest): number {
+  return Number(contradictionOf(manifest) !== undefined);
 }
 
 interface RejectedSnapshot {
@@ -120,14 +151,40 @@ function rejectedSnapshots(facts: readonly HostFacts[]): RejectedSnapshot[] {
   );
 }
 
-/** Returns one warning for each rejected snapshot that is newer than the chosen one. */
+/** Returns one warning for each rejected snapshot that is newer than the chosen one, and those about disputes. */
 export function rejectedSnapshotWarnings(facts: readonly HostFacts[], { manifest }: Candidate): string[] {
-  return rejectedSnapshots(facts)
+  const rejected = rejectedSnapshots(facts)
     .filter((other) => other.manifest.revision > manifest.revision)
     .map(
       ({ agent, manifest: { id, revision }, reason }) =>
         `Snapshot ${id} is newer (revision ${revision}) but cannot be used. Its verification failed on ${agent}: ${reason.replaceAll('\n', ' ')}.`,
     );
+  return [...rejected, ...disputeWarnings(facts, manifest)];
+}
+
+/** Warns if the chosen snapshot is in doubt, and names the newest one that was passed over for this reason. */
+function disputeWarnings(facts: readonly HostFacts[], chosen: SnapshotManifest): string[] {
+  const doubtOf = (manifest: SnapshotManifest): string | undefined =>
+    disputeOf(manifest) ??
+    (isNamedNow(facts, manifest)
+      ? `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`
+      : undefined);
+  const doubt = doubtOf(chosen);
+  const [newer] = rankCandidates(candidatesOf(facts), () => 'own')
+    .map(({ manifest }) => manifest)
+    .filter((other) => other.clusterId === chosen.clusterId && other.revision > chosen.revision)
+    .filter((other) => isVerified(other) && doubtOf(other) !== undefined)
+    .sort((a, b) => b.revision - a.revision);
+  return [
+    ...(doubt === undefined
+      ? []
+      : [`Snapshot ${chosen.id} can have wrong keys, and every member will get them: ${doubt}.`]),
+    ...(newer === undefined
+      ? []
+      : [
+          `Snapshot ${newer.id} is newer (revision ${newer.revision}), but can have wrong keys: ${doubtOf(newer) ?? ''}. To restore it anyway, plan with \`--snapshot ${newer.id}\`.`,
+        ]),
+  ];
 }
 
 function contentKey({ id, sha256 }: SnapshotManifest): string {

@@ -55,3 +55,25 @@ test('a newer copy that is damaged or not signed is named, and names that are no
     findNewerUnusable({ copies: [latest], unusable: [damagedOf(idOf(19))] }, latest.manifest),
   ).toBeUndefined();
 });
+
+test('a disputed copy is fetched only by its ID', () => {
+  const memberId = '0000000000000001';
+  const disputed = copyOf({
+    id: '20261123T150000Z-h1-r50-0a1b2d',
+    memberId,
+    alarms: [{ memberId, alarm: 'CORRUPT' }],
+  });
+  const { id } = disputed.manifest;
+  const listed = { copies: [disputed, copyOf({})], unusable: [] };
+
+  const latest = chooseCopy(listed, 'latest');
+
+  expect([latest.id, findNewerUnusable(listed, latest), chooseCopy(listed, id).id]).toEqual([
+    sampleManifest().id,
+    id,
+    id,
+  ]);
+  expect(() => chooseCopy({ copies: [disputed], unusable: [] }, 'latest')).toThrow(
+    `lifeboat snapshot fetch ${id}`,
+  );
+});

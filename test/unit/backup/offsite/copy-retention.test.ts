@@ -34,13 +34,13 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
   [
     'forgets the newest verified copy',
     'backup/catalog/keep-rules.ts',
-    'const verified = newestFirst.find(isVerified)',
+    'const verified = newestFirst.find(canBeLatest)',
     'const verified = undefined',
   ],
   [
     'forgets the newest booted copy',
     'backup/catalog/keep-rules.ts',
-    "newestFirst.find(({ grade }) => grade === 'booted')",
+    "newestFirst.find((manifest) => manifest.grade === 'booted' && canBeLatest(manifest))",
     'undefined',
   ],
   [
@@ -79,7 +79,13 @@ test.each(MISTAKES)(
   { timeout: 120_000 },
   async (_mistake, file, from, to) => {
     await using directory = await temporaryDirectory();
-    for (const part of ['base', 'backup/offsite', 'backup/catalog', 'formats/committed-revision.ts']) {
+    for (const part of [
+      'base',
+      'backup/offsite',
+      'backup/catalog',
+      'formats/committed-revision.ts',
+      'formats/snapshot-dispute.ts',
+    ]) {
       await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
     }
     const path = join(directory.path, file);

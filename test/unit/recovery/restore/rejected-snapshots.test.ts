@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
+import { withContradiction } from '../../../../src/formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import {
   chooseSnapshot,
@@ -57,4 +58,45 @@ test('the best verification of a snapshot holds for all copies with the same byt
   const booted = { ...newer, grade: 'booted' } as const;
   const { manifest, holders } = chooseSnapshot(input, hosts([newer], [booted], [newer]), cluster);
   expect([manifest.grade, holders]).toEqual(['booted', ['h1', 'h2', 'h3']]);
+});
+
+const MEMBER = '0000000000000001';
+const CORRUPT = [{ memberId: MEMBER, alarm: 'CORRUPT' }];
+
+test.each([
+  ['the other members contradict', withContradiction(newer, { found: 'it differs', at }), 'it differs'],
+  ['is from the member that CORRUPT names', { ...newer, memberId: MEMBER, alarms: CORRUPT }, 'CORRUPT names'],
+])('a snapshot that %s is used only by its ID, with a warning', (_, disputed, reason) => {
+  // Another host got its copy before the dispute.
+  const facts = hosts([{ ...disputed, grade: 'booted', verifications: [] }], [disputed, older]);
+
+  const latest = chooseSnapshot(input, facts, cluster);
+  const named = chooseSnapshot({ ...input, snapshot: { id: newer.id } }, facts, cluster);
+
+  expect([latest.manifest.id, named.manifest.id]).toEqual([older.id, newer.id]);
+  expect(rejectedSnapshotWarnings(facts, latest)).toEqual([
+    expect.stringContaining(`--snapshot ${newer.id}`),
+  ]);
+  expect(rejectedSnapshotWarnings(facts, named)).toEqual([expect.stringContaining(reason)]);
+  expect(() => chooseSnapshot(input, hosts([disputed]), cluster)).toThrow(
+    `lifeboat restore plan --snapshot ${newer.id}`,
+  );
+});
+
+test('the alarm CORRUPT of another member, or of none, says nothing against a snapshot', () => {
+  const alarms = [...CORRUPT, { memberId: '0'.repeat(16), alarm: 'CORRUPT' }];
+  const facts = hosts([{ ...newer, memberId: '0000000000000002', alarms }, older]);
+  expect(chooseSnapshot(input, facts, cluster).manifest.id).toBe(newer.id);
+});
+
+test('a snapshot from before the alarm CORRUPT of its member is used only if no other member has one', () => {
+  const withAlarm = (...held: SnapshotManifest[]): HostFacts[] =>
+    hosts(held).map((host) => ({ ...host, data: { alarms: CORRUPT } }) as HostFacts);
+  const before = { ...newer, memberId: MEMBER };
+
+  expect(chooseSnapshot(input, withAlarm(before, older), cluster).manifest.id).toBe(older.id);
+  const only = chooseSnapshot(input, withAlarm(before), cluster);
+  expect(rejectedSnapshotWarnings(withAlarm(before), only)).toEqual([
+    expect.stringContaining('can have wrong keys'),
+  ]);
 });

@@ -1,0 +1,60 @@
+import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
+import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
+import { databaseFacts } from '../catalog/database-facts.ts';
+import { isInFuture } from '../catalog/dates.ts';
+import { canBeLatest, isVerified } from '../catalog/grade.ts';
+import { describeFacts } from '../catalog/state-beside-keys.ts';
+import type { BackupContext } from './backup-context.ts';
+
+/** A snapshot that has everything up to this entry of the member's log. */
+export interface SavedUpTo extends Pick<MemberStatus, 'raftAppliedIndex'> {
+  readonly id: string;
+}
+
+/** A member that needs longer for its first chunk gets a snapshot, which has its own limit. */
+const COMMIT_TIMEOUT_MS = 10_000;
+
+/**
+ * Whether the newest verified snapshot of this agent has the state of the member: its keys, and also its
+ * users, roles, leases and alarms, which do not raise the revision. Returns false if that is unknown.
+ * Ignores imported snapshots, because their cluster is unknown.
+ *
+ * @param saved - The last snapshot since the start of the agent.
+ */
+export async function isUnchanged(
+  context: BackupContext,
+  { status, saved }: { readonly status: MemberStatus; readonly saved: SavedUpTo | undefined },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { catalog, settings, clock } = context;
+  const newest = (await catalog.list()).find(
+    (manifest) => isVerified(manifest) && manifest.agent === settings.agent && manifest.kind !== 'imported',
+  );
+  // A new snapshot replaces a wrong date, and its age is known. The member of a disputed one can be repaired.
+  if (newest === undefined || isInFuture(newest, clock.now()) || !canBeLatest(newest)) return false;
+  if (newest.revision !== status.revision || newest.clusterId !== status.clusterId) return false;
+  const savedIndex = saved?.id === newest.id ? saved.raftAppliedIndex : undefined;
+  if ([savedIndex, newest.consistentIndex].includes(status.raftAppliedIndex)) return true;
+  // Logins and elections are also entries of the log.
+  const present = await readPresentFacts(context, signal).catch(() => undefined);
+  signal.throwIfAborted();
+  if (present?.revision !== newest.revision) return false;
+  const isSameAuth = present.auth.digest === (await catalog.authOf(newest))?.digest;
+  return isSameAuth && describeFacts(databaseFacts(present)) === describeFacts(newest);
+}
+
+async function readPresentFacts(
+  { etcd, settings, verifier, isMemberRunning }: BackupContext,
+  signal: AbortSignal,
+): Promise<KeyspaceFacts | undefined> {
+  if (!(await isMemberRunning())) return undefined;
+  // etcd writes its file in batches. It writes the open batch before it begins a snapshot stream.
+  const stream = etcd.snapshot(AbortSignal.any([signal, AbortSignal.timeout(COMMIT_TIMEOUT_MS)]));
+  try {
+    await stream[Symbol.asyncIterator]().next();
+  } finally {
+    stream.cancel();
+  }
+  return await verifier.readFacts(databaseOf(settings.dataDir), signal);
+}
