@@ -13,6 +13,7 @@ import { startWithout, unusableState } from '../base/files/state-file.ts';
 import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
+import { reportsDefragmentation } from '../etcd/client/defragmentation.ts';
 import { memberBuilder, membershipKeeper } from '../etcd/data-directory/member-builder.ts';
 import { directoriesOf } from '../etcd/data-directory/paths.ts';
 import { HistoryStore } from '../health/history/history-store.ts';
@@ -137,9 +138,13 @@ async function openJoinStore(config: Config, clock: Clock, signal: AbortSignal):
 }
 
 function backupOf(
-  { agent, etcd, snapshots }: Config,
-  parts: Omit<BackupOptions, 'settings' | 'isMemberRunning' | 'postSnapshot' | 'judge'>,
+  config: Config,
+  parts: Omit<
+    BackupOptions,
+    'settings' | 'reportsDefragmentation' | 'isMemberRunning' | 'postSnapshot' | 'judge'
+  >,
 ): { readonly backup: Backup; readonly agreement: MemberAgreement } {
+  const { agent, etcd, snapshots } = config;
   const options: BackupOptions = {
     ...parts,
     settings: {
@@ -151,6 +156,7 @@ function backupOf(
       compareHashUpToBytes: snapshots.compareHashUpToMiB * 1024 * 1024,
     },
     isMemberRunning: async () => (await processesUsing([etcd.dataDir])).some(({ writing }) => writing),
+    reportsDefragmentation: (signal) => reportsDefragmentation(etcdOptions(config), signal),
     ...(snapshots.postSnapshot === undefined
       ? {}
       : { postSnapshot: { ...hookCommand(snapshots.postSnapshot), outputExtendsTimeout: true } }),

@@ -48,12 +48,21 @@ export interface BackupContext {
   readonly threadProgram: ThreadProgram;
   /** Returns false if no process has a file in the data directory open. */
   readonly isMemberRunning: () => Promise<boolean>;
+  /** Asks the member whether it defragments. Used without access to its data directory. */
+  readonly reportsDefragmentation: (signal: AbortSignal) => Promise<boolean>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 type BackupPhase =
-  'connecting' | 'streaming' | 'copying' | 'hashing' | 'applying the log' | 'verifying' | 'publishing';
+  | 'connecting'
+  | 'waiting for a defragmentation'
+  | 'streaming'
+  | 'copying'
+  | 'hashing'
+  | 'applying the log'
+  | 'verifying'
+  | 'publishing';
 
 interface BackupProgress {
   readonly phase: BackupPhase;

@@ -6,8 +6,9 @@ import type { BackupContext } from './backup-context.ts';
 import { comparableHash, hasScope, type ScopedHash } from './compare-hashes.ts';
 import { whilePinned } from './pinned-copy.ts';
 import { chooseSaveMethod } from './save-method.ts';
+import { yieldToDefragmentation, type DefragmentationContext } from './yield-to-defragmentation.ts';
 
-export type HashContext = Pick<BackupContext, 'etcd' | 'settings' | 'verifier' | 'isMemberRunning' | 'clock'>;
+export type HashContext = DefragmentationContext & Pick<BackupContext, 'etcd' | 'verifier'>;
 
 type Hashed = Pick<ScopedHash, 'revision' | 'compactRevision' | 'hash'>;
 
@@ -102,10 +103,10 @@ async function readFile(
   const path = databaseOf(dataDir);
   const compacted = (await verifier.readFacts(path, signal)).compactRevision;
   if (compacted > (compactRevision ?? revision)) return undefined;
-  const { facts, hashKv, keyCount } = await whilePinned(
-    etcd.snapshot(signal),
-    { stallMs, clock, signal },
-    (state) => verifier.verifyKeyspace(path, { signal, state, revision }),
+  const { facts, hashKv, keyCount } = await yieldToDefragmentation(context, { signal }, (yielding) =>
+    whilePinned(etcd.snapshot(yielding), { stallMs, clock, signal: yielding }, (state) =>
+      verifier.verifyKeyspace(path, { signal: yielding, state, revision }),
+    ),
   );
   if (facts === undefined || hashKv === undefined) return undefined;
   if (facts.revision < revision || facts.compactRevision > revision) return undefined;

@@ -36,7 +36,7 @@ interface Connection {
   readonly signal: AbortSignal;
 }
 
-type Context = HashContext & Pick<BackupContext, 'catalog' | 'log'>;
+type Context = HashContext & Pick<BackupContext, 'catalog'>;
 type Contradiction = Parameters<typeof withContradiction>[1];
 
 /** How long a new snapshot waits for the other members. A later answer changes its stored manifest. */

@@ -23,11 +23,6 @@ export interface PinnedCopyOptions {
   readonly onBytes: OnBytes;
 }
 
-export interface PinnedStateOptions<T> extends PinnedCopyOptions {
-  /** Called after the copy, while etcd still keeps the state. */
-  readonly readState: (state: KeptState) => Promise<T>;
-}
-
 /**
  * More than etcd can send before the client reads: the stream's window of 1 MiB plus buffers on
  * both sides. If the stream delivers more than this after the copy, etcd kept its read transaction
@@ -53,17 +48,17 @@ export const MIN_PINNED_BYTES = 2 * IN_FLIGHT_BYTES;
  *   smaller than `MIN_PINNED_BYTES`; `SNAPSHOT_STALLED` or `ETCD_…` if there is no stream; the
  *   errors of the job `copy-state`.
  */
-export async function copyPinned<T>(
+export async function copyPinned(
   stream: SnapshotStream,
   files: Omit<StateToCopy, keyof KeptState>,
-  options: PinnedStateOptions<T>,
-): Promise<{ readonly copy: StateCopy; readonly read: T }> {
+  options: PinnedCopyOptions,
+): Promise<StateCopy> {
   return await whilePinned(stream, options, async (state) => {
     const params = { ...files, ...state };
     const copy =
       (await cloneState(params)) ?? ((await runJob({ job: 'copy-state', params }, options)) as StateCopy);
     options.onBytes(copy.bodyBytes);
-    return { copy, read: await options.readState(state) };
+    return copy;
   });
 }
 

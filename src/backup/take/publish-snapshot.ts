@@ -1,9 +1,8 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { KeyValueHash, MemberStatus } from '../../etcd/client/maintenance.ts';
-import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { requireSound } from '../catalog/check-structure.ts';
+import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
 import { verifiedFacts, type VerifiedFacts } from '../catalog/database-facts.ts';
 import type { BackupContext, SnapshotRequest } from './backup-context.ts';
 import { composeManifest, type TakenSnapshot } from './compose-manifest.ts';
@@ -20,8 +19,6 @@ export interface WrittenFile {
   readonly bodyBytes: number;
   /** Missing if the file has no trailer yet. */
   readonly hashed?: HashedCopy;
-  /** Missing if the file was not verified yet. */
-  readonly keyspace?: KeyspaceVerification | undefined;
 }
 
 interface WrittenSnapshot
@@ -41,9 +38,9 @@ export async function keepDraft({ draft, ...written }: WrittenSnapshot): Promise
 }
 
 /**
- * Verifies the structure of a new snapshot and publishes it with the grade `hashed`.
+ * Verifies the stored file of a new snapshot and publishes it with the grade `hashed`.
  *
- * @throws {AgentError} The errors of `appendTrailer`, `verifyKeyspace`, `requireSound`, `requireRevision` and
+ * @throws {AgentError} The errors of `appendTrailer`, `verifyStored`, `requireRevision` and
  *   `compareHash`. The draft is removed then, except if a durable one was cancelled.
  */
 export async function publishSnapshot(
@@ -61,13 +58,7 @@ export async function publishSnapshot(
         hasTrailer: true,
         ...(await hashedFile(context, written, { signal, onProgress })),
       };
-      const reading = { totalBytes: file.sizeBytes, signal, onProgress };
-      const keyspace =
-        written.keyspace ??
-        (await verifyTaken(context, reading, (options) =>
-          context.verifier.verifyKeyspace(draft.path, options),
-        ));
-      const sound = requireSound('the new snapshot', keyspace);
+      const sound = await verifyStored(context, written, { totalBytes: file.sizeBytes, signal, onProgress });
       const facts = verifiedFacts(sound);
       if (status !== undefined) await requireRevision(context, facts, status, signal);
       const isCompared = status !== undefined && (await compareHash(context, facts, status, signal));
@@ -116,6 +107,36 @@ async function hashedFile(
   };
   const options = { threadProgram, stallMs: settings.stallMs, clock, signal, onBytes };
   return await appendTrailer({ path: draft.path, bodyBytes }, options);
+}
+
+/**
+ * Reads the file again. A hash that was computed while the file was written says nothing about what the
+ * disk stored.
+ *
+ * @throws {AgentError} `SNAPSHOT_DAMAGED`, and the errors of `verifyTaken` and `requireSound`.
+ */
+async function verifyStored(
+  context: BackupContext,
+  { draft: { path }, hashed }: WrittenSnapshot,
+  reading: Parameters<typeof verifyTaken>[1],
+): Promise<SoundKeyspace> {
+  const { verifier } = context;
+  const name = 'the new snapshot';
+  // `appendTrailer` has just read the stored bytes.
+  if (hashed === undefined)
+    return requireSound(
+      name,
+      await verifyTaken(context, reading, (options) => verifier.verifyKeyspace(path, options)),
+    );
+  const { bytes, keyspace } = await verifyTaken(context, reading, (options) =>
+    verifier.verifyFile(path, options),
+  );
+  const sound = requireSound(name, keyspace);
+  if (bytes.sha256 === hashed.sha256) return sound;
+  throw new AgentError(
+    'SNAPSHOT_DAMAGED',
+    `${name}: the SHA-256 of ${path} is ${bytes.sha256}, but ${hashed.sha256} was written`,
+  );
 }
 
 function verifiedBy({ method }: WrittenFile['origin'], isCompared: boolean): string {

@@ -1,8 +1,7 @@
+import { rm } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
-import type { KeptState } from '../../etcd/bbolt/page-file.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot-manifest.ts';
 import { TRAILER_BYTES } from '../catalog/trailer-hash.ts';
 import type { BackupContext, OnBackupProgress, SnapshotRequest } from './backup-context.ts';
@@ -10,7 +9,7 @@ import { copyPinned } from './pinned-copy.ts';
 import { keepDraft, orDiscard, publishSnapshot, type WrittenFile } from './publish-snapshot.ts';
 import { chooseSaveMethod } from './save-method.ts';
 import { saveStream } from './save-stream.ts';
-import { verifyTaken } from './verify-taken.ts';
+import { yieldToDefragmentation } from './yield-to-defragmentation.ts';
 
 /** The database may grow before the stream starts. */
 const GROWTH = 1.05;
@@ -32,7 +31,7 @@ const COPY_ERRORS = new Set<string>([
  *
  * @param status - The current status of the member.
  * @throws {AgentError} `NO_SPACE` before any data is read, and the errors of `copyPinned`,
- *   `saveStream`, `verifyKeyspace`, `requireSound` and `compareHash`. The file is removed then.
+ *   `saveStream`, `yieldToDefragmentation` and `publishSnapshot`. The file is removed then.
  */
 export async function saveSnapshot(
   context: BackupContext,
@@ -70,18 +69,9 @@ const copied: WriteFile = async (context, path, { signal, report, isUrgent }) =>
   const onBytes = (bytes: number): void => {
     report({ phase: 'copying', bytes });
   };
-  // The pages of etcd are in memory, and those of the copy are not.
-  const readState = async (state: KeptState): Promise<KeyspaceVerification | undefined> => {
-    if (isUrgent) return undefined;
-    const reading = { totalBytes: state.sizeBytes, signal, onProgress: report };
-    return await verifyTaken(context, reading, (watched) =>
-      context.verifier.verifyKeyspace(files.from, { ...watched, state }),
-    );
-  };
-  const options = { threadProgram, stallMs: settings.stallMs, clock, signal, onBytes, readState };
-  const { copy, read } = await copyPinned(etcd.snapshot(signal), files, options);
-  const { reflinked, ...file } = copy;
-  return { ...file, keyspace: read, origin: { kind: 'copied', method: 'pinned-copy', reflinked } };
+  const options = { threadProgram, stallMs: settings.stallMs, clock, signal, onBytes };
+  const { reflinked, ...file } = await copyPinned(etcd.snapshot(signal), files, options);
+  return { ...file, origin: { kind: 'copied', method: 'pinned-copy', reflinked } };
 };
 
 function streamed(reason: string): WriteFile {
@@ -111,8 +101,18 @@ async function save(
   const report: OnBackupProgress = (progress) => {
     onProgress({ ...progress, totalBytes });
   };
+  const onWaiting = (): void => {
+    onProgress({ phase: 'waiting for a defragmentation', bytes: 0 });
+  };
   const written = await orDiscard(draft, () =>
-    write(context, draft.path, { signal, report, isUrgent: onDurable !== undefined }),
+    yieldToDefragmentation(context, { signal, onWaiting }, async (yielding) => {
+      await rm(draft.path, { force: true });
+      return await write(context, draft.path, {
+        signal: yielding,
+        report,
+        isUrgent: onDurable !== undefined,
+      });
+    }),
   );
   const taken = { ...written, draft, status, trigger, startedMs };
   if (onDurable !== undefined) {

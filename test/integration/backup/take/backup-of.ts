@@ -2,6 +2,7 @@ import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
 import { createBackup, type Backup, type BackupOptions } from '../../../../src/backup/take/take-snapshot.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
+import { reportsDefragmentation } from '../../../../src/etcd/client/defragmentation.ts';
 import { memberBuilder, membershipKeeper } from '../../../../src/etcd/data-directory/member-builder.ts';
 import { logApplier } from '../../../../src/host/temporary-etcd/apply-log.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
@@ -31,7 +32,8 @@ export async function backupOf(
   } = {},
 ): Promise<TestBackup> {
   const place = await openTestCatalog({ keep });
-  const etcd = connectEtcd({ endpoint: member.endpoint, requestTimeoutMs: 3000 });
+  const connection = { endpoint: member.endpoint, requestTimeoutMs: 3000 };
+  const etcd = connectEtcd(connection);
   const options: BackupOptions = {
     catalog: place.catalog,
     etcd,
@@ -45,6 +47,7 @@ export async function backupOf(
     }),
     threadProgram: bundledThread,
     isMemberRunning: () => Promise.resolve(true),
+    reportsDefragmentation: (signal) => reportsDefragmentation(connection, signal),
     clock: systemClock,
     log: silentLog,
     ...changes,

@@ -181,7 +181,6 @@ test('a member that dies during the copy did not pin its state, and the copy is 
       clock: systemClock,
       signal: NEVER,
       onBytes: () => undefined,
-      readState: () => Promise.resolve(undefined),
     },
   );
 
