@@ -81,11 +81,14 @@ function chooseLatest(
   throw new AgentError('NO_SNAPSHOT', [found, ...snapshotsProblems(facts)].join('. '));
 }
 
+/** The data of a host. An agent of protocol 1 does not report its alarms. */
+type DataWithAlarms = NonNullable<HostFacts['data']> & Partial<Pick<SnapshotManifest, 'alarms'>>;
+
 /** Whether the alarm CORRUPT names the member of a snapshot now. The damage is older than the alarm. */
 function isNamedNow(facts: readonly HostFacts[], { memberId }: SnapshotManifest): boolean {
-  return facts.some(({ data }) =>
-    data?.alarms.some((each) => each.alarm === 'CORRUPT' && each.memberId === memberId),
-  );
+  return facts
+    .flatMap(({ data }: { readonly data?: DataWithAlarms | undefined }) => data?.alarms ?? [])
+    .some((each) => each.alarm === 'CORRUPT' && each.memberId === memberId);
 }
 
 /** Returns a sentence for each host whose snapshots are unknown. A newer one may be among them. */

@@ -91,7 +91,7 @@ test('the alarm CORRUPT of another member, or of none, says nothing against a sn
 
 test('a snapshot from before the alarm CORRUPT of its member is used only if no other member has one', () => {
   const withAlarm = (...held: SnapshotManifest[]): HostFacts[] =>
-    hosts(held).map((host) => ({ ...host, data: { alarms: CORRUPT } }) as HostFacts);
+    hosts(held).map((host) => ({ ...host, data: { alarms: CORRUPT } }) as unknown as HostFacts);
   const before = { ...newer, memberId: MEMBER };
 
   expect(chooseSnapshot(input, withAlarm(before, older), cluster).manifest.id).toBe(older.id);
