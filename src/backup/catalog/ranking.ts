@@ -1,6 +1,6 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { LogEnd, SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isInFuture } from './dates.ts';
 import { compareGrade, isVerified } from './grade.ts';
 import { laterStatesFirst } from './state-beside-keys.ts';
@@ -60,10 +60,14 @@ function compareManifests(a: SnapshotManifest, b: SnapshotManifest): number {
 function compareData(a: SnapshotManifest, b: SnapshotManifest): number {
   return (
     committedRevisionOf(b) - committedRevisionOf(a) ||
-    (b.logEnd?.term ?? 0) - (a.logEnd?.term ?? 0) ||
+    endOf(b).term - endOf(a).term ||
     b.revision - a.revision ||
-    (b.logEnd?.index ?? 0) - (a.logEnd?.index ?? 0)
+    endOf(b).index - endOf(a).index
   );
+}
+
+function endOf({ logEnd }: SnapshotManifest): Pick<LogEnd, 'term' | 'index'> {
+  return logEnd ?? { term: 0, index: 0 };
 }
 
 export interface SnapshotOrder {

@@ -156,8 +156,8 @@ export function findEndedHistory(
 /** Returns the IDs of the highest revision of each cluster, and of the highest verified one. */
 function findHighest(manifests: readonly SnapshotManifest[]): Set<string> {
   const highest = new Map<string, SnapshotManifest>();
-  for (const manifest of manifests) {
-    if (manifest.trigger === 'import' || manifest.grade === 'failed' || isDisputed(manifest)) continue;
+  for (const manifest of manifests.filter((each) => !isDisputed(each))) {
+    if (manifest.trigger === 'import' || manifest.grade === 'failed') continue;
     const cluster = manifest.clusterId ?? 'unknown';
     for (const key of isVerified(manifest) ? [cluster, `${cluster} verified`] : [cluster]) {
       if (manifest.revision > (highest.get(key)?.revision ?? -1)) highest.set(key, manifest);

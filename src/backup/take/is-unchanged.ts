@@ -1,6 +1,7 @@
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { databaseFacts } from '../catalog/database-facts.ts';
 import { isInFuture } from '../catalog/dates.ts';
 import { canBeLatest, isVerified } from '../catalog/grade.ts';
@@ -37,10 +38,18 @@ export async function isUnchanged(
   const savedIndex = saved?.id === newest.id ? saved.raftAppliedIndex : undefined;
   if ([savedIndex, newest.consistentIndex].includes(status.raftAppliedIndex)) return true;
   // Logins and elections are also entries of the log.
+  return await isStateOfFile(context, newest, signal);
+}
+
+async function isStateOfFile(
+  context: BackupContext,
+  newest: SnapshotManifest,
+  signal: AbortSignal,
+): Promise<boolean> {
   const present = await readPresentFacts(context, signal).catch(() => undefined);
   signal.throwIfAborted();
   if (present?.revision !== newest.revision) return false;
-  const isSameAuth = present.auth.digest === (await catalog.authOf(newest))?.digest;
+  const isSameAuth = present.auth.digest === (await context.catalog.authOf(newest))?.digest;
   return isSameAuth && describeFacts(databaseFacts(present)) === describeFacts(newest);
 }
 

@@ -56,7 +56,7 @@ export class MemberAgreement implements SnapshotJudge {
   readonly state: AgreementState = {};
   readonly #context: Context;
   readonly #answers = new OneAtATime();
-  readonly #lateResults = new OneAtATime();
+  #lateResults: Promise<unknown> = Promise.resolve();
   #connection: Connection | undefined;
   #wake = new AbortController();
   #sizeBytes = 0;
@@ -94,7 +94,7 @@ export class MemberAgreement implements SnapshotJudge {
       if (wake.aborted) this.#wake = new AbortController();
       if (wake.aborted || pauseMs !== undefined) await this.#compare((allowed) => this.#hashNow(allowed));
     }
-    await this.#lateResults.idle();
+    await this.#lateResults;
   }
 
   compareSoon(): void {
@@ -156,7 +156,7 @@ export class MemberAgreement implements SnapshotJudge {
     const recording = record().catch((error: unknown) => {
       log.warn({ id: taken.id, err: error }, 'cannot record the comparison with the other members');
     });
-    void this.#lateResults.run(() => recording);
+    this.#lateResults = this.#lateResults.then(() => recording);
   }
 
   async #hashNow(signal: AbortSignal): Promise<ScopedHash | undefined> {

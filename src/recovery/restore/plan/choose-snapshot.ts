@@ -7,6 +7,7 @@ import type { RestorePlan } from '../../../formats/restore-plan.ts';
 import { contradictionOf, disputeOf, isDisputed } from '../../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
+import { PLAN_COMMAND } from '../../../health/assessment/commands.ts';
 import { snapshotRelation } from '../../../health/history/ancestry.ts';
 import type { PlanInput } from './plan-request.ts';
 
@@ -68,7 +69,7 @@ function chooseLatest(
   const [disputed] = offered;
   if (disputed !== undefined) {
     const { manifest } = disputed;
-    const wayOut = `To restore it anyway, add its ID to the command: \`lifeboat restore plan --snapshot ${manifest.id}\``;
+    const wayOut = `To restore it anyway, add its ID to the command: \`${PLAN_COMMAND} --snapshot ${manifest.id}\``;
     throw new AgentError(
       'NO_SNAPSHOT',
       [onlyDisputed(manifest, 'usable snapshots'), wayOut, ...snapshotsProblems(facts)].join('. '),

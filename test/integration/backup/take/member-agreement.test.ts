@@ -53,7 +53,11 @@ function disposables(): AsyncDisposable[] & AsyncDisposable {
   const all: AsyncDisposable[] = [];
   return Object.assign(all, {
     [Symbol.asyncDispose]: async () => {
-      await Promise.all(all.map(async (each) => each[Symbol.asyncDispose]()));
+      await Promise.all(
+        all.map(async (each) => {
+          await each[Symbol.asyncDispose]();
+        }),
+      );
     },
   });
 }

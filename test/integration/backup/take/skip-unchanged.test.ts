@@ -43,11 +43,12 @@ test('each change that leaves the revision causes a snapshot, which is then the 
     const login = ['--user', 'root:secret'];
     await member.ctl(...login, ...change.split(' '));
     const taken = await save();
-    expect(taken, change).toMatchObject({
+    expect({ change, ...taken }).toMatchObject({
+      change,
       manifest: { revision: 2, id: (await its.catalog.get('latest')).id },
     });
     await member.ctl(...login, 'get', 'a');
-    expect(await save(), change).toEqual({ skipped: 'unchanged', revision: 2 });
+    expect({ change, ...(await save()) }).toEqual({ change, skipped: 'unchanged', revision: 2 });
   }
 });
 
