@@ -5,6 +5,7 @@ import { etcdReserveBytes, type EtcdOnDisk } from '../backup/catalog/etcd-reserv
 import { SnapshotDirectory } from '../backup/catalog/snapshot-directory.ts';
 import { VerificationQueue } from '../backup/catalog/verification-queue.ts';
 import { openVerifier } from '../backup/catalog/verifier.ts';
+import { MemberAgreement } from '../backup/take/member-agreement.ts';
 import { createBackup, type Backup, type BackupOptions } from '../backup/take/take-snapshot.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import { readTextIfPresent, writeTextDurably } from '../base/files/durable-file.ts';
@@ -12,6 +13,7 @@ import { startWithout, unusableState } from '../base/files/state-file.ts';
 import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
+import { reportsDefragmentation } from '../etcd/client/defragmentation.ts';
 import { memberBuilder, membershipKeeper } from '../etcd/data-directory/member-builder.ts';
 import { directoriesOf } from '../etcd/data-directory/paths.ts';
 import { HistoryStore } from '../health/history/history-store.ts';
@@ -81,7 +83,7 @@ export async function openLocalParts(
     stallMs: config.snapshots.stallSeconds * 1000,
     clock,
   });
-  const backup = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });
+  const taking = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });
   const journalId = await readJournalId(stateDir);
   const release = readRelease();
   return {
@@ -96,7 +98,7 @@ export async function openLocalParts(
     history,
     supervisor,
     etcd,
-    backup,
+    ...taking,
     journalId,
     release,
   };
@@ -137,10 +139,14 @@ async function openJoinStore(config: Config, clock: Clock, signal: AbortSignal):
 }
 
 function backupOf(
-  { agent, etcd, snapshots }: Config,
-  parts: Omit<BackupOptions, 'settings' | 'isMemberRunning' | 'postSnapshot'>,
-): Backup {
-  return createBackup({
+  config: Config,
+  parts: Omit<
+    BackupOptions,
+    'settings' | 'reportsDefragmentation' | 'isMemberRunning' | 'postSnapshot' | 'judge'
+  >,
+): { readonly backup: Backup; readonly agreement: MemberAgreement } {
+  const { agent, etcd, snapshots } = config;
+  const options: BackupOptions = {
     ...parts,
     settings: {
       agent: agent.name,
@@ -151,10 +157,13 @@ function backupOf(
       compareHashUpToBytes: snapshots.compareHashUpToMiB * 1024 * 1024,
     },
     isMemberRunning: async () => (await processesUsing([etcd.dataDir])).some(({ writing }) => writing),
+    reportsDefragmentation: (signal) => reportsDefragmentation(etcdOptions(config), signal),
     ...(snapshots.postSnapshot === undefined
       ? {}
       : { postSnapshot: { ...hookCommand(snapshots.postSnapshot), outputExtendsTimeout: true } }),
-  });
+  };
+  const agreement = new MemberAgreement(options);
+  return { backup: createBackup({ ...options, judge: agreement }), agreement };
 }
 
 function etcdOnDisk({ etcd: { dataDir, walDir } }: Config, etcd: Pick<EtcdClient, 'quotaBytes'>): EtcdOnDisk {

@@ -8,9 +8,11 @@ import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
+import { withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
-import { isVerified, withVerification } from './grade.ts';
+import { findLatest } from './find-latest.ts';
+import { canBeLatest, withVerification } from './grade.ts';
 import { importFile } from './import-file.ts';
 import type { KeepDecision } from './keep-rules.ts';
 import { newestFirst, type Lineage } from './ranking.ts';
@@ -113,8 +115,9 @@ export class Catalog {
     });
   }
 
+  /** Returns the snapshot that `latest` means, which is never a disputed one. */
   async newestVerified(): Promise<SnapshotManifest | undefined> {
-    return (await this.list()).find(isVerified);
+    return (await this.list()).find(canBeLatest);
   }
 
   /**
@@ -122,7 +125,7 @@ export class Catalog {
    * @throws {AgentError} `SNAPSHOT_UNKNOWN`; `STATE_DAMAGED` or `FORMAT_TOO_NEW` if the manifest cannot be read.
    */
   async get(which: string): Promise<SnapshotManifest> {
-    if (which === 'latest') return await this.#latest();
+    if (which === 'latest') return findLatest(await this.list(), 'on this host');
     const entry = await this.#snapshots.read(which);
     if (entry === undefined) throw unknownSnapshot(which);
     if ('manifest' in entry) return this.#withUnrecorded(entry.manifest);
@@ -233,6 +236,20 @@ export class Catalog {
       await this.#snapshots.replaceManifest(verified);
       this.#unrecordedFailures.delete(id);
       return verified;
+    });
+  }
+
+  /**
+   * Durably records that the other members contradict a snapshot. `undefined`: they no longer do.
+   *
+   * @throws {AgentError} The errors of `get`.
+   */
+  async recordContradiction(
+    id: string,
+    contradiction: Parameters<typeof withContradiction>[1],
+  ): Promise<void> {
+    await this.#manifestChanges.run(async () => {
+      await this.#snapshots.replaceManifest(withContradiction(await this.get(id), contradiction));
     });
   }
 
@@ -423,16 +440,6 @@ export class Catalog {
   #withUnrecorded(manifest: SnapshotManifest): SnapshotManifest {
     const failure = this.#unrecordedFailures.get(manifest.id);
     return failure === undefined ? manifest : withVerification(manifest, failure);
-  }
-
-  async #latest(): Promise<SnapshotManifest> {
-    const all = await this.list();
-    const newest = all.find(isVerified);
-    if (newest !== undefined) return newest;
-    throw new AgentError(
-      'SNAPSHOT_UNKNOWN',
-      `none of the ${all.length} snapshot(s) on this host is verified`,
-    );
   }
 
   /**

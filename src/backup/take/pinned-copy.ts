@@ -23,11 +23,6 @@ export interface PinnedCopyOptions {
   readonly onBytes: OnBytes;
 }
 
-export interface PinnedStateOptions<T> extends PinnedCopyOptions {
-  /** Called after the copy, while etcd still keeps the state. */
-  readonly readState: (state: KeptState) => Promise<T>;
-}
-
 /**
  * More than etcd can send before the client reads: the stream's window of 1 MiB plus buffers on
  * both sides. If the stream delivers more than this after the copy, etcd kept its read transaction
@@ -53,22 +48,37 @@ export const MIN_PINNED_BYTES = 2 * IN_FLIGHT_BYTES;
  *   smaller than `MIN_PINNED_BYTES`; `SNAPSHOT_STALLED` or `ETCD_…` if there is no stream; the
  *   errors of the job `copy-state`.
  */
-export async function copyPinned<T>(
+export async function copyPinned(
   stream: SnapshotStream,
   files: Omit<StateToCopy, keyof KeptState>,
-  options: PinnedStateOptions<T>,
-): Promise<{ readonly copy: StateCopy; readonly read: T }> {
-  const pin = new Pin(stream);
-  const stalled = { ...options, what: 'the snapshot stream sent no data' };
-  try {
-    const state = await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.hold()));
+  options: PinnedCopyOptions,
+): Promise<StateCopy> {
+  return await whilePinned(stream, options, async (state) => {
     const params = { ...files, ...state };
     const copy =
       (await cloneState(params)) ?? ((await runJob({ job: 'copy-state', params }, options)) as StateCopy);
     options.onBytes(copy.bodyBytes);
-    const read = await options.readState(state);
+    return copy;
+  });
+}
+
+/**
+ * Calls `read` while etcd keeps one state of its database file unchanged. See `copyPinned`.
+ *
+ * @throws {AgentError} `COPY_TORN`, `SNAPSHOT_STALLED`, `ETCD_…`, and the errors of `read`.
+ */
+export async function whilePinned<T>(
+  stream: SnapshotStream,
+  options: Pick<PinnedCopyOptions, 'stallMs' | 'clock' | 'signal'>,
+  read: (state: KeptState) => Promise<T>,
+): Promise<T> {
+  const pin = new Pin(stream);
+  const stalled = { ...options, what: 'the snapshot stream sent no data' };
+  try {
+    const state = await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.hold()));
+    const result = await read(state);
     await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.confirm()));
-    return { copy, read };
+    return result;
   } finally {
     pin.release();
   }
