@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { agentName, isoTime, revision, versionText } from './identifiers.ts';
 import { operationView } from './operation-view.ts';
+import { problem } from './problem.ts';
 import { proposal } from './restore-plan.ts';
 import { activity, timeline } from './timeline.ts';
 
@@ -61,6 +62,8 @@ export const clusterStatus = z.object({
   timeline,
   /** Hosts whose agent does not respond. */
   silent: z.array(z.object({ agent: agentName, message: z.string(), release })),
+  /** The most urgent first. Missing if there are none. */
+  problems: z.array(problem).optional(),
   /** What to do next, the least destructive action first. */
   proposals: z.array(proposal),
 });

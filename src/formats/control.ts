@@ -20,6 +20,7 @@ import { OFFSITE_METHODS } from './offsite/offsite-methods.ts';
 import { operationView } from './operation-view.ts';
 import { planHashBeginning } from './plan-hash.ts';
 import { planRequest } from './plan-request.ts';
+import { problem } from './problem.ts';
 import { takeoverOrder } from './restore-journal.ts';
 import { operatorRequest } from './restore-messages.ts';
 import { restorePlan, undoPlan } from './restore-plan.ts';
@@ -162,6 +163,8 @@ export const agentStatus = z.object({
       damage: z.string().optional(),
     })
     .optional(),
+  /** What this host can see without its peers, the most urgent first. Missing if there are none. */
+  problems: z.array(problem).optional(),
   /** Problems that nobody notices before the next boot or restore. */
   warnings: z.array(doctorCheck).optional(),
   /** The checks of /readyz. */

@@ -1,0 +1,45 @@
+import * as z from 'zod';
+import { agentName } from './identifiers.ts';
+
+/** The IDs of the problems, the most urgent first. They are public: never rename or reuse one. */
+export const PROBLEM_IDS = [
+  'alarm-corrupt',
+  'alarm-nospace',
+  'quota-full',
+  'members-disagree',
+  'fork',
+  'two-clusters',
+  'quota-nearly-full',
+  'quota-unknown',
+  'audit-unwritable',
+  'audit-damaged',
+  'no-offsite-copy',
+] as const;
+export type ProblemId = (typeof PROBLEM_IDS)[number];
+
+/** One step of a repair. */
+export const repairStep = z.object({
+  what: z.string().max(2048),
+  /** The agent on whose host to run the command. */
+  host: agentName.optional(),
+  /** One line for a shell, without a comment. */
+  command: z.string().max(32_768).optional(),
+});
+export type RepairStep = z.infer<typeof repairStep>;
+
+/** Something that an operator must repair, although all members may run. Nothing is green while there is one. */
+export const problem = z.object({
+  /** One of `PROBLEM_IDS`. A later release can add more. */
+  id: z.string().max(64),
+  /** `critical`: etcd refuses writes, or clients can read wrong data. */
+  severity: z.enum(['warning', 'critical']),
+  /** A few words, for a headline. */
+  title: z.string(),
+  /** The finding, with its values. */
+  found: z.string(),
+  /** The hosts that report it. */
+  hosts: z.array(agentName),
+  /** The repair, in order. */
+  steps: z.array(repairStep),
+});
+export type Problem = z.infer<typeof problem>;
