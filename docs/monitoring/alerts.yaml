@@ -185,6 +185,78 @@ groups:
           description: '`lifeboat status` shows the state of etcd. Then check the log of etcd, for example with `journalctl -u etcd.service -n 50`.'
           runbook_url: docs/runbook.md#lifeboatetcddown
 
+      # Problems of a cluster whose members may all run
+
+      - alert: LifeboatEtcdNoSpace
+        expr: etcd_lifeboat_problem{problem=~"alarm-nospace|quota-full"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'etcd on {{ $labels.instance }} refuses writes, because a database has reached its quota'
+          description: 'Compact and defragment etcd, and disarm the alarm. `lifeboat status --all` prints the commands for this cluster.'
+          runbook_url: docs/monitoring.md#lifeboatetcdnospace
+
+      - alert: LifeboatEtcdNearlyFull
+        expr: etcd_lifeboat_problem{problem="quota-nearly-full"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The database of etcd on {{ $labels.instance }} has 80 % of its quota'
+          description: 'etcd will refuse writes when it is full. Compact and defragment it. `lifeboat status --all` prints the commands for this cluster.'
+          runbook_url: docs/monitoring.md#lifeboatetcdnearlyfull
+
+      - alert: LifeboatEtcdQuotaUnknown
+        expr: etcd_lifeboat_problem{problem="quota-unknown"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The agent on {{ $labels.instance }} cannot read the quota of etcd'
+          description: 'No alert can warn of a full database. `lifeboat doctor` shows the reason.'
+          runbook_url: docs/monitoring.md#lifeboatetcdquotaunknown
+
+      - alert: LifeboatEtcdCorrupt
+        expr: etcd_lifeboat_problem{problem="alarm-corrupt"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'etcd on {{ $labels.instance }} refuses writes, because of the alarm CORRUPT'
+          description: 'The data of the members differ. Do not only disarm the alarm. `lifeboat status --all` names the member, and prints the commands that replace its data.'
+          runbook_url: docs/monitoring.md#lifeboatetcdcorrupt
+
+      - alert: LifeboatMembersDisagree
+        expr: etcd_lifeboat_problem{problem="members-disagree"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The agent on {{ $labels.instance }} found different data on the members'
+          description: 'Clients get different answers from different members. `lifeboat status --all` names the member, and prints the commands that replace its data.'
+          runbook_url: docs/monitoring.md#lifeboatmembersdisagree
+
+      - alert: LifeboatClusterForked
+        expr: etcd_lifeboat_problem{problem=~"fork|two-clusters"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} knows two clusters that can both have the newest data'
+          description: 'Stop the clients that write to etcd, and decide which data to keep. `lifeboat status --all` prints the commands.'
+          runbook_url: docs/monitoring.md#lifeboatclusterforked
+
+      - alert: LifeboatAuditLogBroken
+        expr: etcd_lifeboat_problem{problem=~"audit-unwritable|audit-damaged"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The audit log on {{ $labels.instance }} is damaged or cannot be written'
+          description: '`lifeboat status` on this host shows the cause and the repair. `lifeboat audit verify` lists changed lines.'
+          runbook_url: docs/monitoring.md#lifeboatauditlogbroken
+
       # Agents and hosts
 
       - alert: LifeboatAgentDown

@@ -2,13 +2,17 @@ import { createHash } from 'node:crypto';
 import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { HostFingerprint, HostSummary } from '../formats/cluster-status.ts';
 import type { AgentStatus } from '../formats/control.ts';
+import { findOwnProblems } from '../health/assessment/find-problems.ts';
 import { quorumOfMember } from '../health/assessment/member-quorum.ts';
+import { readMember } from '../health/survey/read-member.ts';
 import type { AgentParts } from './agent-parts.ts';
-import { agentStatus } from './status.ts';
+import { readHost } from './status.ts';
+import { readOwnVitals } from './vitals.ts';
 
 /** Returns what a person wants to know first about this host. */
 export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Promise<HostSummary> {
-  const { agent, etcd, fence, snapshots } = await agentStatus(parts, signal);
+  const { status, vitals } = await readHost(parts, signal);
+  const { agent, etcd, fence, snapshots } = status;
   const { newestVerifiedAt, newestBootedAt } = snapshots;
   const undated = undatedOf(snapshots, parts.offsite?.state);
   const offsiteDataAt = parts.offsite?.state.dataAt;
@@ -21,6 +25,7 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     ...(undated.length === 0 ? {} : { undated }),
     ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
     activity: [...parts.activity.periods],
+    vitals,
   };
 }
 
@@ -38,13 +43,15 @@ function undatedOf(
 }
 
 /** Returns a text that changes with the state of this host. Reads much less than `summarizeHost`. */
-export async function fingerprintHost(
-  { config, etcd, activity, fence, offsite, operations }: AgentParts,
-  signal: AbortSignal,
-): Promise<HostFingerprint> {
-  const status = await etcd.status(signal).catch(() => undefined);
+export async function fingerprintHost(parts: AgentParts, signal: AbortSignal): Promise<HostFingerprint> {
+  const { config, etcd, activity, fence, offsite, operations } = parts;
+  const reading = await readMember(etcd, signal).catch(() => undefined);
+  const status = reading?.status;
+  const problems = findOwnProblems(config, await readOwnVitals(parts, reading, signal));
   const state = [
-    [status?.memberId, status?.leaderId, status?.isLearner],
+    [status?.memberId, status?.leaderId, status?.isLearner, quorumOfMember(reading?.member)],
+    // The repair of an alarm goes on step by step. The other texts contain sizes and revisions, which always change.
+    problems.map(({ id, found }) => (id.startsWith('alarm-') ? found : id)),
     [activity.periods, offsite?.state.dataAt ?? offsite?.state.newestAt],
     [fence.view, operations.boundBy],
   ];

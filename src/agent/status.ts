@@ -4,24 +4,36 @@ import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import { asAgentError, messageOf } from '../base/agent-error.ts';
 import { freeSpaceBytes } from '../base/free-space.ts';
 import type { AgentStatus } from '../formats/control.ts';
+import type { DoctorCheck } from '../formats/doctor-report.ts';
+import type { HostVitals } from '../formats/host-vitals.ts';
 import { fenceStatusOf } from '../health/assessment/describe-fence.ts';
+import { findOwnProblems } from '../health/assessment/find-problems.ts';
+import type { KnownProblem } from '../health/assessment/problem-facts.ts';
+import { checkOfProblem } from '../health/doctor/checks/problems.ts';
 import { stopCauseText } from '../health/doctor/find-stop-cause.ts';
 import { readSnapshotAhead } from '../health/doctor/read-snapshot-ahead.ts';
-import { readMember } from '../health/survey/read-member.ts';
+import { readMember, type MemberReading } from '../health/survey/read-member.ts';
 import type { EtcdState } from '../host/supervisor/supervisor.ts';
 import type { AgentParts } from './agent-parts.ts';
+import { readOwnVitals } from './vitals.ts';
 
 /** Collects the output of `lifeboat status`. A part that cannot be read is reported as a problem. */
 export async function agentStatus(parts: AgentParts, signal: AbortSignal): Promise<AgentStatus> {
+  return (await readHost(parts, signal)).status;
+}
+
+/** Returns the status, and the facts behind its problems. */
+export async function readHost(
+  parts: AgentParts,
+  signal: AbortSignal,
+): Promise<{ readonly status: AgentStatus; readonly vitals: HostVitals }> {
   const { config, release, startedAt, configFile, catalog, listener, operations } = parts;
-  const [stored, etcd, snapshotAhead, warnings] = await Promise.all([
+  const [stored, { etcd, vitals }, snapshotAhead, early] = await Promise.all([
     snapshotsStatus(catalog),
     etcdStatus(parts, signal),
     readSnapshotAhead(parts.etcd, () => catalog.list(), signal),
     parts.monitor.earlyProblems(),
   ]);
-  const schedule = scheduleState(parts.schedule, config.snapshots.schedule);
-  const testRestoreSchedule = scheduleState(parts.testRestoreSchedule, config.testRestore.schedule);
   const fence = fenceStatusOf(parts.fence.view, parts.joins.unfinished);
   const status = {
     agent: config.agent.name,
@@ -38,24 +50,47 @@ export async function agentStatus(parts: AgentParts, signal: AbortSignal): Promi
     ...(parts.offsite === undefined
       ? {}
       : { offsite: { ...parts.offsite.state, staleAfterSeconds: parts.offsite.staleAfterSeconds } }),
+    ...schedulesStatus(parts),
+    peers: peersStatus(parts),
+    operations: operations.views().slice(0, 3),
+    audit: parts.audit.state,
+    ...findingsOf(findOwnProblems(config, vitals), early),
+    ...(listener === undefined ? {} : { monitoring: listener }),
+  };
+  return { status: { ...status, checks: await parts.monitor.checks(status) }, vitals };
+}
+
+function findingsOf(
+  problems: KnownProblem[],
+  early: readonly DoctorCheck[],
+): Pick<AgentStatus, 'problems' | 'warnings'> {
+  // Programs that were written before `problems` existed look for the quota in `warnings`.
+  const quota = problems.map(checkOfProblem).filter(({ id }) => id === 'etcd.quota' || id === 'etcd.alarms');
+  const warnings = [...quota, ...early];
+  return { ...(problems.length === 0 ? {} : { problems }), ...(warnings.length === 0 ? {} : { warnings }) };
+}
+
+function schedulesStatus(parts: AgentParts): Pick<AgentStatus, 'schedule' | 'testRestores'> {
+  const { config } = parts;
+  const schedule = scheduleState(parts.schedule, config.snapshots.schedule);
+  const testRestoreSchedule = scheduleState(parts.testRestoreSchedule, config.testRestore.schedule);
+  return {
     ...(schedule === undefined ? {} : { schedule }),
     testRestores: {
       running: parts.testRestores.isRunning,
       ...(testRestoreSchedule === undefined ? {} : { schedule: testRestoreSchedule }),
     },
-    peers: parts.mesh.links().map(({ peer, state, since, release: theirs, lastError }) => ({
-      name: peer,
-      state,
-      since: new Date(since).toISOString(),
-      ...(theirs === undefined ? {} : { release: theirs }),
-      ...(lastError === undefined ? {} : { lastError }),
-    })),
-    operations: operations.views().slice(0, 3),
-    audit: parts.audit.state,
-    ...(warnings.length === 0 ? {} : { warnings: [...warnings] }),
-    ...(listener === undefined ? {} : { monitoring: listener }),
   };
-  return { ...status, checks: await parts.monitor.checks(status) };
+}
+
+function peersStatus({ mesh }: AgentParts): AgentStatus['peers'] {
+  return mesh.links().map(({ peer, state, since, release, lastError }) => ({
+    name: peer,
+    state,
+    since: new Date(since).toISOString(),
+    ...(release === undefined ? {} : { release }),
+    ...(lastError === undefined ? {} : { lastError }),
+  }));
 }
 
 /** A directory that cannot be read, or that hangs, does not delay the rest of the status. */
@@ -90,7 +125,10 @@ function withExample(listed: readonly { id: string; message: string }[]): { coun
   return { count: listed.length, example };
 }
 
-async function etcdStatus(parts: AgentParts, signal: AbortSignal): Promise<AgentStatus['etcd']> {
+async function etcdStatus(
+  parts: AgentParts,
+  signal: AbortSignal,
+): Promise<{ readonly etcd: AgentStatus['etcd']; readonly vitals: HostVitals }> {
   const { supervisor, config } = parts;
   const heldBy = await supervisor.heldBy();
   const [state, reason] = await processState(parts, signal);
@@ -102,9 +140,10 @@ async function etcdStatus(parts: AgentParts, signal: AbortSignal): Promise<Agent
     dataDir: config.etcd.dataDir,
     ...(heldBy === undefined ? {} : { heldBy }),
   };
-  const member = await memberStatus(parts, signal);
+  const { member, reading } = await memberStatus(parts, signal);
   // The reason why etcd is stopped is more useful than the failed status request.
-  return { ...common, ...member, ...(reason === undefined ? {} : { problem: reason }) };
+  const etcd = { ...common, ...member, ...(reason === undefined ? {} : { problem: reason }) };
+  return { etcd, vitals: await readOwnVitals(parts, reading, signal) };
 }
 
 /** Returns the state of the process and, if it is not running, the reason. */
@@ -124,18 +163,20 @@ async function processState(
 async function memberStatus(
   { etcd }: AgentParts,
   signal: AbortSignal,
-): Promise<Partial<AgentStatus['etcd']>> {
+): Promise<{ readonly member: Partial<AgentStatus['etcd']>; readonly reading?: MemberReading }> {
   try {
-    const { status, member, problem } = await readMember(etcd, signal);
+    const reading = await readMember(etcd, signal);
+    const { status, problem } = reading;
     const { leaderId, dbSizeBytes } = status;
-    return {
-      ...member,
+    const member = {
+      ...reading.member,
       ...(leaderId === undefined ? {} : { leaderId }),
       dbSizeBytes,
       ...(problem === undefined ? {} : { problem }),
     };
+    return { member, reading };
   } catch (error) {
-    return { problem: asAgentError(error).message };
+    return { member: { problem: asAgentError(error).message } };
   }
 }
 

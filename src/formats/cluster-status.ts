@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { hostVitals } from './host-vitals.ts';
 import { agentName, isoTime, revision, versionText } from './identifiers.ts';
 import { operationView } from './operation-view.ts';
 import { problem } from './problem.ts';
@@ -33,6 +34,8 @@ export const hostSummary = z.object({
   offsiteDataAt: isoTime.optional(),
   /** The snapshots that this host took, by hour and day. */
   activity: activity.optional(),
+  /** Missing from agents of earlier releases. */
+  vitals: hostVitals.optional(),
 });
 export type HostSummary = z.infer<typeof hostSummary>;
 
@@ -53,10 +56,12 @@ export const clusterStatus = z.object({
   at: isoTime,
   /** One sentence, for example `The cluster works: 2 of 3 members serve.` */
   headline: z.string(),
+  /** What the headline leaves open. */
+  doubt: z.string().optional(),
   quorum: z.enum(['yes', 'no', 'unknown']),
   /** One sentence about what would be lost with all disks. */
   offsite: z.string(),
-  hosts: z.array(hostSummary.omit({ activity: true }).extend({ release })),
+  hosts: z.array(hostSummary.omit({ activity: true, vitals: true }).extend({ release })),
   /** The restore or undo that runs or is stuck, or else the newest one that ended within a day. */
   operation: operationView.optional(),
   timeline,

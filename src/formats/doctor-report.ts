@@ -1,5 +1,8 @@
 import * as z from 'zod';
 import { agentName, isoTime } from './identifiers.ts';
+import { repairStep } from './problem.ts';
+
+export const MAX_HINT_LENGTH = 2048;
 
 const status = z.enum(['ok', 'warn', 'fail', 'skipped']);
 
@@ -13,7 +16,9 @@ export const doctorCheck = z.object({
   /** The finding, as a sentence. */
   found: z.string().max(8192),
   /** The next step for the operator, with the command. */
-  hint: z.string().max(2048).optional(),
+  hint: z.string().max(MAX_HINT_LENGTH).optional(),
+  /** The steps in `hint`, if the finding is one of the `problems` of the status. */
+  steps: z.array(repairStep).max(128).optional(),
 });
 export type DoctorCheck = z.infer<typeof doctorCheck>;
 export type CheckStatus = z.infer<typeof status>;

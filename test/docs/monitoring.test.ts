@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/agent/monitoring/metric-definitions.ts';
+import { PROBLEM_IDS } from '../../src/formats/problem.ts';
 import { headingAnchors, readPage } from '../support/markdown.ts';
 import {
   alertsOf,
@@ -25,6 +26,7 @@ test('the dashboard uses only exported metrics', async () => {
 
 test('every alert has a severity, a summary, a next command and a link to its section in the docs', async () => {
   const anchors = {
+    'docs/monitoring.md': headingAnchors(await readPage('docs/monitoring.md')),
     'docs/operations.md': headingAnchors(await readPage('docs/operations.md')),
     'docs/runbook.md': headingAnchors(await readPage('docs/runbook.md')),
   };
@@ -69,4 +71,13 @@ test('dashboard panels have unique ids, do not overlap and query the selected da
 test('docs/monitoring.md lists every alert', async () => {
   const page = await readPage('docs/monitoring.md');
   for (const { alert } of alertsOf(await readAlerts())) expect(page).toContain(alert);
+});
+
+test('docs/monitoring.md lists every problem, and each one that a host can see has an alert', async () => {
+  const page = await readPage('docs/monitoring.md');
+  expect(PROBLEM_IDS.filter((id) => !page.includes(`| \`${id}\``))).toEqual([]);
+  const alerted = alertsOf(await readAlerts()).flatMap(
+    ({ expr }) => /problem=~?"(.*?)"/.exec(expr)?.[1]?.split('|') ?? [],
+  );
+  expect(PROBLEM_IDS.filter((id) => !alerted.includes(id))).toEqual(['no-offsite-copy']);
 });

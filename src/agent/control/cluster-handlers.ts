@@ -37,7 +37,9 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
     readOperation(parts, signal),
   ]);
   const evidence = { hosts: facts, silent, openUrls, declaredDead: [] };
-  const status = summarizeCluster(evidence, summaries, parts.clock.now());
+  const links = parts.mesh.links().filter(({ peer }) => silent.some(({ agent }) => agent === peer));
+  const silentSinceMs = Math.max(0, ...links.map(({ since }) => since));
+  const status = summarizeCluster(evidence, summaries, parts.clock.now(), silentSinceMs);
   return withOperation(withReleases(status, releasesOf(parts)), operation);
 }
 

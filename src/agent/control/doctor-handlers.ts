@@ -8,6 +8,7 @@ import { configReaders } from '../config-readers.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import { requireConfiguredEtcd } from '../require-configured-etcd.ts';
 import { staleAfterSeconds } from '../stale-snapshot.ts';
+import { readOwnVitals } from '../vitals.ts';
 
 type PeerMethod = (peer: string, params: unknown, signal: AbortSignal) => Promise<unknown>;
 
@@ -71,7 +72,8 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       offsiteAccess: offsite && ((signal) => offsite.context.store.checkAccess(signal)),
       settingsProblem: (signal) => settingsProblem(parts, signal),
       emptyStart: () => parts.emptyStart.assess(),
-      audit: parts.audit.state,
+      audit: () => parts.audit.state,
+      vitals: (reading, signal) => readOwnVitals(parts, reading, signal),
       listenerProblem: parts.listener?.problem,
     },
   };

@@ -31,6 +31,11 @@ export const METRICS = {
     help: '1 if this check of /readyz passes.',
     labels: ['check'],
   },
+  etcd_lifeboat_problem: {
+    type: 'gauge',
+    help: '1 while this host sees the problem, for example alarm-nospace. docs/monitoring.md lists them. Those about alarms and the quota are missing while the member does not respond.',
+    labels: ['problem'],
+  },
 
   // Snapshots
   etcd_lifeboat_newest_verified_snapshot_timestamp_seconds: {

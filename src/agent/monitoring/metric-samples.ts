@@ -1,4 +1,5 @@
 import type { AgentStatus } from '../../formats/control.ts';
+import { PROBLEM_IDS } from '../../formats/problem.ts';
 import { operationPhase } from '../../formats/restore-journal.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { sample, type Sample } from './metrics.ts';
@@ -10,6 +11,7 @@ const RUN_OUTCOMES = ['done', 'skipped', 'failed', 'interrupted'] as const;
 export function metricSamples(status: AgentStatus, facts: MonitorFacts): Sample[] {
   return [
     ...agentSamples(status),
+    ...problemSamples(status),
     ...snapshotSamples(status, facts),
     ...offsiteSamples(status),
     ...scheduleSamples('etcd_lifeboat_schedule', status.schedule),
@@ -28,6 +30,15 @@ function agentSamples({ release, checks = [] }: AgentStatus): Sample[] {
     sample('etcd_lifeboat_ready', ready),
     ...checks.map(({ check, passed }) => sample('etcd_lifeboat_check_passed', passed, { check })),
   ];
+}
+
+function problemSamples({ etcd, problems = [] }: AgentStatus): Sample[] {
+  // One host cannot tell whether another one knows an off-site copy.
+  const known = PROBLEM_IDS.filter(
+    (id) => id !== 'no-offsite-copy' && (etcd.revision !== undefined || !/^(alarm|quota)-/.test(id)),
+  );
+  const found = new Set(problems.map(({ id }) => id));
+  return known.map((problem) => sample('etcd_lifeboat_problem', found.has(problem), { problem }));
 }
 
 function snapshotSamples({ snapshots }: AgentStatus, facts: MonitorFacts): Sample[] {

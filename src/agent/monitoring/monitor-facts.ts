@@ -24,6 +24,8 @@ export interface Monitor {
   checks(status: Pick<AgentStatus, 'peers' | 'snapshots' | 'etcd' | 'fence'>): Promise<ReadinessCheck[]>;
   /** The problems that nobody notices before the next boot or restore. Empty if they cannot be read in time. */
   earlyProblems(): Promise<readonly DoctorCheck[]>;
+  /** As `EtcdClient.quotaBytes`. */
+  quotaBytes(): Promise<number | undefined>;
   /** Stops the programs that a check has started. */
   close(): void;
 }

@@ -27,6 +27,8 @@ type MonitoredParts = Pick<
 const SUPERVISOR_CACHE_MS = 60_000;
 const SUPERVISOR_PROBLEM_CACHE_MS = 10_000;
 const EARLY_PROBLEMS_CACHE_MS = 10_000;
+/** Shorter than a restart of etcd, which can change the quota. */
+const QUOTA_CACHE_MS = 1000;
 const CHECK_TIMEOUT_MS = 3000;
 
 export function openMonitor(parts: MonitoredParts): Monitor {
@@ -62,6 +64,7 @@ export function openMonitor(parts: MonitoredParts): Monitor {
       }),
     earlyProblems: () =>
       withinTime(earlyProblems(), { clock, timeoutMs: CHECK_TIMEOUT_MS, what: 'the checks' }).catch(() => []),
+    quotaBytes: openQuota(parts, closing.signal),
     close: () => {
       closing.abort();
     },
@@ -97,6 +100,12 @@ function openEarlyChecks(
 ): () => ReturnType<typeof findEarlyProblems> {
   const host = { config, etcd, otherSnapshotUsers: () => catalog.otherUsers() };
   return memoize(() => findEarlyProblems(host, signal), { clock, cacheMs: () => EARLY_PROBLEMS_CACHE_MS });
+}
+
+/** Caches the quota, because etcd collects all its metrics to tell it. */
+function openQuota({ etcd, clock }: MonitoredParts, signal: AbortSignal): Monitor['quotaBytes'] {
+  const read = memoize(() => etcd.quotaBytes(signal), { clock, cacheMs: () => QUOTA_CACHE_MS });
+  return () => withinTime(read(), { clock, timeoutMs: CHECK_TIMEOUT_MS, what: "reading etcd's metrics" });
 }
 
 /** The operation that binds this host. Otherwise the newest one if it is stuck, because other hosts still wait. */

@@ -36,8 +36,10 @@ export function hostsSection(status: ClusterStatus, nowMs: number): Element[] {
   });
 }
 
-function hostLevel({ hosts }: ClusterStatus, agent: string): Level {
+function hostLevel({ hosts, problems = [] }: ClusterStatus, agent: string): Level {
   const member = hosts.find((host) => host.agent === agent)?.member;
-  if (member === 'leader' || member === 'follower') return 'ok';
+  const own = problems.filter((problem) => problem.hosts.includes(agent));
+  if (own.some(({ severity }) => severity === 'critical')) return 'down';
+  if (member === 'leader' || member === 'follower') return own.length === 0 ? 'ok' : 'warning';
   return member === 'learner' || member === 'starting' ? 'warning' : 'down';
 }

@@ -1,4 +1,5 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { Problem } from '../../formats/problem.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
 
 /** What an operator must see first. Each level has a colour, an icon and a word. */
@@ -12,11 +13,31 @@ export const LEVEL_WORDS = {
   busy: 'Restore is running',
 } as const satisfies Record<Level, string>;
 
-export function levelOf({ operation, proposals, quorum, silent }: ClusterStatus): Level {
+const WORKING: readonly string[] = ['leader', 'follower', 'learner'];
+
+/** The level of the page and of `lifeboat status`. `ok` needs proof that clients can write, and that the data is protected. */
+export function levelOf(status: ClusterStatus): Level {
+  const { operation, proposals, quorum, silent, hosts, problems = [] } = status;
   const isStuck = operation?.phase === 'stuck';
   if (operation !== undefined && !isStuck && !isOver(operation)) return 'busy';
-  if (isStuck || quorum === 'no') return 'down';
-  if (quorum === 'unknown') return 'unknown';
-  const isComplete = silent.length === 0 && proposals.every(({ action }) => action === 'nothing');
+  if (isStuck || quorum === 'no' || problems.some(({ severity }) => severity === 'critical')) return 'down';
+  if (quorum === 'unknown')
+    return silent.length > 0 && hosts.some(({ member }) => member === 'no quorum') ? 'down' : 'unknown';
+  const isComplete =
+    silent.length === 0 &&
+    problems.length === 0 &&
+    hosts.every(({ member }) => WORKING.includes(member)) &&
+    proposals.every(({ action }) => action === 'nothing');
   return isComplete ? 'ok' : 'warning';
+}
+
+/** Splits the problems into those before the next command and those after it. Without quorum, the data comes first. */
+export function rankProblems({ problems = [], quorum, operation }: ClusterStatus): {
+  readonly first: Problem[];
+  readonly later: Problem[];
+} {
+  // During a restore, the problems are those of the cluster that it replaces.
+  if (operation !== undefined && !isOver(operation)) return { first: [], later: [] };
+  const first = problems.filter(({ severity }) => severity === 'critical' && quorum === 'yes');
+  return { first, later: problems.filter((problem) => !first.includes(problem)) };
 }

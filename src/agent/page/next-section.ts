@@ -7,12 +7,14 @@ import { nextSteps, type NextStep } from './next-steps.ts';
 export function nextSection(status: ClusterStatus, copied: CopiedCommand | undefined): Element[] {
   const [first, ...others] = nextSteps(status);
   if (first === undefined) return [];
+  // A snapshot is no alternative to the repairs.
+  const link = first.command?.startsWith('lifeboat snapshot ') === true ? 'Then' : 'Or';
   return [
     element('h2', {}, first.command === undefined ? 'Do this next' : 'Run this next'),
     stepBlock(first, copied),
     ...(others.length === 0
       ? []
-      : [element('h3', {}, 'Or'), ...others.map((step) => stepBlock(step, copied))]),
+      : [element('h3', {}, link), ...others.map((step) => stepBlock(step, copied))]),
   ];
 }
 

@@ -1,8 +1,10 @@
+import { levelOf, rankProblems } from '../../agent/page/level.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
 import { fillTimeline } from '../../health/assessment/timeline.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatTable, indent } from '../terminal/table.ts';
+import { problemLines } from './problem-text.ts';
 
 const COLUMNS = [
   { header: 'HOST' },
@@ -14,20 +16,20 @@ const COLUMNS = [
   { header: 'RELEASE' },
 ] as const;
 
-const COLOURS = { yes: 'green', no: 'red', unknown: 'yellow' } as const;
+const COLOURS = { ok: 'green', warning: 'yellow', down: 'red', unknown: 'yellow', busy: 'yellow' } as const;
 
 /** Formats the state of the cluster: what works, what would be lost, each host, and the next command. */
 export function clusterStatusText(status: ClusterStatus, paint: Paint): string[] {
   const rows = describeHosts(status, Date.parse(status.at)).map((host) => hostRow(host, paint));
   return [
-    paint(COLOURS[status.quorum], status.headline),
+    paint(COLOURS[levelOf(status)], status.headline),
+    ...(status.doubt === undefined ? [] : [status.doubt]),
     status.offsite,
     '',
     ...formatTable(COLUMNS, rows),
     '',
     dayText(status),
-    '',
-    ...nextText(status, paint),
+    ...adviceText(status, paint),
   ];
 }
 
@@ -50,9 +52,18 @@ function dayText({ timeline, at }: ClusterStatus): string {
   return `last 24 h  |${groups.join('|')}|  . snapshot  x failed  R restore`;
 }
 
-/** Formats what to do next, for the end of `lifeboat status`. */
-export function nextText({ proposals }: Pick<ClusterStatus, 'proposals'>, paint: Paint): string[] {
+/** Formats the problems and what to do next, for the end of `lifeboat status`. Starts with an empty line. */
+export function adviceText(status: ClusterStatus, paint: Paint): string[] {
+  const { first, later } = rankProblems(status);
+  // "All members are running" must not read as "nothing to do".
+  const proposals = status.proposals.filter(({ action }) => action !== 'nothing' || first.length === 0);
+  return [...problemLines(first, paint), ...nextText(proposals, paint), ...problemLines(later, paint)];
+}
+
+function nextText(proposals: ClusterStatus['proposals'], paint: Paint): string[] {
+  if (proposals.length === 0) return [];
   return [
+    '',
     paint('bold', 'next'),
     ...indent(
       proposals.flatMap(({ what, loss, command }) => [

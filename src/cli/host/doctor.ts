@@ -13,6 +13,7 @@ import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { indent } from '../terminal/table.ts';
+import { stepLines } from './problem-text.ts';
 
 /** `lifeboat doctor` */
 export function addDoctorCommand(program: Command, run: RunInSession): void {
@@ -104,14 +105,15 @@ function hostLines(host: HostReport, paint: Paint): string[] {
   const width = Math.max(...host.checks.map(({ id }) => id.length));
   return [
     headLine(host, paint),
-    ...host.checks.flatMap(({ id, status, found, hint }) => {
+    ...host.checks.flatMap(({ id, status, found, hint, steps }) => {
       const [first = '', ...more] = found.split('\n');
       const label = `${paint(STYLES[status], status.padEnd('skipped'.length))}  ${id.padEnd(width)}  `;
       const blank = ' '.repeat('skipped'.length + width + 4);
+      const advice = hint === undefined ? [] : [`→ ${hint}`];
       return [
         `${label}${first}`,
         ...indent(more, blank),
-        ...(hint === undefined ? [] : [`${blank}→ ${hint}`]),
+        ...indent(steps === undefined ? advice : stepLines(steps), blank),
       ];
     }),
     countLine(host),

@@ -20,7 +20,8 @@ import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatSnapshotAge, formatTime } from '../terminal/times.ts';
-import { clusterStatusText, nextText } from './cluster-status.ts';
+import { adviceText, clusterStatusText } from './cluster-status.ts';
+import { problemLines, problemTitle } from './problem-text.ts';
 
 const CLUSTER_TIMEOUT_MS = 5000;
 /** Each update costs every host about 100 ms of CPU time. */
@@ -76,9 +77,22 @@ async function showHost(session: Session): Promise<void> {
   ]);
   const nowMs = session.surroundings.clock.now();
   session.print(status, (_, paint) => [
-    ...statusText(status, nowMs, paint),
-    ...(cluster === undefined ? [] : ['', ...nextText(cluster, paint)]),
+    ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
+    ...(cluster === undefined ? problemLines(status.problems ?? [], paint) : adviceText(cluster, paint)),
   ]);
+}
+
+function isProvenWritable({ etcd, problems = [] }: AgentStatus, cluster: ClusterStatus | undefined): boolean {
+  const all = [...problems, ...(cluster?.problems ?? [])];
+  return (
+    quorumOfMember(etcd) === 'yes' &&
+    all.every(({ id, severity }) => severity !== 'critical' && id !== 'quota-unknown')
+  );
+}
+
+/** At a glance, a few green words would say that all is well. */
+function withoutGreen(paint: Paint): Paint {
+  return (style, text) => (style === 'green' ? text : paint(style, text));
 }
 
 /** The status of this host must not wait for hosts that hang. */
@@ -109,6 +123,7 @@ export function statusText(status: AgentStatus, nowMs: number, paint: Paint): st
   ];
   return [
     ...agentLines(status, nowMs, paint),
+    ...(status.problems ?? []).map((problem) => problemTitle(problem, paint)),
     ...sections.flatMap(({ title, lines }) =>
       lines.length === 0 ? [] : ['', paint('bold', title), ...indent(lines)],
     ),
@@ -192,10 +207,13 @@ function fenceFields(
 }
 
 function warningLines(warnings: NonNullable<AgentStatus['warnings']>, paint: Paint): string[] {
-  return warnings.flatMap(({ status, found, hint }) => [
-    `${paint(status === 'fail' ? 'red' : 'yellow', '!')} ${found}`,
-    ...(hint === undefined ? [] : [`  → ${hint}`]),
-  ]);
+  // Those with steps are among the problems.
+  return warnings
+    .filter(({ steps }) => steps === undefined)
+    .flatMap(({ status, found, hint }) => [
+      `${paint(status === 'fail' ? 'red' : 'yellow', '!')} ${found}`,
+      ...(hint === undefined ? [] : [`  → ${hint}`]),
+    ]);
 }
 
 function snapshotFields(

@@ -1,32 +1,47 @@
 import { formatRoughAge } from '../../base/age.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import type { Problem } from '../../formats/problem.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
+import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
 import { PLAN_COMMAND } from './commands.ts';
 import { isOver } from './current-operation.ts';
+import { saveSurvivor, survivorsText } from './describe-survivors.ts';
 import { clusterOfHost, servingHosts, type ClusterEvidence } from './evidence.ts';
 import { recommendActions } from './recommend-actions.ts';
 import { mergeTimeline } from './timeline.ts';
 
-/** Returns the state of the cluster and the next commands, from the facts of all hosts. Pure. */
+/**
+ * Returns the state of the cluster and the next commands, from the facts of all hosts. Pure.
+ *
+ * @param silentSinceMs - When the last of the silent hosts fell silent.
+ */
 export function summarizeCluster(
   evidence: ClusterEvidence,
   summaries: readonly HostSummary[],
   nowMs: number,
+  silentSinceMs = nowMs,
 ): ClusterStatus {
   const assessment = assessCluster(evidence);
   const { quorum } = assessment;
   const generations = evidence.hosts.flatMap((host) => host.generations);
   const activities = summaries.map(({ activity = [] }) => activity);
+  const problems = findClusterProblems(evidence, summaries);
+  const save = hasOnlySurvivors(evidence, assessment)
+    ? saveSurvivor(evidence, assessment, { summaries, silentSinceMs })
+    : [];
   return {
     at: new Date(nowMs).toISOString(),
-    headline: headlineOf(evidence, assessment),
+    ...headlineOf(evidence, assessment, problems),
     quorum: 'unknown' in quorum ? 'unknown' : quorum.value ? 'yes' : 'no',
     offsite: offsiteText(summaries, nowMs),
-    hosts: summaries.map(({ activity: _, ...host }) => host).sort((a, b) => (a.agent < b.agent ? -1 : 1)),
+    hosts: summaries
+      .map(({ activity: _, vitals: _vitals, ...host }) => host)
+      .sort((a, b) => (a.agent < b.agent ? -1 : 1)),
     silent: evidence.silent.map(({ agent, message }) => ({ agent, message })),
-    proposals: nextActions(evidence, assessment),
+    ...(problems.length === 0 ? {} : { problems }),
+    proposals: [...save, ...nextActions(evidence, assessment, problems)],
     timeline: mergeTimeline(activities, generations, nowMs),
   };
 }
@@ -51,8 +66,10 @@ export function withOperation(status: ClusterStatus, view: OperationView | undef
   const isStuck = phase === 'stuck';
   const why = failure === undefined ? '' : `: ${failure.message}`;
   const [command] = next;
+  // The operation stops members on purpose.
+  const { doubt: _, ...known } = status;
   return {
-    ...status,
+    ...known,
     operation: view,
     headline: isStuck ? `Restore ${operation} is stuck.` : `A restore is running: ${phase}.`,
     proposals: [
@@ -65,16 +82,38 @@ export function withOperation(status: ClusterStatus, view: OperationView | undef
   };
 }
 
-function headlineOf({ hosts }: ClusterEvidence, { quorum, clusterId }: ClusterAssessment): string {
-  if ('unknown' in quorum) return `It is unknown whether the cluster works: ${quorum.unknown}.`;
+/** Whether hosts do not answer, and no member on the others is seen to serve. */
+function hasOnlySurvivors({ hosts, silent }: ClusterEvidence, { quorum }: ClusterAssessment): boolean {
+  const hasQuorum = 'value' in quorum && quorum.value;
+  return !hasQuorum && hosts.length > 0 && silent.some(({ isOutdated }) => isOutdated !== true);
+}
+
+function headlineOf(
+  evidence: ClusterEvidence,
+  assessment: ClusterAssessment,
+  problems: readonly Problem[],
+): Pick<ClusterStatus, 'headline' | 'doubt'> {
+  const { quorum } = assessment;
+  if ('unknown' in quorum) {
+    const doubt = `It is unknown whether the cluster works: ${quorum.unknown}.`;
+    return hasOnlySurvivors(evidence, assessment)
+      ? { headline: survivorsText(evidence), doubt }
+      : { headline: doubt };
+  }
+  const count = servingText(evidence, assessment);
+  if (!quorum.value) return { headline: `The cluster has no quorum: ${count}.` };
+  const critical = problems.find(({ severity }) => severity === 'critical');
+  return { headline: critical === undefined ? `The cluster works: ${count}.` : `${critical.title}.` };
+}
+
+function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessment): string {
   const serving = servingHosts(hosts).length;
   // A fenced host still knows the members of an older cluster.
   const lists = hosts
     .filter((host) => clusterOfHost(host) === clusterId)
     .map(({ etcd, knownMembers }) => (etcd?.members ?? knownMembers).length);
   const members = Math.max(serving, ...lists);
-  const count = `${serving} of ${members === 1 ? '1 member serves' : `${members} members serve`}`;
-  return quorum.value ? `The cluster works: ${count}.` : `The cluster has no quorum: ${count}.`;
+  return `${serving} of ${members === 1 ? '1 member serves' : `${members} members serve`}`;
 }
 
 /** Returns one sentence about what would be lost with all disks. */
@@ -82,18 +121,28 @@ export function offsiteText(
   hosts: readonly Pick<HostSummary, 'offsiteDataAt' | 'undated'>[],
   nowMs: number,
 ): string {
+  if (!hosts.some(knowsOffsiteCopy))
+    return 'If all disks failed now, all data would be lost: no off-site copy is known.';
   const newest = hosts
     .flatMap(({ offsiteDataAt }) => offsiteDataAt ?? [])
     .sort()
     .at(-1);
-  if (newest === undefined && hosts.some(({ undated = [] }) => undated.includes('offsite')))
-    return 'If all disks failed now, you could restore data of unknown age.';
   return newest === undefined
-    ? 'If all disks failed now, all data would be lost: no off-site copy is known.'
+    ? 'If all disks failed now, you could restore data of unknown age.'
     : `If all disks failed now, you could restore the data from ${formatRoughAge(newest, nowMs)}.`;
 }
 
-function nextActions(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
+function nextActions(
+  evidence: ClusterEvidence,
+  assessment: ClusterAssessment,
+  problems: readonly Problem[],
+): Proposal[] {
+  // The usual advice is to rejoin, which is refused during a fork.
+  const fork = problems.find(({ id }) => id === 'fork');
+  if (fork !== undefined) {
+    const what = 'decide which data to keep, and restore all hosts from it';
+    return [{ action: 'decide', hosts: fork.hosts, loss: 'the data that you give up', what }];
+  }
   const actions = recommendActions(evidence, assessment, undefined);
   const { quorum } = assessment;
   const isLost = 'value' in quorum && !quorum.value;

@@ -6,7 +6,7 @@ import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { isUpToDate, recoveryPathOf } from '../../host/identity/recovery-file.ts';
-import { checkAudit, checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
+import { checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
 import { fail, ok, skipped, type Check } from './checks/check.ts';
 import { checkOffsite } from './checks/offsite.ts';
 import { checkListener, checkSchedule } from './checks/snapshots.ts';
@@ -24,18 +24,6 @@ export function agentSteps(context: DoctorContext): CheckGroup[] {
       run: async () => [checkState(await stateFacts(config.agent.stateDir), by, ownUser())],
     },
     { ids: ['agent.socket'], run: async () => [await socketCheck(context, by)] },
-    {
-      ids: ['agent.audit'],
-      run: () =>
-        Promise.resolve([
-          agent === undefined
-            ? skipped(
-                'agent.audit',
-                'the agent is not running. To check the log, run `lifeboat audit verify`',
-              )
-            : checkAudit(agent.audit),
-        ]),
-    },
     { ids: ['snapshots.schedule'], run: () => Promise.resolve([scheduleCheck(context)]) },
     { ids: ['snapshots.offsite'], run: async (signal) => [await offsiteCheck(context, signal)] },
     { ids: ['monitoring.listener'], run: () => Promise.resolve([listenerCheck(context)]) },

@@ -7,7 +7,7 @@ import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
 import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
-import { readMember } from '../survey/read-member.ts';
+import { readMember, type MemberReading } from '../survey/read-member.ts';
 import type { ExaminedMember } from './checks/member.ts';
 import type { DoctorContext } from './context.ts';
 
@@ -18,6 +18,8 @@ export interface EtcdFacts {
   readonly pid: number | undefined;
   readonly users: readonly FileUser[] | AgentError;
   readonly member: ExaminedMember;
+  /** Missing if the member does not respond. */
+  readonly reading?: MemberReading;
   readonly program: { readonly version: string | undefined; readonly problem?: string };
   readonly process: FoundEtcd | AgentError | undefined;
 }
@@ -26,7 +28,7 @@ export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSign
   const { config, supervisor, searchPath } = subject;
   // Before `etcd --version` runs, because that is also a process with the name etcd.
   const users = await orError(() => processesUsing(directoriesOf(config.etcd)));
-  const [state, member, program] = await Promise.all([
+  const [state, asked, program] = await Promise.all([
     'unavailable' in supervisor
       ? new AgentError('SUPERVISOR_FAILED', supervisor.unavailable)
       : orError(() => supervisor.state(signal)),
@@ -38,7 +40,7 @@ export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSign
     state,
     pid,
     users,
-    member,
+    ...asked,
     program,
     process:
       pid === undefined ? undefined : await orError(() => runningEtcd(pid, discovery(subject, signal))),
@@ -57,11 +59,15 @@ function pidOf(state: EtcdFacts['state'], users: EtcdFacts['users']): number | u
   return state instanceof AgentError || !hasProcess(state) ? undefined : state.pid;
 }
 
-async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): Promise<ExaminedMember> {
+async function askMember(
+  { etcd, config }: DoctorContext,
+  signal: AbortSignal,
+): Promise<Pick<EtcdFacts, 'member' | 'reading'>> {
   try {
-    const { status, member, problem } = await readMember(etcd, signal);
+    const reading = await readMember(etcd, signal);
+    const { status, member, problem } = reading;
     const listed = await listedMember(etcd, status.memberId, signal);
-    return {
+    const examined = {
       version: status.version,
       revision: status.revision,
       dbSizeBytes: status.dbSizeBytes,
@@ -71,10 +77,12 @@ async function askMember({ etcd, config }: DoctorContext, signal: AbortSignal): 
       quorum: quorumOfMember(member),
       ...(problem === undefined ? {} : { quorumProblem: problem }),
     };
+    return { member: examined, reading };
   } catch (thrown) {
     const { message, hint } = asAgentError(thrown);
     const { endpoint } = config.etcd;
-    return { problem: message.includes(endpoint) ? message : `${endpoint}: ${message}`, hint, errors: [] };
+    const problem = message.includes(endpoint) ? message : `${endpoint}: ${message}`;
+    return { member: { problem, hint, errors: [] } };
   }
 }
 

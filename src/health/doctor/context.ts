@@ -5,11 +5,13 @@ import type { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
+import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { LinkState } from '../../mesh/link-table.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
+import type { MemberReading } from '../survey/read-member.ts';
 import type { Check, CheckId } from './checks/check.ts';
 
 /** The host to check, and the ports that the checks use. All of them only read. */
@@ -39,11 +41,6 @@ export interface DoctorContext {
   readonly agentProblem?: string;
 }
 
-interface AuditProblems {
-  readonly problem?: string;
-  readonly damage?: string;
-}
-
 /** Facts that only the running agent has. */
 export interface RunningAgent {
   /** When the agent read the settings that it uses. */
@@ -64,8 +61,10 @@ export interface RunningAgent {
   readonly settingsProblem: (signal: AbortSignal) => Promise<string | undefined>;
   /** Whether etcd may start without data. `undefined` if it has data. */
   readonly emptyStart: () => Promise<EmptyStart | undefined>;
-  /** The audit log, why it cannot be written, and where it is damaged. */
-  readonly audit: { readonly path: string; readonly head?: { readonly seq: number } } & AuditProblems;
+  /** The audit log and its last line. */
+  readonly audit: () => { readonly path: string; readonly head?: { readonly seq: number } };
+  /** The facts for `findProblems`. */
+  readonly vitals: (reading: MemberReading | undefined, signal: AbortSignal) => Promise<HostVitals>;
   /** Why the agent does not serve metrics. `undefined` if it does, or if monitoring is disabled. */
   readonly listenerProblem: string | undefined;
 }

@@ -2,14 +2,14 @@ import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { skipped, type Check, type CheckId } from './checks/check.ts';
-import { checkQuota, checkV2Keys } from './checks/database.ts';
+import { checkV2Keys } from './checks/database.ts';
 import { checkSharing } from './checks/snapshots.ts';
 import { checkBoot } from './checks/supervisor.ts';
 import type { CheckGroup } from './context.ts';
 
 interface EarlyCheckHost {
   readonly config: Pick<Config, 'agent' | 'etcd' | 'supervisor' | 'snapshots'>;
-  readonly etcd: Pick<EtcdClient, 'status' | 'quotaBytes' | 'holdsV2Keys'>;
+  readonly etcd: Pick<EtcdClient, 'holdsV2Keys'>;
   /** The other agents that use the snapshot directory. Absent without a running agent. */
   readonly otherSnapshotUsers?: () => Promise<readonly string[]>;
 }
@@ -20,10 +20,6 @@ interface EarlyCheckHost {
  */
 export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost): CheckGroup[] {
   return [
-    stepWithEtcd('etcd.quota', async (signal) => {
-      const [{ dbSizeBytes }, quotaBytes] = await Promise.all([etcd.status(signal), etcd.quotaBytes(signal)]);
-      return checkQuota({ sizeBytes: dbSizeBytes, quotaBytes, access: config.etcd });
-    }),
     stepWithEtcd('etcd.v2keys', async (signal) => checkV2Keys(await etcd.holdsV2Keys(signal), config.etcd)),
     { ids: ['supervisor.boot'], run: async (signal) => [await bootCheck(config, signal)] },
     {

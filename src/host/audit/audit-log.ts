@@ -1,9 +1,10 @@
-import { open } from 'node:fs/promises';
+import { access, constants, open } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { renameDurably, syncDirectory, writeTextDurably } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuditEvent, AuditHead, AuditRecord } from '../../formats/audit-record.ts';
@@ -59,6 +60,9 @@ export class AuditLog {
   #attempted: { readonly pending: PendingEvent; readonly sha256: string } | undefined;
   /** `audit-head.json` does not contain the last line yet. */
   #isHeadDue = false;
+  /** The fingerprint of `audit-head.json` when `refresh` last saw damage. */
+  #headSeen: string | undefined;
+  #refreshing: Promise<void> | undefined;
   readonly #turns = new OneAtATime();
 
   private constructor(options: AuditLogOptions) {
@@ -130,6 +134,30 @@ export class AuditLog {
       });
     });
     return found;
+  }
+
+  /**
+   * Brings `state` up to date, because weeks can pass between two events. Reads the log only if it has changed, and tries
+   * to write the waiting events. Never rejects.
+   */
+  async refresh(): Promise<void> {
+    this.#refreshing ??= this.#turns.run(async () => {
+      await this.#try(() => this.#lookAgain());
+      this.#refreshing = undefined;
+    });
+    await this.#refreshing;
+  }
+
+  async #lookAgain(): Promise<void> {
+    const { stateDir } = this.#options;
+    if (this.#damage !== undefined) {
+      const { text } = await fingerprintOf(auditHeadPath(stateDir));
+      if (text !== this.#headSeen) this.#tail = undefined;
+      this.#headSeen = text;
+    }
+    await this.#requireTail();
+    await ifPresent(access(auditPath(stateDir), constants.W_OK));
+    if (this.#pending.length > 0 || this.#problem !== undefined) await this.#writePending();
   }
 
   /** Tries to write the waiting events. */

@@ -115,8 +115,9 @@ test('the page and `status --all` show the same in each situation, with the next
   await lab.stopAgent(h1, 'SIGTERM');
   await lab.stopAgent(h2, 'SIGTERM');
   // Nobody can tell whether the members of the silent hosts run.
-  await expectStatus(scene, h3, 'It is unknown whether the cluster works: ');
-  expect((await lab.cli(h3, 'status')).stdout).toMatch(/next\n.*h1/);
+  const alone = await expectStatus(scene, h3, 'h3 runs without quorum at revision ');
+  expect(alone.doubt).toContain('It is unknown whether the cluster works: ');
+  expect((await lab.cli(h3, 'status')).stdout).toMatch(/next\n.*h3.*\n.*snapshot save\n.*h1/);
 });
 
 test('`status --watch` updates until Ctrl-C', async () => {

@@ -1,4 +1,6 @@
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { Level } from '../../../src/agent/page/level.ts';
 import {
   accessibilityProblems,
   openBrowser,
@@ -8,8 +10,11 @@ import {
   type Window,
 } from '../../support/browser.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import { openHealthyScene, PATIENT, plan, putKeys, runUnwatched, save, threeOf } from '../restore-scene.ts';
+import { fillQuota, follow, SMALL_QUOTA } from './shown-problems.ts';
 
 const WINDOWS = [
   { width: 1280, colorScheme: 'light' },
@@ -22,14 +27,16 @@ const WINDOWS = [
       ] as const)),
 ] as const;
 
-/** Waits until every window shows `text` in that section, and checks what else they show. */
+/** Waits until every window has the level and shows each text in its section, and checks what else they show. */
 async function expectShown(
   windows: readonly Window[],
   situation: string,
+  level: Level,
   shown: Readonly<Record<string, string>>,
 ): Promise<void> {
   for (const window of windows) {
     const { page, problems } = window;
+    await expect.poll(() => page.locator('body').getAttribute('data-level'), PATIENT).toBe(level);
     for (const [section, text] of Object.entries(shown))
       await expect.poll(() => page.locator(section).innerText(), PATIENT).toContain(text);
     await takeScreenshot(window, situation);
@@ -42,40 +49,64 @@ async function expectShown(
 test.skipIf(whyNoBrowser !== undefined)(
   `the web page shows the cluster, a restore and the next command in a browser${whyNoBrowser === undefined ? '' : ` (${whyNoBrowser})`}`,
   async () => {
-    await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail });
+    await using store = await temporaryDirectory(MOUNTED);
+    const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
+    await using scene = await openHealthyScene({
+      ...{ hosts: 3, etcdProgram: etcdThatMayFail, etcdFlags: [SMALL_QUOTA] },
+      overrides: () => ({ snapshots: { offsite } }),
+    });
     const { lab } = scene;
     const [h1, h2, h3] = threeOf(scene);
     await putKeys(h1, 1000);
-    await save(scene, h1);
     await using browser = await openBrowser();
     const windows = await Promise.all(
       WINDOWS.map((options) => openWindow(browser, h1.monitoringUrl, options)),
     );
 
-    const { headline } = await lab.ask(h1, 'cluster.status', {});
-    await expectShown(windows, 'healthy', { '#summary': headline, '#hosts': 'h3' });
+    await expectShown(windows, 'no-offsite-copy', 'warning', {
+      '#summary': 'all data would be lost',
+      '#problems': 'lifeboat snapshot push',
+    });
+    await follow(scene, (await lab.ask(h1, 'cluster.status', {})).problems?.[0]?.steps ?? []);
+    await expectShown(windows, 'healthy', 'ok', { '#summary': '3 of 3', '#hosts': 'h3' });
+
+    await fillQuota(scene, h1);
+    await expectShown(windows, 'nospace', 'down', { '#summary': 'NOSPACE', '#urgent': 'alarm disarm' });
+    await follow(scene, (await lab.ask(h1, 'cluster.status', {})).problems?.[0]?.steps ?? []);
 
     await lab.stopAgent(h3, 'SIGTERM');
-    await expectShown(windows, 'one-host-down', { '#summary': '2 of 3', '#next': 'lifeboat doctor' });
+    await expectShown(windows, 'one-host-down', 'warning', {
+      '#summary': '2 of 3',
+      '#next': 'lifeboat doctor',
+    });
     for (const { page } of windows) {
       await page.keyboard.press('Tab');
       await page.keyboard.press('Enter');
       await page.getByRole('button', { name: 'Copied' }).waitFor();
       expect(await page.evaluate('navigator.clipboard.readText()')).toBe('lifeboat doctor');
     }
-    await lab.startAgent(h3);
+    await lab.stopAgent(h2, 'SIGTERM');
+    await expectShown(windows, 'two-hosts-off', 'down', {
+      '#summary': 'h1 runs without quorum at revision',
+      '#next .step:first-of-type': 'lifeboat snapshot save',
+    });
+    await save(scene, h1);
+    await Promise.all([lab.startAgent(h2), lab.startAgent(h3)]);
     await lab.untilHealthy();
 
     await flags.waitsOnNewData(h2).set();
     runUnwatched(scene, h1, await plan(scene, h1, '--discard-current'));
-    await expectShown(windows, 'restore', {
+    await expectShown(windows, 'restore', 'busy', {
       '#summary': 'A restore is running: verifying',
       '#operation': 'lifeboat restore watch',
     });
 
     await flags.refusesNewData(h2).set();
     await flags.waitsOnNewData(h2).clear();
-    await expectShown(windows, 'rolled-back', { '#ended-operation': 'rolled back', '#summary': '3 of 3' });
+    await expectShown(windows, 'rolled-back', 'ok', {
+      '#ended-operation': 'rolled back',
+      '#summary': '3 of 3',
+    });
 
     await lab.stopAgent(h1, 'SIGTERM');
     for (const { page } of windows) await page.getByText('No connection to the agent').waitFor();

@@ -71,35 +71,6 @@ export function checkSocketGroup(group: {
   return ok(id, `group ${name} may use the control socket`);
 }
 
-/**
- * Checks the audit log, from what the running agent knows about it. The agent verifies the whole chain when it
- * starts, and the end of the chain before each new line.
- */
-export function checkAudit(facts: {
-  readonly path: string;
-  readonly problem?: string;
-  readonly damage?: string;
-  readonly head?: { readonly seq: number };
-}): Check {
-  const id = 'agent.audit';
-  const { path, problem, damage, head } = facts;
-  if (problem !== undefined) {
-    return warn(
-      id,
-      problem,
-      'Check free space and permissions of the state directory. Restores still run, and the missing entries are in the log of the agent.',
-    );
-  }
-  if (damage !== undefined) {
-    return warn(
-      id,
-      `the audit log does not verify: ${damage}`,
-      'Find the lines with `lifeboat audit verify`, then read docs/security.md.',
-    );
-  }
-  return ok(id, `${path}: ${head === undefined ? 'empty' : `${head.seq} lines, intact`}`);
-}
-
 /** Checks the configuration file, and whether it changed after the agent read it. */
 export function checkConfig(facts: {
   readonly path: string;

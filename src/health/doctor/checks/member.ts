@@ -88,7 +88,7 @@ function checkWorkingMember(facts: ExaminedMember, found: string): Check {
     return warn(
       id,
       `etcd reports ${facts.errors.join('; ')} (${found})`,
-      'Run `etcdctl alarm list` and fix the cause. A restore does not clear an alarm.',
+      'The check `etcd.alarms` shows the repair. A restore does not clear an alarm.',
     );
   }
   if (facts.isLearner === true) {

@@ -388,6 +388,89 @@ tests:
         eval_time: 10m
         exp_alerts:
           - { exp_labels: { job: 'etcd-lifeboat', instance: 'h1:7401', severity: 'critical' } }
+  - name: each problem fires its own alert, and only while it lasts
+    interval: 1m
+    input_series:
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="alarm-nospace"}',
+          values: '0x5 1x40 0x10',
+        }
+      - { series: 'etcd_lifeboat_problem{instance="h1:7401", problem="quota-full"}', values: '0x5 1x40 0x10' }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="quota-nearly-full"}',
+          values: '0x5 1x40 0x10',
+        }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="quota-unknown"}',
+          values: '0x5 1x40 0x10',
+        }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="alarm-corrupt"}',
+          values: '0x5 1x40 0x10',
+        }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="members-disagree"}',
+          values: '0x5 1x40 0x10',
+        }
+      - { series: 'etcd_lifeboat_problem{instance="h1:7401", problem="fork"}', values: '0x5 1x40 0x10' }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="two-clusters"}',
+          values: '0x5 1x40 0x10',
+        }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="audit-unwritable"}',
+          values: '0x5 1x40 0x10',
+        }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="audit-damaged"}',
+          values: '0x5 1x40 0x10',
+        }
+    alert_rule_test:
+      - { alertname: LifeboatEtcdNoSpace, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatEtcdNoSpace
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'alarm-nospace' } }
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'quota-full' } }
+      - { alertname: LifeboatEtcdNoSpace, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatEtcdNearlyFull, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatEtcdNearlyFull
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'quota-nearly-full' } }
+      - { alertname: LifeboatEtcdNearlyFull, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatEtcdQuotaUnknown, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatEtcdQuotaUnknown
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'quota-unknown' } }
+      - { alertname: LifeboatEtcdQuotaUnknown, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatEtcdCorrupt, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatEtcdCorrupt
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'alarm-corrupt' } }
+      - { alertname: LifeboatEtcdCorrupt, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatMembersDisagree, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatMembersDisagree
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'members-disagree' } }
+      - { alertname: LifeboatMembersDisagree, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatClusterForked, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatClusterForked
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'fork' } }
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'two-clusters' } }
+      - { alertname: LifeboatClusterForked, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatAuditLogBroken, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatAuditLogBroken
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'audit-unwritable' } }
+          - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'audit-damaged' } }
+      - { alertname: LifeboatAuditLogBroken, eval_time: 50m, exp_alerts: [] }
   - name: an unreachable agent
     interval: 1m
     input_series:

@@ -42,16 +42,6 @@ test('finds nothing on a sound etcd, and nothing on one that does not respond', 
   expect(await problemsOf(etcd.endpoint)).toEqual({});
 });
 
-test('finds a quota smaller than the database, with a command that works', async () => {
-  await using etcd = await startEtcd({ flags: ['--quota-backend-bytes=4096'] });
-  const found = await problemsOf(etcd.endpoint);
-  expect(Object.keys(found)).toEqual(['etcd.quota']);
-  expect(found['etcd.quota']).toContain(
-    `fail Free space in the database: \`etcdctl --endpoints ${etcd.endpoint} defrag`,
-  );
-  await etcd.ctl('defrag');
-});
-
 test('finds other agents in the snapshot directory', async () => {
   await using etcd = await startEtcd();
   expect(await problemsOf(etcd.endpoint, ['process 7 on h2'])).toEqual({

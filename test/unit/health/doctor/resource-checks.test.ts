@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { checkBinary } from '../../../../src/health/doctor/checks/binary.ts';
 import { checkCertificate, type CertificateFacts } from '../../../../src/health/doctor/checks/certificate.ts';
-import { checkQuota, checkV2Keys } from '../../../../src/health/doctor/checks/database.ts';
+import { checkV2Keys } from '../../../../src/health/doctor/checks/database.ts';
 import { clockOffset, checkClock } from '../../../../src/health/doctor/checks/peers.ts';
 import { checkSettings } from '../../../../src/health/doctor/checks/settings.ts';
 import { checkRetention, checkSpace, type SpaceFacts } from '../../../../src/health/doctor/checks/space.ts';
@@ -120,14 +120,6 @@ describe('the space for snapshots', () => {
 
 describe('the database', () => {
   const access = { endpoint: 'https://h1:2379', tls: { caFile: '/ca', certFile: '/c', keyFile: '/k' } };
-  test.each([
-    ['no quota', undefined, 'ok'],
-    ['half of the quota', 2 * GIB, 'ok'],
-    ['most of the quota', 1.2 * GIB, 'warn'],
-    ['the whole quota', GIB, 'fail'],
-  ])('uses %s', (_, quotaBytes, status) => {
-    expect(checkQuota({ sizeBytes: GIB, quotaBytes, access }).status).toBe(status);
-  });
 
   test('has keys that no snapshot contains', () => {
     expect(checkV2Keys(false, access).status).toBe('ok');

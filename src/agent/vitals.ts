@@ -1,0 +1,30 @@
+import { withinTime } from '../base/within-time.ts';
+import type { HostVitals } from '../formats/host-vitals.ts';
+import { fenceStatusOf } from '../health/assessment/describe-fence.ts';
+import type { MemberReading } from '../health/survey/read-member.ts';
+import { readVitals } from '../health/survey/read-vitals.ts';
+import type { AgentParts } from './agent-parts.ts';
+
+/** A disk that hangs must not delay the status. The check `state` reports it. */
+const AUDIT_TIMEOUT_MS = 1000;
+
+/**
+ * Collects the facts for `findProblems` from the parts of the agent.
+ *
+ * @param reading - `undefined` if the member does not respond.
+ */
+export async function readOwnVitals(
+  { config, etcd, monitor, audit, fence, joins, clock }: AgentParts,
+  reading: MemberReading | undefined,
+  signal: AbortSignal,
+): Promise<HostVitals> {
+  const limit = { clock, timeoutMs: AUDIT_TIMEOUT_MS, what: 'the check of the audit log' };
+  await withinTime(audit.refresh(), limit).catch(() => undefined);
+  const sources = {
+    config,
+    etcd: { ...etcd, quotaBytes: () => monitor.quotaBytes() },
+    audit: audit.state,
+    fence: fenceStatusOf(fence.view, joins.unfinished),
+  };
+  return await readVitals(sources, reading, signal);
+}

@@ -1,0 +1,59 @@
+import * as z from 'zod';
+import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
+
+const path = z.string().max(4096);
+const text = z.string().max(8192);
+
+/** How an operator's commands reach the member of a host. Contains no secret. */
+const etcdAccess = z.object({
+  endpoint: path,
+  tls: z
+    .object({
+      caFile: path,
+      certFile: path.optional(),
+      keyFile: path.optional(),
+      serverName: path.optional(),
+    })
+    .optional(),
+  auth: z.object({ user: path, passwordFile: path }).optional(),
+});
+export type EtcdAccess = z.infer<typeof etcdAccess>;
+
+const memberVitals = z.object({
+  memberId: etcdId,
+  revision,
+  hasQuorum: z.boolean().optional(),
+  sizeBytes,
+  /** Missing without a quota, and if it is unknown: `quotaProblem` then has the reason. */
+  quotaBytes: sizeBytes.optional(),
+  quotaProblem: text.optional(),
+  /** The alarms of all members. */
+  alarms: z.array(alarm).max(64),
+  /** Read only if a repair needs it. */
+  members: z
+    .array(z.object({ id: etcdId, name: memberName, isLearner: z.boolean().optional() }))
+    .max(64)
+    .optional(),
+});
+export type MemberVitals = z.infer<typeof memberVitals>;
+
+/**
+ * The facts from which `findProblems` derives the problems of a host. Peers send facts and no commands, so that one
+ * host cannot make another one recommend any command.
+ */
+export const hostVitals = z.object({
+  access: etcdAccess,
+  /** Missing if the member does not respond. */
+  member: memberVitals.optional(),
+  audit: z.object({ path, problem: text.optional(), damage: text.optional() }).optional(),
+  /** Set while the operator must choose between two clusters. `state` is that of the fence. */
+  conflict: z
+    .object({
+      state: z.string().max(32),
+      operations: z.array(z.string().max(64)).max(1024),
+      clusterId: etcdId.optional(),
+    })
+    .optional(),
+  hasOffsiteStore: z.boolean(),
+});
+export type HostVitals = z.infer<typeof hostVitals>;

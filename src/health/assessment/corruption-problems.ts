@@ -1,0 +1,92 @@
+import type { RepairStep } from '../../formats/problem.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+import {
+  agentsOf,
+  etcdctlStep,
+  findServing,
+  NEEDS_QUORUM,
+  PATIENTLY,
+  withMembers,
+  type HostWithMember,
+  type KnownProblem,
+  type ProblemFacts,
+} from './problem-facts.ts';
+
+/** With fewer, no majority can outvote a member. */
+const VOTERS_TO_OUTVOTE = 3;
+
+/** The alarm CORRUPT: etcd has found that the data of its members differ. */
+export function corruptAlarm(facts: ProblemFacts): KnownProblem[] {
+  const hosts = withMembers(facts.hosts);
+  const namedBy = ({ member }: HostWithMember): string[] =>
+    member.alarms.filter(({ alarm }) => alarm !== 'NOSPACE').map(({ memberId }) => memberId);
+  const named = [...new Set(hosts.flatMap(namedBy))];
+  if (named.length === 0) return [];
+  const names = named.map((id) => memberText(id, hosts)).join(', ');
+  return [
+    {
+      ...{ id: 'alarm-corrupt', severity: 'critical', title: 'etcd refuses writes: alarm CORRUPT' },
+      found: `etcd has raised the alarm CORRUPT for ${names}: the data of the members differ`,
+      hosts: agentsOf(hosts.filter((host) => namedBy(host).length > 0)),
+      steps: endAlarm(named, hosts),
+    },
+  ];
+}
+
+function endAlarm(named: readonly string[], hosts: readonly HostWithMember[]): RepairStep[] {
+  const serving =
+    findServing(hosts.filter(({ member }) => !named.includes(member.memberId))) ?? findServing(hosts);
+  if (serving === undefined) return [NEEDS_QUORUM];
+  const disarm = etcdctlStep(serving, 'Allow writes again', 'alarm', 'disarm');
+  const { members } = serving.member;
+  const suspects = named.filter((id) => members?.some((member) => member.id === id) ?? true);
+  // The alarm outlives its member.
+  if (suspects.length === 0 && !named.some(isNobody))
+    return [compareHashes(serving, 'Continue only if all are equal'), disarm];
+  const replace = replaceMember(suspects, serving, hosts);
+  return replace === undefined ? [restoreStep('--disarm-alarms')] : [...replace, disarm];
+}
+
+/** Returns the steps that give one member the data of the others. `undefined` if they cannot outvote it. */
+function replaceMember(
+  [id, ...others]: readonly string[],
+  serving: HostWithMember,
+  hosts: readonly HostWithMember[],
+): RepairStep[] | undefined {
+  const voters = (serving.member.members ?? []).filter(({ isLearner }) => isLearner !== true);
+  if (id === undefined || others.length > 0 || voters.length < VOTERS_TO_OUTVOTE) return undefined;
+  const name = memberText(id, hosts);
+  const home = hosts.find(({ member }) => member.memberId === id)?.agent;
+  const rejoin = 'and gets the data of the others. Its old data is set aside';
+  return [
+    // If the leader is damaged, etcd names a sound member (etcd: etcdserver/corrupt.go, PeriodicCheck).
+    compareHashes(serving, `Continue only if all members answer, and no other than ${name} differs`),
+    etcdctlStep(serving, `Remove ${name} from the cluster`, 'member', 'remove', id),
+    home === undefined
+      ? { what: `Run this on the host of ${name}. It joins again, ${rejoin}`, command: REJOIN_COMMAND }
+      : { what: `The host joins again, ${rejoin}`, host: home, command: REJOIN_COMMAND },
+  ];
+}
+
+function compareHashes(serving: HostWithMember, condition: string): RepairStep {
+  const what = `Compare the hashes of the members. ${condition}`;
+  return etcdctlStep(serving, what, PATIENTLY, 'endpoint', 'hashkv', '--cluster');
+}
+
+function restoreStep(...options: readonly string[]): RepairStep {
+  return {
+    what: 'No majority of the members is known to have the right data. Plan a restore from a snapshot from before the damage. This changes nothing yet',
+    command: [PLAN_COMMAND, '--discard-current', ...options].join(' '),
+  };
+}
+
+/** etcd names the ID 0 if no majority of the members has the same hash. */
+function isNobody(id: string): boolean {
+  return /^0+$/.test(id);
+}
+
+function memberText(id: string, hosts: readonly HostWithMember[]): string {
+  if (isNobody(id)) return 'the whole cluster';
+  const name = hosts.flatMap(({ member }) => member.members ?? []).find((member) => member.id === id)?.name;
+  return name === undefined || name === '' ? `member ${id}` : `member ${name} (${id})`;
+}

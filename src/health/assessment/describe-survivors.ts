@@ -1,0 +1,68 @@
+import { formatCount } from '../../base/units.ts';
+import type { HostSummary } from '../../formats/cluster-status.ts';
+import type { Proposal } from '../../formats/restore-plan.ts';
+import type { ClusterAssessment } from './assess-cluster.ts';
+import { hasDataOf, type ClusterEvidence, type HostEvidence } from './evidence.ts';
+import { quorumOfMember } from './member-quorum.ts';
+
+type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
+
+/** Returns what is known while hosts do not answer, and no member is seen to serve. Pure. */
+export function survivorsText({ hosts, silent }: Evidence): string {
+  const names = listText(silent.map(({ agent }) => agent));
+  return [...hosts.map(stateText), `${names} ${silent.length === 1 ? 'does' : 'do'} not answer.`].join(' ');
+}
+
+function stateText(host: HostEvidence): string {
+  const { agent, etcd, found } = host;
+  const revision = etcd?.revision ?? host.data?.revision;
+  const at = revision === undefined ? '' : ` at revision ${formatCount(revision)}`;
+  if (quorumOfMember(etcd) === 'no') return `${agent} runs without quorum${at}.`;
+  if (etcd !== undefined) return `${agent} runs${at}, and shows no quorum.`;
+  if (found === 'running') return `${agent} runs${at}, but its agent cannot ask it.`;
+  return found === 'absent' ? `${agent} has no data.` : `etcd on ${agent} is down${at}.`;
+}
+
+function listText(names: readonly string[]): string {
+  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1) ?? ''}`;
+}
+
+/**
+ * Returns the advice to save the member with the newest data, because it can be the last one. Nothing if that was done
+ * after the other hosts fell silent. An older snapshot of the same revision can lack users and roles.
+ */
+export function saveSurvivor(
+  { hosts }: Evidence,
+  { clusterId, newest }: ClusterAssessment,
+  {
+    summaries,
+    silentSinceMs,
+  }: { readonly summaries: readonly HostSummary[]; readonly silentSinceMs: number },
+): Proposal[] {
+  const holders = hosts.filter((host) => clusterId !== undefined && hasDataOf(host, clusterId));
+  const survivor = holders.find(({ agent }) => agent === newest?.agent) ?? holders[0];
+  if (survivor === undefined) return [];
+  const { agent, etcd, data, snapshots } = survivor;
+  const isSaved = snapshots.some(
+    (snapshot) =>
+      snapshot.agent === agent &&
+      snapshot.kind !== 'imported' &&
+      snapshot.grade !== 'failed' &&
+      Date.parse(snapshot.takenAt) >= silentSinceMs,
+  );
+  if (isSaved) return [];
+  const access = summaries.find((summary) => summary.agent === agent)?.vitals?.access;
+  // Without quorum, etcd cannot check a password. A stream also lacks the writes that are only in the log.
+  const canStream =
+    etcd !== undefined &&
+    access !== undefined &&
+    access.auth === undefined &&
+    (data?.revisionAtMost ?? 0) <= etcd.revision;
+  return [
+    {
+      ...{ action: 'start', hosts: [agent], loss: 'nothing' },
+      what: `save the data of ${agent} first, because it can be the last copy. Run this on ${agent}`,
+      command: canStream ? 'lifeboat snapshot save' : 'lifeboat snapshot copy',
+    },
+  ];
+}

@@ -1,0 +1,29 @@
+import { shellWord } from '../../base/shell-word.ts';
+import type { EtcdAccess } from '../../formats/host-vitals.ts';
+
+/**
+ * Returns a command line for etcdctl that reaches the member as its agent does. The shell reads the password from its
+ * file, so that it is neither printed nor in the list of processes.
+ */
+export function etcdctlCommand(access: EtcdAccess, ...args: readonly string[]): string {
+  const { endpoint, tls, auth } = access;
+  const words = [
+    ...['etcdctl', '--endpoints', endpoint, ...certificateFlags(access)],
+    // etcdctl has no flag for the name in the certificate. The endpoint is on the same host.
+    ...(tls?.serverName === undefined ? [] : ['--insecure-skip-tls-verify']),
+    ...(auth === undefined ? [] : ['--user', auth.user]),
+    ...args,
+  ];
+  const password = auth === undefined ? [] : [`ETCDCTL_PASSWORD="$(cat ${shellWord(auth.passwordFile)})"`];
+  return [...password, ...words.map(shellWord)].join(' ');
+}
+
+/** curl and etcdctl have the same flags for certificates. The words are not quoted yet. */
+export function certificateFlags({ tls }: EtcdAccess): string[] {
+  const files = [
+    ['--cacert', tls?.caFile],
+    ['--cert', tls?.certFile],
+    ['--key', tls?.keyFile],
+  ] as const;
+  return files.flatMap(([flag, file]) => (file === undefined ? [] : [flag, file]));
+}

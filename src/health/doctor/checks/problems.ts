@@ -1,0 +1,94 @@
+import { formatBytes } from '../../../base/units.ts';
+import { MAX_HINT_LENGTH } from '../../../formats/doctor-report.ts';
+import type { HostVitals } from '../../../formats/host-vitals.ts';
+import type { ProblemId, RepairStep } from '../../../formats/problem.ts';
+import type { KnownProblem } from '../../assessment/problem-facts.ts';
+import { ok, skipped, type Check, type CheckId } from './check.ts';
+
+const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
+  'alarm-corrupt': 'etcd.alarms',
+  'alarm-nospace': 'etcd.alarms',
+  'quota-full': 'etcd.quota',
+  'members-disagree': 'etcd.agreement',
+  fork: 'restore.history',
+  'two-clusters': 'restore.history',
+  'quota-nearly-full': 'etcd.quota',
+  'quota-unknown': 'etcd.quota',
+  'audit-unwritable': 'agent.audit',
+  'audit-damaged': 'agent.audit',
+  'no-offsite-copy': 'snapshots.offsite',
+};
+
+/** The checks that `checkProblems` returns. */
+export const PROBLEM_CHECKS = [
+  'agent.audit',
+  'etcd.alarms',
+  'etcd.quota',
+  'etcd.agreement',
+  'restore.history',
+] as const;
+
+/** What the running agent knows about its audit log. */
+interface AuditEnd {
+  readonly path: string;
+  readonly head?: { readonly seq: number };
+}
+
+/**
+ * Returns a check for each problem, and one for each kind of problem that was not found.
+ *
+ * @param audit - `undefined` without a running agent.
+ */
+export function checkProblems(
+  problems: readonly KnownProblem[],
+  { member }: HostVitals,
+  audit: AuditEnd | undefined,
+): Check[] {
+  const found = problems.map(checkOfProblem);
+  const others = [...memberChecks(member, problems), ...agentChecks(audit)];
+  return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id))];
+}
+
+export function checkOfProblem({ id, severity, found, steps }: KnownProblem): Check {
+  const hint = steps.map(stepText).join(' ');
+  return {
+    ...{ id: CHECK_OF[id], status: severity === 'critical' ? 'fail' : 'warn', found, steps },
+    hint: hint.length <= MAX_HINT_LENGTH ? hint : 'Run `lifeboat status` on this host. It shows the repair.',
+  };
+}
+
+function stepText({ what, command }: RepairStep): string {
+  return command === undefined ? `${what}.` : `${what}: \`${command}\`.`;
+}
+
+function memberChecks(member: HostVitals['member'], problems: readonly KnownProblem[]): Check[] {
+  if (member === undefined)
+    return (['etcd.alarms', 'etcd.quota'] as const).map((id) => skipped(id, 'etcd does not respond'));
+  const { sizeBytes, quotaBytes } = member;
+  const quota = quotaBytes === undefined ? 'without a quota' : `the quota is ${formatBytes(quotaBytes)}`;
+  const size = `the database has ${formatBytes(sizeBytes)}, ${quota}`;
+  const hasNoSpace = problems.some(({ id }) => id === 'alarm-nospace');
+  return [
+    ok('etcd.alarms', 'etcd has no alarm'),
+    hasNoSpace
+      ? { id: 'etcd.quota', status: 'fail', found: size, hint: 'See the check `etcd.alarms`.' }
+      : ok('etcd.quota', size),
+  ];
+}
+
+function agentChecks(audit: AuditEnd | undefined): Check[] {
+  if (audit === undefined) {
+    const why = 'the agent is not running';
+    return [
+      skipped('agent.audit', `${why}. To check the log, run \`lifeboat audit verify\``),
+      skipped('etcd.agreement', why),
+      skipped('restore.history', why),
+    ];
+  }
+  const { path, head } = audit;
+  return [
+    ok('agent.audit', `${path}: ${head === undefined ? 'empty' : `${head.seq} lines, intact`}`),
+    ok('etcd.agreement', 'no difference between the data of the members is known'),
+    ok('restore.history', 'the known restores lead to one cluster'),
+  ];
+}

@@ -1,0 +1,68 @@
+import { messageOf } from '../../base/agent-error.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import { readMembers } from '../../etcd/client/cluster-reads.ts';
+import { idToHex } from '../../etcd/client/wire-numbers.ts';
+import type { FenceStatus } from '../../formats/control.ts';
+import type { HostVitals, MemberVitals } from '../../formats/host-vitals.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import type { MemberReading } from './read-member.ts';
+
+/** Where the vitals of a host come from. Only a running agent knows the optional ones. */
+export interface VitalsSources {
+  readonly config: Pick<Config, 'etcd' | 'snapshots'>;
+  readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'quotaBytes'>;
+  readonly audit?: HostVitals['audit'];
+  readonly fence?: FenceStatus | undefined;
+}
+
+/**
+ * Collects the facts for `findProblems`. Writes nothing to etcd, and needs no quorum.
+ *
+ * @param reading - `undefined` if the member does not respond.
+ */
+export async function readVitals(
+  { config, etcd, audit, fence }: VitalsSources,
+  reading: MemberReading | undefined,
+  signal: AbortSignal,
+): Promise<HostVitals> {
+  const { endpoint, tls, auth } = config.etcd;
+  const isConflict = fence?.state === 'fork' || fence?.state === 'rival';
+  return {
+    access: { endpoint, tls, auth },
+    member: reading && (await readMemberVitals(etcd, reading, signal)),
+    audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
+    conflict: isConflict
+      ? { state: fence.state, operations: fence.operations, clusterId: fence.clusterId }
+      : undefined,
+    hasOffsiteStore: config.snapshots.offsite !== undefined,
+  };
+}
+
+async function readMemberVitals(
+  etcd: VitalsSources['etcd'],
+  { status, member }: MemberReading,
+  signal: AbortSignal,
+): Promise<MemberVitals> {
+  const alarms = alarmsIn(status.errors);
+  const needsMembers = alarms.some(({ alarm }) => alarm !== 'NOSPACE');
+  const [quota, listed] = await Promise.all([
+    etcd.quotaBytes(signal).then(
+      (quotaBytes) => ({ quotaBytes }),
+      (error: unknown) => ({ quotaProblem: messageOf(error) }),
+    ),
+    needsMembers ? readMembers(etcd, signal).catch(() => undefined) : undefined,
+  ]);
+  return { ...member, sizeBytes: status.dbSizeBytes, ...quota, alarms, members: listed?.members };
+}
+
+/**
+ * Reads the alarms from the errors in a member's status, such as `memberID:12 alarm:NOSPACE`. The ID 0 is left out there.
+ * The call `Alarm` would add an entry to the raft log, and needs a quorum.
+ */
+function alarmsIn(errors: readonly string[]): MemberVitals['alarms'] {
+  return errors.flatMap((error) => {
+    const alarm = /\balarm:\s*(\w+)/.exec(error)?.[1];
+    const id = /\bmemberID:\s*(\d+)/.exec(error)?.[1] ?? '0';
+    return alarm === undefined ? [] : [{ memberId: idToHex(BigInt(id)), alarm }];
+  });
+}
