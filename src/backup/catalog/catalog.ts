@@ -7,6 +7,7 @@ import { changeIn } from '../../base/directory-access.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { AuthState } from '../../formats/auth-state.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
 import { isVerified, withVerification } from './grade.ts';
@@ -33,6 +34,7 @@ import { verifyDownload } from './verify-download.ts';
 import { verifyStoredFile } from './verify-file.ts';
 
 const READ_BYTES = 256 * 1024;
+const READ_AUTH_TIMEOUT_MS = 10_000;
 
 export interface CatalogSettings {
   /** Name of this agent, used in the IDs of imported snapshots. */
@@ -61,6 +63,8 @@ export class Catalog {
   #failedVerifications = 0;
   /** Failed verifications that could not be written to the manifest, by snapshot ID. */
   readonly #unrecordedFailures = new Map<string, SnapshotVerification>();
+  /** By snapshot ID. A stored file never changes. */
+  readonly #authStates = new Map<string, AuthState>();
 
   constructor(snapshots: SnapshotDirectory, settings: CatalogSettings) {
     this.#snapshots = snapshots;
@@ -134,6 +138,26 @@ export class Catalog {
    */
   pathOf(id: string): string {
     return this.#snapshots.pathOf(id);
+  }
+
+  /**
+   * Returns the users and roles of a stored snapshot. A manifest does not have them, so the first call
+   * reads a few pages of the file.
+   *
+   * @returns `undefined` if this host does not have the snapshot, or cannot read it.
+   */
+  async authOf({ id, sha256 }: Pick<SnapshotManifest, 'id' | 'sha256'>): Promise<AuthState | undefined> {
+    try {
+      if ((await this.get(id)).sha256 !== sha256) return undefined;
+      const known = this.#authStates.get(id);
+      if (known !== undefined) return known;
+      const signal = AbortSignal.timeout(READ_AUTH_TIMEOUT_MS);
+      const { auth } = await this.#settings.verifier.readFacts(this.pathOf(id), signal);
+      this.#authStates.set(id, auth);
+      return auth;
+    } catch {
+      return undefined;
+    }
   }
 
   /** The directory of `incomingPath`. */
@@ -383,6 +407,7 @@ export class Catalog {
   async #remove(id: string): Promise<void> {
     await this.#readLocks.removeUnlessLocked(id, () => this.#snapshots.remove(id));
     this.#unrecordedFailures.delete(id);
+    this.#authStates.delete(id);
   }
 
   async #entries(): Promise<StoredEntries> {

@@ -1,7 +1,7 @@
 import { matchesBcrypt } from '../../base/bcrypt.ts';
 import type { PageFile } from '../../etcd/bbolt/page-file.ts';
 import type { EtcdLogin } from '../../etcd/client/read-login.ts';
-import { isAuthEnabled } from '../../etcd/mvcc/keyspace-facts.ts';
+import { isAuthEnabled } from '../../etcd/mvcc/read-auth-state.ts';
 import { readStoredUser } from '../../etcd/mvcc/stored-user.ts';
 
 export interface LoginToCheck {

@@ -1,10 +1,12 @@
 import { idIn, numberIn, parseMessage } from '../../base/protobuf-message.ts';
+import type { AuthState } from '../../formats/auth-state.ts';
 import { findBucket, readValue, rootBucket, type Bucket } from '../bbolt/bucket.ts';
 import { entries, lastKey } from '../bbolt/cursor.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
 import { readCompactionState, requireRevision } from './compaction-state.ts';
 import { damagedKeyspace, shownBytes } from './damaged-keyspace.ts';
 import { etcdBucket } from './etcd-bucket.ts';
+import { readAuthState } from './read-auth-state.ts';
 
 /** Facts about the cluster from its database file. */
 export interface KeyspaceFacts {
@@ -18,6 +20,7 @@ export interface KeyspaceFacts {
   /** The number of current leases, up to 100,000. */
   readonly leaseCount?: number;
   readonly authEnabled: boolean;
+  readonly auth: AuthState;
   /** The last raft index that was applied to the file. The WAL may contain newer entries. */
   readonly consistentIndex?: number;
   /** The raft term of that index. Since etcd 3.5. */
@@ -34,7 +37,8 @@ const MAX_LEASES_COUNTED = 100_000;
 const MAX_ALARMS = 1000;
 
 /**
- * Reads facts about the cluster from a few pages of its database, and from the pages of the leases.
+ * Reads facts about the cluster from a few pages of its database, and from the pages of the leases,
+ * users and roles.
  *
  * The revision is the maximum of the newest entry and the compacted revision, because a compaction
  * can remove the newest tombstones (etcd: server/storage/mvcc/kvstore.go, restore).
@@ -46,20 +50,16 @@ export function readKeyspaceFacts(file: PageFile): KeyspaceFacts {
   const root = rootBucket(file);
   const [keys, meta] = [etcdBucket(file, 'key'), etcdBucket(file, 'meta')];
   const leases = findBucket(root, 'lease');
+  const auth = readAuthState(file);
   return {
     ...readRevisions(keys, meta),
     alarms: readAlarms(findBucket(root, 'alarm')),
     ...(leases === undefined ? {} : { leaseCount: countEntries(leases, MAX_LEASES_COUNTED) }),
-    authEnabled: isAuthEnabled(file),
+    authEnabled: auth.enabled,
+    auth,
     ...readPosition(meta),
     ...readClusterVersion(findBucket(root, 'cluster')),
   };
-}
-
-/** Whether etcd requires a login after a start on this file. */
-export function isAuthEnabled(file: PageFile): boolean {
-  const auth = findBucket(rootBucket(file), 'auth');
-  return auth !== undefined && readValue(auth, 'authEnabled')?.[0] === 1;
 }
 
 function readRevisions(
