@@ -5,6 +5,7 @@ import type { OffsiteContext } from '../backup/offsite/offsite-context.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import type { RemoteCalls } from '../backup/stores/remote-calls.ts';
 import type { S3Credentials } from '../backup/stores/remote-settings.ts';
+import type { AgreementState } from '../backup/take/member-agreement.ts';
 import type { Backup } from '../backup/take/take-snapshot.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
@@ -52,6 +53,8 @@ export interface AgentParts {
   readonly history: HistoryStore;
   readonly audit: AuditLog;
   readonly backup: Backup;
+  /** Whether the members have the same keys. */
+  readonly agreement: { readonly state: Readonly<AgreementState> };
   readonly testRestores: TestRestores;
   readonly operations: Operations;
   readonly mesh: Mesh;

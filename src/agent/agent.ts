@@ -24,6 +24,7 @@ import { listenerState, openMonitoring } from './monitoring/open-monitoring.ts';
 import { openStateProbe } from './monitoring/state-probe.ts';
 import { createNotifier } from './notify.ts';
 import { openAgentList } from './open-agent-list.ts';
+import { openAgreement } from './open-agreement.ts';
 import { openCopies } from './open-copies.ts';
 import { openLocalParts, type LocalParts } from './open-local-parts.ts';
 import { openMembership } from './open-membership.ts';
@@ -97,6 +98,7 @@ async function open(
   const { operations, methods, mesh } = await openRestores(options, base, opened);
   signal.throwIfAborted();
   openCopies(options, { ...base, operations, methods, mesh }, opened);
+  openAgreement(options, { ...base, operations, methods }, opened);
   const verifyStateWritable = openStateProbe(stateDir, base.clock);
   const membership = openMembership(options, base, { operations, methods, mesh }, opened);
   const running = { ...base, operations, mesh, ...membership, call: methods.call, verifyStateWritable };

@@ -4,6 +4,7 @@ import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
+import { unlessRestoring } from './unless-restoring.ts';
 
 type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'history' | 'mesh' | 'operations'> & {
   readonly methods: PeerMethods;
@@ -31,21 +32,4 @@ export function openCopies(
     closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
     await fetching;
   });
-}
-
-async function unlessRestoring<T>(
-  operations: AgentParts['operations'],
-  transfer: (signal: AbortSignal) => Promise<T>,
-  signal: AbortSignal,
-): Promise<T | undefined> {
-  if (operations.boundBy !== undefined) return undefined;
-  const restoring = new AbortController();
-  const stopListening = operations.onChange(() => {
-    if (operations.active !== undefined) restoring.abort(new AgentError('CANCELLED', 'a restore began'));
-  });
-  try {
-    return await transfer(AbortSignal.any([signal, restoring.signal]));
-  } finally {
-    stopListening();
-  }
 }

@@ -5,6 +5,7 @@ import { etcdReserveBytes, type EtcdOnDisk } from '../backup/catalog/etcd-reserv
 import { SnapshotDirectory } from '../backup/catalog/snapshot-directory.ts';
 import { VerificationQueue } from '../backup/catalog/verification-queue.ts';
 import { openVerifier } from '../backup/catalog/verifier.ts';
+import { MemberAgreement } from '../backup/take/member-agreement.ts';
 import { createBackup, type Backup, type BackupOptions } from '../backup/take/take-snapshot.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import { readTextIfPresent, writeTextDurably } from '../base/files/durable-file.ts';
@@ -81,7 +82,7 @@ export async function openLocalParts(
     stallMs: config.snapshots.stallSeconds * 1000,
     clock,
   });
-  const backup = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });
+  const taking = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });
   const journalId = await readJournalId(stateDir);
   const release = readRelease();
   return {
@@ -95,7 +96,7 @@ export async function openLocalParts(
     history,
     supervisor,
     etcd,
-    backup,
+    ...taking,
     journalId,
     release,
   };
@@ -137,9 +138,9 @@ async function openJoinStore(config: Config, clock: Clock, signal: AbortSignal):
 
 function backupOf(
   { agent, etcd, snapshots }: Config,
-  parts: Omit<BackupOptions, 'settings' | 'isMemberRunning' | 'postSnapshot'>,
-): Backup {
-  return createBackup({
+  parts: Omit<BackupOptions, 'settings' | 'isMemberRunning' | 'postSnapshot' | 'judge'>,
+): { readonly backup: Backup; readonly agreement: MemberAgreement } {
+  const options: BackupOptions = {
     ...parts,
     settings: {
       agent: agent.name,
@@ -153,7 +154,9 @@ function backupOf(
     ...(snapshots.postSnapshot === undefined
       ? {}
       : { postSnapshot: { ...hookCommand(snapshots.postSnapshot), outputExtendsTimeout: true } }),
-  });
+  };
+  const agreement = new MemberAgreement(options);
+  return { backup: createBackup({ ...options, judge: agreement }), agreement };
 }
 
 function etcdOnDisk({ etcd: { dataDir, walDir } }: Config, etcd: Pick<EtcdClient, 'quotaBytes'>): EtcdOnDisk {

@@ -8,6 +8,7 @@ import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
+import { withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
 import { isVerified, withVerification } from './grade.ts';
@@ -233,6 +234,20 @@ export class Catalog {
       await this.#snapshots.replaceManifest(verified);
       this.#unrecordedFailures.delete(id);
       return verified;
+    });
+  }
+
+  /**
+   * Durably records that the other members contradict a snapshot. `undefined`: they no longer do.
+   *
+   * @throws {AgentError} The errors of `get`.
+   */
+  async recordContradiction(
+    id: string,
+    contradiction: Parameters<typeof withContradiction>[1],
+  ): Promise<void> {
+    await this.#manifestChanges.run(async () => {
+      await this.#snapshots.replaceManifest(withContradiction(await this.get(id), contradiction));
     });
   }
 

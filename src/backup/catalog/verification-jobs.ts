@@ -16,6 +16,7 @@ export interface FileToVerify extends FileToRead {
   /** Also compute the values that `etcdutl snapshot status` prints. */
   readonly withStatus: boolean;
   readonly state?: KeptState | undefined;
+  readonly revision?: number;
 }
 
 /** The jobs that run in worker threads. They use blocking reads. */

@@ -21,6 +21,8 @@ interface VerificationExtent {
   readonly withStatus?: boolean;
   /** Verify this state of a file to which etcd writes. */
   readonly state?: KeptState;
+  /** The revision for HashKV and the key count. Default: that of the file. */
+  readonly revision?: number;
 }
 
 /** The raw result of a verification. `checkFile` and `checkStoredFile` evaluate it. */
@@ -49,7 +51,7 @@ export interface Verifier {
    */
   verifyKeyspace(
     path: string,
-    options: ThreadOptions & Pick<VerificationExtent, 'state'>,
+    options: ThreadOptions & Pick<VerificationExtent, 'state' | 'revision'>,
   ): Promise<KeyspaceVerification>;
   /** Like `verifyKeyspace`, and checks SHA-256 and trailer in a second thread. */
   verifyFile(path: string, options: ThreadOptions & VerificationExtent): Promise<FileVerification>;
@@ -128,8 +130,8 @@ export function openVerifier(program: ThreadProgram): Verifier {
   };
 }
 
-function paramsOf(path: string, { withStatus = false, state }: VerificationExtent): FileToVerify {
-  return { path, withStatus, state };
+function paramsOf(path: string, { withStatus = false, state, revision }: VerificationExtent): FileToVerify {
+  return { path, withStatus, state, ...(revision === undefined ? {} : { revision }) };
 }
 
 /** Returns an error that means a damaged file. Throws any other error again. */

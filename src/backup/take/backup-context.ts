@@ -24,12 +24,25 @@ export interface BackupSettings {
   readonly compareHashUpToBytes: number;
 }
 
+/** Finds out whether the other members contradict the snapshots of this one. */
+export interface SnapshotJudge {
+  /** Calls `store` with the manifest of a new snapshot and the contradiction, if there is one. Returns that manifest. */
+  publish(
+    taken: SnapshotManifest,
+    store: (manifest: SnapshotManifest) => Promise<void>,
+  ): Promise<SnapshotManifest>;
+  /** Compares the members in the background. */
+  compareSoon(): void;
+}
+
 export interface BackupContext {
   readonly catalog: Catalog;
   /** The local member. */
   readonly etcd: EtcdClient;
   readonly settings: BackupSettings;
   readonly verifier: Verifier;
+  /** Without it, snapshots are not compared with other members. */
+  readonly judge?: SnapshotJudge;
   readonly applyLog: ApplyLog;
   /** Copies files in worker threads. Contains `COPY_JOBS`. */
   readonly threadProgram: ThreadProgram;

@@ -12,6 +12,7 @@ import { composeManifest } from './compose-manifest.ts';
 import type { CopiedDatabase } from './copied-database.ts';
 import { copyDatabase } from './copy-database.ts';
 import { describeWal } from './describe-wal.ts';
+import { publishJudged } from './publish-snapshot.ts';
 import { makeRoom } from './save-snapshot.ts';
 import { verifyTaken } from './verify-taken.ts';
 import { readWalBeside } from './wal-beside.ts';
@@ -79,8 +80,7 @@ export async function copySnapshot(
       trigger,
       startedMs,
     });
-    await draft.publish(manifest);
-    return manifest;
+    return await publishJudged(context, draft, manifest);
   } catch (error) {
     await draft.discard();
     throw error;

@@ -58,17 +58,32 @@ export async function copyPinned<T>(
   files: Omit<StateToCopy, keyof KeptState>,
   options: PinnedStateOptions<T>,
 ): Promise<{ readonly copy: StateCopy; readonly read: T }> {
-  const pin = new Pin(stream);
-  const stalled = { ...options, what: 'the snapshot stream sent no data' };
-  try {
-    const state = await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.hold()));
+  return await whilePinned(stream, options, async (state) => {
     const params = { ...files, ...state };
     const copy =
       (await cloneState(params)) ?? ((await runJob({ job: 'copy-state', params }, options)) as StateCopy);
     options.onBytes(copy.bodyBytes);
-    const read = await options.readState(state);
+    return { copy, read: await options.readState(state) };
+  });
+}
+
+/**
+ * Calls `read` while etcd keeps one state of its database file unchanged. See `copyPinned`.
+ *
+ * @throws {AgentError} `COPY_TORN`, `SNAPSHOT_STALLED`, `ETCD_…`, and the errors of `read`.
+ */
+export async function whilePinned<T>(
+  stream: SnapshotStream,
+  options: Pick<PinnedCopyOptions, 'stallMs' | 'clock' | 'signal'>,
+  read: (state: KeptState) => Promise<T>,
+): Promise<T> {
+  const pin = new Pin(stream);
+  const stalled = { ...options, what: 'the snapshot stream sent no data' };
+  try {
+    const state = await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.hold()));
+    const result = await read(state);
     await whileProgressing(stalled, (signal) => pin.during(signal, () => pin.confirm()));
-    return { copy, read };
+    return result;
   } finally {
     pin.release();
   }

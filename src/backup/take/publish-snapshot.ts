@@ -73,11 +73,21 @@ export async function publishSnapshot(
       onProgress({ phase: 'publishing', bytes: file.sizeBytes });
       const checked = { grade: 'hashed', by: verifiedBy(origin, isCompared) } as const;
       const manifest = composeManifest(context, { ...written, file, verification: checked, facts });
-      await draft.publish(manifest);
-      return manifest;
+      return await publishJudged(context, draft, manifest);
     },
     isKept,
   );
+}
+
+/** Publishes a draft, with the contradiction of the other members if there is one. */
+export async function publishJudged(
+  { judge }: Pick<BackupContext, 'judge'>,
+  draft: SnapshotDraft,
+  manifest: SnapshotManifest,
+): Promise<SnapshotManifest> {
+  if (judge !== undefined) return await judge.publish(manifest, (judged) => draft.publish(judged));
+  await draft.publish(manifest);
+  return manifest;
 }
 
 /** Removes the draft if `work` fails, unless `isKept` returns true. */

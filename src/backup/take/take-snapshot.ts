@@ -86,6 +86,7 @@ export function createBackup(options: BackupOptions): Backup {
         onProgress({ phase: 'connecting', bytes: 0 });
         const status = await options.etcd.status(signal);
         if (skipUnchanged && (await isUnchanged(options, status))) {
+          options.judge?.compareSoon();
           return { skipped: 'unchanged', revision: status.revision };
         }
         const durable = onDurable === undefined ? {} : { onDurable };

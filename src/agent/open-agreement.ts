@@ -1,0 +1,31 @@
+import type { MemberAgreement } from '../backup/take/member-agreement.ts';
+import { AgentError } from '../base/agent-error.ts';
+import type { AgentOptions } from './agent-options.ts';
+import type { AgentParts } from './agent-parts.ts';
+import type { PeerMethods } from './peer-methods.ts';
+import type { ShutdownStack } from './shutdown-stack.ts';
+import { unlessRestoring } from './unless-restoring.ts';
+
+type Parts = Pick<AgentParts, 'operations'> & {
+  readonly agreement: MemberAgreement;
+  readonly methods: PeerMethods;
+};
+
+/** Lets this agent and its peers compare the keys of their members. */
+export function openAgreement(
+  { config }: Pick<AgentOptions, 'config'>,
+  { agreement, methods, operations }: Parts,
+  opened: ShutdownStack,
+): void {
+  const closing = new AbortController();
+  const running = agreement.run({
+    peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.callAgreement },
+    unlessRestoring: (work, signal) => unlessRestoring(operations, work, signal),
+    signal: closing.signal,
+  });
+  methods.serve(agreement.handlers);
+  opened.onClose('comparison of members', async () => {
+    closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
+    await running;
+  });
+}

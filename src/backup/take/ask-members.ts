@@ -1,0 +1,69 @@
+import type { CallAgreement, HashAnswer } from '../../formats/member-agreement.ts';
+import type { Comparison, ScopedHash } from './compare-hashes.ts';
+import { hashMember, type HashContext } from './hash-member.ts';
+
+/** The other agents. */
+export interface Peers {
+  readonly names: readonly string[];
+  readonly call: CallAgreement;
+}
+
+interface Question {
+  readonly own: ScopedHash;
+  readonly peers: Peers;
+  /** The size of the database, which a peer may have to read. */
+  readonly sizeBytes: number;
+  readonly signal: AbortSignal;
+}
+
+const MIN_TIMEOUT_MS = 20_000;
+/** 10 MB each second, for a slow disk. */
+const BYTES_PER_MS = 10_000;
+
+/**
+ * Compares a hash of this host with those of the other members. If nobody confirms it and members are
+ * behind, compares at their revision: a member that applied a write twice is always ahead.
+ *
+ * @returns `undefined` if no other member has a hash for the same scope.
+ */
+export async function askMembers(context: HashContext, question: Question): Promise<Comparison | undefined> {
+  const { own, signal } = question;
+  const { comparison, behindAt } = await askOnce(context, question);
+  const isConfirmed = (comparison?.hashes.filter(({ hash }) => hash === own.hash).length ?? 0) > 1;
+  if (isConfirmed || behindAt === undefined) return comparison;
+  const earlier = await context.etcd
+    .status(signal)
+    .then((status) => hashMember(context, status, { revision: behindAt }, signal))
+    .catch(() => undefined);
+  if (earlier?.memberId !== own.memberId || earlier.clusterId !== own.clusterId) return comparison;
+  const second = (await askOnce(context, { ...question, own: earlier })).comparison;
+  return second?.hashes.some(({ hash }) => hash !== earlier.hash) === true ? second : comparison;
+}
+
+async function askOnce(
+  { settings, clock }: HashContext,
+  { own: { memberId, hash, ...scope }, peers, sizeBytes, signal }: Question,
+): Promise<{ comparison?: Comparison; behindAt?: number }> {
+  const limits = { timeoutMs: MIN_TIMEOUT_MS + Math.ceil(sizeBytes / BYTES_PER_MS), signal };
+  const answers = await Promise.all(
+    peers.names.map(async (agent) => ({
+      agent,
+      ...(await peers.call(agent, 'member.hash', scope, limits).catch((): HashAnswer => ({}))),
+    })),
+  );
+  const all = [
+    { agent: settings.agent, memberId, hash },
+    ...answers.flatMap(({ agent, hashed }) => (hashed === undefined ? [] : [{ agent, ...hashed }])),
+  ];
+  // Two agents can be configured for the same member.
+  const hashes = all
+    .filter((each, index) => all.findIndex((other) => other.memberId === each.memberId) === index)
+    .sort((a, b) => (a.agent < b.agent ? -1 : 1));
+  const behind = answers.flatMap(({ behindAt }) => behindAt ?? []);
+  return {
+    ...(hashes.length > 1
+      ? { comparison: { ...scope, at: new Date(clock.now()).toISOString(), hashes } }
+      : {}),
+    ...(behind.length > 0 ? { behindAt: Math.min(...behind) } : {}),
+  };
+}

@@ -1,0 +1,248 @@
+import { asAgentError } from '../../base/agent-error.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { AgreementHandlers, Disagreement } from '../../formats/member-agreement.ts';
+import { contradictionOf, isDisputed, withContradiction } from '../../formats/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { isVerified } from '../catalog/grade.ts';
+import { isReceived } from '../catalog/ranking.ts';
+import { askMembers, type Peers } from './ask-members.ts';
+import type { BackupContext, SnapshotJudge } from './backup-context.ts';
+import {
+  describeHashes,
+  disagreementAfter,
+  hashOfSnapshot,
+  hasScope,
+  isDoubted,
+  prevailingHash,
+  type Comparison,
+  type ScopedHash,
+} from './compare-hashes.ts';
+import { answerHash, hashMember, type HashContext } from './hash-member.ts';
+
+/** What the agent knows about the agreement of the members. */
+export interface AgreementState {
+  /** Missing if the members agreed, or were not compared yet. */
+  disagreement?: Disagreement;
+}
+
+interface Connection {
+  readonly peers: Peers;
+  /** Runs `work` with a signal that aborts when a restore begins. Does not run it during one. */
+  readonly unlessRestoring: <T>(
+    work: (signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ) => Promise<T | undefined>;
+  /** Aborts when the agent stops. */
+  readonly signal: AbortSignal;
+}
+
+type Context = HashContext & Pick<BackupContext, 'catalog' | 'log'>;
+type Contradiction = Parameters<typeof withContradiction>[1];
+
+/** How long a new snapshot waits for the other members. A later answer changes its stored manifest. */
+const SNAPSHOT_WAIT_MS = 3000;
+/** Pauses after the start, until a comparison had all members. Peers and etcd can start later. */
+const FIRST_PAUSES_MS = [3000, 7000, 20_000, 60_000, 240_000];
+/** While members disagree. Each member reads its whole database, so a larger one waits longer. */
+const REPEAT_MS = 20_000;
+const REPEAT_BYTES_PER_MS = 2000;
+const TELL_TIMEOUT_MS = 5000;
+
+/**
+ * Compares the keys of the members: for each snapshot, after the start of the agent, and regularly while
+ * they disagree. Records in the manifests of this host which snapshots the other members contradict.
+ */
+export class MemberAgreement implements SnapshotJudge {
+  readonly state: AgreementState = {};
+  readonly #context: Context;
+  readonly #answers = new OneAtATime();
+  readonly #lateResults = new OneAtATime();
+  #connection: Connection | undefined;
+  #wake = new AbortController();
+  #sizeBytes = 0;
+  #hasComparedAll = false;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  readonly handlers: AgreementHandlers = {
+    'member.compare': () => {
+      this.compareSoon();
+      return Promise.resolve({});
+    },
+    'member.hash': async (_peer, scope, signal) => {
+      const answer = this.#connection?.unlessRestoring(
+        (allowed) => this.#answers.run(() => answerHash(this.#context, scope, allowed)),
+        signal,
+      );
+      return (await answer) ?? {};
+    },
+  };
+
+  /** Compares in the background, until the signal of the connection aborts. */
+  async run(connection: Connection): Promise<void> {
+    const { peers, signal } = connection;
+    if (peers.names.length === 0) return;
+    this.#connection = connection;
+    for (let look = 0; !signal.aborted; look += 1) {
+      const wake = this.#wake.signal;
+      const pauseMs = this.#pauseMs(look);
+      await this.#context.clock
+        .sleep(pauseMs ?? REPEAT_MS, AbortSignal.any([signal, wake]))
+        .catch(() => undefined);
+      if (wake.aborted) this.#wake = new AbortController();
+      if (wake.aborted || pauseMs !== undefined) await this.#compare((allowed) => this.#hashNow(allowed));
+    }
+    await this.#lateResults.idle();
+  }
+
+  compareSoon(): void {
+    this.#wake.abort();
+  }
+
+  async publish(
+    taken: SnapshotManifest,
+    store: (manifest: SnapshotManifest) => Promise<void>,
+  ): Promise<SnapshotManifest> {
+    // A copy without etcd's help is often from a host that is cut off, and somebody waits for it.
+    const own = taken.hasTrailer ? hashOfSnapshot(taken) : undefined;
+    this.#sizeBytes = taken.sizeBytes;
+    const comparing = this.#compare(() => Promise.resolve(own));
+    const comparison = await this.#unlessLate(comparing);
+    const stored = await this.#context.catalog.list();
+    const contradiction =
+      comparison === undefined || comparison === 'late'
+        ? this.#knownContradiction(taken, stored)
+        : this.#contradictionIn(comparison, taken);
+    const manifest = withContradiction(taken, contradiction);
+    await store(manifest);
+    if (comparison === 'late') this.#recordLate(comparing, manifest, stored);
+    return manifest;
+  }
+
+  #pauseMs(look: number): number | undefined {
+    if (this.state.disagreement !== undefined)
+      return Math.max(REPEAT_MS, this.#sizeBytes / REPEAT_BYTES_PER_MS);
+    return this.#hasComparedAll ? undefined : FIRST_PAUSES_MS[look];
+  }
+
+  async #unlessLate<T>(work: Promise<T>): Promise<T | 'late'> {
+    const ended = new AbortController();
+    const late = (): 'late' => 'late';
+    try {
+      return await Promise.race([
+        work,
+        this.#context.clock.sleep(SNAPSHOT_WAIT_MS, ended.signal).then(late, late),
+      ]);
+    } finally {
+      ended.abort();
+    }
+  }
+
+  /** Keeps the newest undisputed snapshot until the result is known, so that retention cannot remove it. */
+  #recordLate(
+    comparing: Promise<Comparison | undefined>,
+    taken: SnapshotManifest,
+    earlier: readonly SnapshotManifest[],
+  ): void {
+    const { catalog, log } = this.#context;
+    const sound = earlier.find((each) => isVerified(each) && !isDisputed(each) && !isReceived(each));
+    const record = async (): Promise<void> => {
+      using _lock = sound === undefined ? undefined : catalog.use(sound.id);
+      const comparison = await comparing;
+      if (comparison !== undefined) await this.#mark(taken, this.#contradictionIn(comparison, taken));
+    };
+    const recording = record().catch((error: unknown) => {
+      log.warn({ id: taken.id, err: error }, 'cannot record the comparison with the other members');
+    });
+    void this.#lateResults.run(() => recording);
+  }
+
+  async #hashNow(signal: AbortSignal): Promise<ScopedHash | undefined> {
+    const status = await this.#context.etcd.status(signal);
+    if (this.state.disagreement?.clusterId !== status.clusterId) delete this.state.disagreement;
+    this.#sizeBytes = status.dbSizeBytes;
+    return await hashMember(this.#context, status, { revision: status.revision }, signal);
+  }
+
+  /** Never rejects. Returns `undefined` if there was nothing to compare with. */
+  async #compare(
+    ownHash: (signal: AbortSignal) => Promise<ScopedHash | undefined>,
+  ): Promise<Comparison | undefined> {
+    if (this.#connection === undefined) return undefined;
+    const { peers, unlessRestoring, signal: closing } = this.#connection;
+    try {
+      return await unlessRestoring(async (signal) => {
+        const own = await ownHash(signal);
+        const sizeBytes = this.#sizeBytes;
+        const comparison = own && (await askMembers(this.#context, { own, peers, sizeBytes, signal }));
+        if (comparison === undefined) return undefined;
+        this.#note(comparison, peers, closing);
+        await this.#markStored(comparison);
+        return comparison;
+      }, closing);
+    } catch (error) {
+      const { code, message } = asAgentError(error);
+      this.#context.log.debug({ code, problem: message }, 'cannot compare the members');
+      return undefined;
+    }
+  }
+
+  /** Tells the peers about a change, so that they need not wait for their next snapshot. */
+  #note(comparison: Comparison, peers: Peers, signal: AbortSignal): void {
+    const { log } = this.#context;
+    const before = this.state.disagreement;
+    const after = disagreementAfter(comparison, before);
+    if (after === undefined) delete this.state.disagreement;
+    else this.state.disagreement = after;
+    this.#hasComparedAll ||= comparison.hashes.length > peers.names.length;
+    if ((before === undefined) === (after === undefined)) return;
+    if (after === undefined) log.info({ revision: comparison.revision }, 'the members agree again');
+    else log.error({ found: describeHashes(after), minority: after.minority }, 'the members disagree');
+    for (const name of peers.names)
+      peers.call(name, 'member.compare', {}, { timeoutMs: TELL_TIMEOUT_MS, signal }).catch(() => undefined);
+  }
+
+  /**
+   * Clears the stored snapshots with the hash of the majority, and marks those with a hash of the minority.
+   * Any other one can be from an earlier cluster with the same ID.
+   */
+  async #markStored(comparison: Comparison): Promise<void> {
+    if (prevailingHash(comparison, this.state.disagreement) === undefined) return;
+    for (const manifest of await this.#context.catalog.list()) {
+      const hashed = hashOfSnapshot(manifest);
+      if (hashed === undefined || !hasScope(hashed, comparison)) continue;
+      if (comparison.hashes.some(({ hash }) => hash === hashed.hash))
+        await this.#mark(manifest, this.#contradictionIn(comparison, manifest));
+    }
+  }
+
+  async #mark(manifest: SnapshotManifest, contradiction: Contradiction): Promise<void> {
+    if ((contradiction === undefined) === (contradictionOf(manifest) === undefined)) return;
+    await this.#context.catalog.recordContradiction(manifest.id, contradiction);
+  }
+
+  /** A comparison at an earlier revision says something about the member, and so about its snapshot. */
+  #contradictionIn(comparison: Comparison, manifest: SnapshotManifest): Contradiction {
+    const hashed = hashOfSnapshot(manifest);
+    const { hash } =
+      hashed !== undefined && hasScope(hashed, comparison)
+        ? hashed
+        : (comparison.hashes.find(({ memberId }) => memberId === manifest.memberId) ?? {});
+    if (hash === prevailingHash(comparison, this.state.disagreement)) return undefined;
+    return { found: describeHashes(comparison), at: comparison.at };
+  }
+
+  /** A member that was contradicted stays so while the other hosts are gone, also after a restart. */
+  #knownContradiction(taken: SnapshotManifest, stored: readonly SnapshotManifest[]): Contradiction {
+    const { clusterId, memberId, takenAt } = taken;
+    if (memberId === undefined) return undefined;
+    const known = this.state.disagreement;
+    if (known !== undefined && known.clusterId === clusterId && isDoubted(known, memberId))
+      return { found: describeHashes(known), at: known.at };
+    const previous = stored.find((each) => each.clusterId === clusterId && each.memberId === memberId);
+    const found = previous && contradictionOf(previous);
+    return found === undefined ? undefined : { found, at: takenAt };
+  }
+}
