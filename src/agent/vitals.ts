@@ -14,7 +14,7 @@ const AUDIT_TIMEOUT_MS = 1000;
  * @param reading - `undefined` if the member does not respond.
  */
 export async function readOwnVitals(
-  { config, etcd, monitor, audit, fence, joins, clock }: AgentParts,
+  { config, etcd, monitor, audit, agreement, fence, joins, clock }: AgentParts,
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
@@ -24,6 +24,7 @@ export async function readOwnVitals(
     config,
     etcd: { ...etcd, quotaBytes: () => monitor.quotaBytes() },
     audit: audit.state,
+    disagreement: agreement.state.disagreement,
     fence: fenceStatusOf(fence.view, joins.unfinished),
   };
   return await readVitals(sources, reading, signal);

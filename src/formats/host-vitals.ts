@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
+import { disagreement } from './member-agreement.ts';
 
 const path = z.string().max(4096);
 const text = z.string().max(8192);
@@ -45,6 +46,7 @@ export const hostVitals = z.object({
   access: etcdAccess,
   /** Missing if the member does not respond. */
   member: memberVitals.optional(),
+  disagreement: disagreement.optional(),
   audit: z.object({ path, problem: text.optional(), damage: text.optional() }).optional(),
   /** Set while the operator must choose between two clusters. `state` is that of the fence. */
   conflict: z

@@ -18,7 +18,7 @@ export function nextSection(status: ClusterStatus, copied: CopiedCommand | undef
   ];
 }
 
-/** A command with a button that copies it, and what it does. */
+/** A command, and what it does. */
 export function stepBlock(
   { what, loss, command, note }: NextStep,
   copied: CopiedCommand | undefined,
@@ -28,19 +28,26 @@ export function stepBlock(
     { class: 'step' },
     what === undefined ? undefined : element('p', {}, what),
     loss === undefined ? undefined : element('p', { class: 'loss' }, `Loses ${loss}`),
-    command === undefined
-      ? undefined
-      : element(
-          'div',
-          { class: 'command' },
-          note === undefined ? undefined : element('span', { class: 'note' }, note),
-          // A line breaks only between words, not at the hyphens of an option.
-          element('code', {}, ...command.split(' ').flatMap((word) => [element('span', {}, word), ' '])),
-          element(
-            'button',
-            { type: 'button', 'data-copies': command, 'aria-live': 'polite' },
-            copied?.command === command ? copied.result : 'Copy',
-          ),
-        ),
+    command === undefined ? undefined : commandBlock(command, note, copied),
+  );
+}
+
+/** A command with a button that copies it. */
+export function commandBlock(
+  command: string,
+  note: string | undefined,
+  copied: CopiedCommand | undefined,
+): Element {
+  return element(
+    'div',
+    { class: 'command' },
+    note === undefined ? undefined : element('span', { class: 'note' }, note),
+    // A line breaks only between words, not at the hyphens of an option.
+    element('code', {}, ...command.split(' ').flatMap((word) => [element('span', {}, word), ' '])),
+    element(
+      'button',
+      { type: 'button', 'data-copies': command, 'aria-live': 'polite' },
+      copied?.command === command ? copied.result : 'Copy',
+    ),
   );
 }

@@ -1,7 +1,7 @@
-import type { Problem } from '../../formats/problem.ts';
+import type { Problem, RepairStep } from '../../formats/problem.ts';
 import type { CopiedCommand } from './copy-command.ts';
 import { element, icon } from './element.ts';
-import { stepBlock } from './next-section.ts';
+import { commandBlock } from './next-section.ts';
 
 /** One card for each problem, with the steps of its repair. */
 export function problemsSection(problems: readonly Problem[], copied: CopiedCommand | undefined): Element[] {
@@ -12,16 +12,19 @@ export function problemsSection(problems: readonly Problem[], copied: CopiedComm
       { class: `problem ${level}` },
       element('h2', {}, icon(level), title),
       element('p', {}, `${found}.`),
-      ...steps.map(({ what, host, command }) =>
-        stepBlock(
-          {
-            // The page shows no Markdown.
-            what: `${host === undefined ? '' : `On ${host}: `}${what.replaceAll('`', '')}.`,
-            ...(command === undefined ? {} : { command }),
-          },
-          copied,
-        ),
-      ),
+      ...steps.map((step) => repairBlock(step, copied)),
     );
   });
+}
+
+function repairBlock({ what, host, command }: RepairStep, copied: CopiedCommand | undefined): Element {
+  const where = host === undefined ? undefined : element('strong', {}, `On ${host}: `);
+  // Messages mark names and commands as Markdown does.
+  const words = what.split('`').map((text, index) => (index % 2 === 0 ? text : element('code', {}, text)));
+  return element(
+    'div',
+    { class: 'step' },
+    element('p', {}, where, ...words, '.'),
+    command === undefined ? undefined : commandBlock(command, undefined, copied),
+  );
 }

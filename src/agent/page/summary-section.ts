@@ -4,12 +4,13 @@ import { LEVEL_WORDS, type Level } from './level.ts';
 
 /** What works, and what would be lost. */
 export function summarySection({ headline, doubt, offsite }: ClusterStatus, level: Level): Element[] {
+  const sentences = headline.split(/(?<=\. )/).map((text) => element('span', { class: 'sentence' }, text));
   return [
     icon(level, LEVEL_WORDS[level]),
     element(
       'div',
       {},
-      element('h1', {}, element('span', { role: 'status' }, headline)),
+      element('h1', {}, element('span', { role: 'status' }, ...sentences)),
       doubt === undefined ? undefined : element('p', {}, doubt),
       element('p', {}, offsite),
     ),

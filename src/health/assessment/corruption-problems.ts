@@ -1,3 +1,5 @@
+import { describeHashes } from '../../backup/take/compare-hashes.ts';
+import type { Disagreement } from '../../formats/member-agreement.ts';
 import type { RepairStep } from '../../formats/problem.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
 import {
@@ -28,18 +30,67 @@ export function corruptAlarm(facts: ProblemFacts): KnownProblem[] {
       ...{ id: 'alarm-corrupt', severity: 'critical', title: 'etcd refuses writes: alarm CORRUPT' },
       found: `etcd has raised the alarm CORRUPT for ${names}: the data of the members differ`,
       hosts: agentsOf(hosts.filter((host) => namedBy(host).length > 0)),
-      steps: endAlarm(named, hosts),
+      // The agents have compared all members, and etcd compares only with the leader.
+      steps: endAlarm(outvotedIn(newestDisagreement(facts)) ?? named, hosts),
     },
   ];
 }
 
+/** The agents have found that the data of the members differ. */
+export function disagreeingMembers(facts: ProblemFacts): KnownProblem[] {
+  const disagreement = newestDisagreement(facts);
+  if (disagreement === undefined) return [];
+  const { minority, hashes } = disagreement;
+  return [
+    {
+      ...{ id: 'members-disagree', severity: 'critical', title: 'The members have different data' },
+      found: `${describeHashes(disagreement)}. What a client reads depends on the member that it asks`,
+      hosts: minority ?? agentsOf(hashes),
+      steps: endDisagreement(outvotedIn(disagreement) ?? [], withMembers(facts.hosts)),
+    },
+  ];
+}
+
+function newestDisagreement({ hosts }: ProblemFacts): Disagreement | undefined {
+  return hosts.flatMap(({ disagreement }) => disagreement ?? []).sort((a, b) => b.revision - a.revision)[0];
+}
+
+/** Returns the IDs of the members that differ from the majority. `undefined` if there is no majority. */
+function outvotedIn(disagreement: Disagreement | undefined): string[] | undefined {
+  const minority = disagreement?.minority;
+  if (disagreement === undefined || minority === undefined) return undefined;
+  return disagreement.hashes.filter(({ agent }) => minority.includes(agent)).map(({ memberId }) => memberId);
+}
+
+function endDisagreement(outvoted: readonly string[], hosts: readonly HostWithMember[]): RepairStep[] {
+  const serving = findServingOther(outvoted, hosts);
+  if (serving === undefined) return [NEEDS_QUORUM];
+  const suspects = stillListed(outvoted, serving);
+  if (outvoted.length > 0 && suspects.length === 0) {
+    const what =
+      'The member was removed. If its host has not joined again yet, run this there. The agents then compare again';
+    return [{ what, command: REJOIN_COMMAND }];
+  }
+  return replaceMember(suspects, serving, hosts) ?? [restoreStep()];
+}
+
+/** Prefers a member that is not suspected. */
+function findServingOther(
+  ids: readonly string[],
+  hosts: readonly HostWithMember[],
+): HostWithMember | undefined {
+  return findServing(hosts.filter(({ member }) => !ids.includes(member.memberId))) ?? findServing(hosts);
+}
+
+function stillListed(ids: readonly string[], { member: { members } }: HostWithMember): string[] {
+  return ids.filter((id) => members?.some((member) => member.id === id) ?? true);
+}
+
 function endAlarm(named: readonly string[], hosts: readonly HostWithMember[]): RepairStep[] {
-  const serving =
-    findServing(hosts.filter(({ member }) => !named.includes(member.memberId))) ?? findServing(hosts);
+  const serving = findServingOther(named, hosts);
   if (serving === undefined) return [NEEDS_QUORUM];
   const disarm = etcdctlStep(serving, 'Allow writes again', 'alarm', 'disarm');
-  const { members } = serving.member;
-  const suspects = named.filter((id) => members?.some((member) => member.id === id) ?? true);
+  const suspects = stillListed(named, serving);
   // The alarm outlives its member.
   if (suspects.length === 0 && !named.some(isNobody))
     return [compareHashes(serving, 'Continue only if all are equal'), disarm];

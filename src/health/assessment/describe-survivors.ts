@@ -1,5 +1,5 @@
 import { formatCount } from '../../base/units.ts';
-import type { HostSummary } from '../../formats/cluster-status.ts';
+import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
 import { hasDataOf, type ClusterEvidence, type HostEvidence } from './evidence.ts';
@@ -7,10 +7,25 @@ import { quorumOfMember } from './member-quorum.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
 
-/** Returns what is known while hosts do not answer, and no member is seen to serve. Pure. */
-export function survivorsText({ hosts, silent }: Evidence): string {
+/**
+ * Returns what is known and what is not, while hosts do not answer and no member is seen to serve. Pure.
+ *
+ * @param why - Why the quorum is unknown.
+ */
+export function describeSurvivors(
+  { hosts, silent, openUrls }: ClusterEvidence,
+  why: string,
+): Pick<ClusterStatus, 'headline' | 'doubt'> {
   const names = listText(silent.map(({ agent }) => agent));
-  return [...hosts.map(stateText), `${names} ${silent.length === 1 ? 'does' : 'do'} not answer.`].join(' ');
+  const saysNoMore = openUrls.length === 0 && hosts.every(({ etcd }) => quorumOfMember(etcd) === 'no');
+  return {
+    headline: [...hosts.map(stateText), `${names} ${silent.length === 1 ? 'does' : 'do'} not answer.`].join(
+      ' ',
+    ),
+    doubt: saysNoMore
+      ? `It is unknown whether the cluster works: etcd can still run on ${names}.`
+      : `It is unknown whether the cluster works: ${why}.`,
+  };
 }
 
 function stateText(host: HostEvidence): string {
@@ -61,7 +76,7 @@ export function saveSurvivor(
   return [
     {
       ...{ action: 'start', hosts: [agent], loss: 'nothing' },
-      what: `save the data of ${agent} first, because it can be the last copy. Run this on ${agent}`,
+      what: `first, on ${agent}: save its data, because it can be the last copy`,
       command: canStream ? 'lifeboat snapshot save' : 'lifeboat snapshot copy',
     },
   ];

@@ -2,7 +2,7 @@ import { shellWord } from '../../base/shell-word.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import { PROBLEM_IDS, type RepairStep } from '../../formats/problem.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
-import { corruptAlarm } from './corruption-problems.ts';
+import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
 import { spaceProblems, unknownQuotas } from './space-problems.ts';
 
@@ -13,6 +13,7 @@ import { spaceProblems, unknownQuotas } from './space-problems.ts';
 export function findProblems(facts: ProblemFacts): KnownProblem[] {
   return mostUrgentFirst([
     ...corruptAlarm(facts),
+    ...disagreeingMembers(facts),
     ...spaceProblems(facts),
     ...unknownQuotas(facts),
     ...fork(facts),

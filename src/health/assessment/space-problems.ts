@@ -21,7 +21,7 @@ const NEARLY_FULL = 0.8;
 const ORDINARY_WRITE_BYTES = 4096;
 
 const MORE_ROOM: RepairStep = {
-  what: 'If the database is still nearly full, delete keys and repeat these steps, or start each member with a larger --quota-backend-bytes',
+  what: 'If the database is still nearly full, delete keys and repeat these steps, or start each member with a larger `--quota-backend-bytes`',
 };
 
 /** Returns the worst of: the alarm NOSPACE, a full database and a nearly full one. They have the same repair. */
@@ -56,7 +56,7 @@ export function unknownQuotas({ hosts }: ProblemFacts): KnownProblem[] {
     quotaProblem === undefined
       ? []
       : unknownQuota(agent, quotaProblem, {
-          what: `Let etcd on ${agent} serve /metrics at \`etcd.endpoint\`. It does not with --listen-client-http-urls`,
+          what: `Let etcd on ${agent} serve /metrics at \`etcd.endpoint\`. It does not with \`--listen-client-http-urls\``,
         }),
   );
 }
@@ -95,12 +95,27 @@ function repair(facts: ProblemFacts, isAlarmed: boolean): RepairStep[] {
   if (isEachKnown && crowded.length === 0) return disarm;
   const compact = etcdctlStep(
     serving,
-    'Discard the old versions of all keys. If etcd has already done so, continue',
+    'Discard the old versions of all keys. If etcd says that they are already compacted, continue',
     ...[PATIENTLY, 'compact', '--physical', String(serving.member.revision)],
   );
   // `--cluster` needs the advertised URLs, which another host cannot always reach.
   const defragment = isEachKnown
-    ? crowded.map((host) => etcdctlStep(host, 'Shrink the file. The member pauses', PATIENTLY, 'defrag'))
-    : [etcdctlStep(serving, 'Shrink the files. Each member pauses', PATIENTLY, 'defrag', '--cluster')];
+    ? crowded.map((host) =>
+        etcdctlStep(
+          host,
+          'Shrink the database file. The member does not answer meanwhile',
+          PATIENTLY,
+          'defrag',
+        ),
+      )
+    : [
+        etcdctlStep(
+          serving,
+          'Shrink the database file of each member, one after the other',
+          PATIENTLY,
+          'defrag',
+          '--cluster',
+        ),
+      ];
   return [compact, ...defragment, ...disarm, MORE_ROOM];
 }

@@ -7,7 +7,7 @@ import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
 import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
 import { PLAN_COMMAND } from './commands.ts';
 import { isOver } from './current-operation.ts';
-import { saveSurvivor, survivorsText } from './describe-survivors.ts';
+import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
 import { clusterOfHost, servingHosts, type ClusterEvidence } from './evidence.ts';
 import { recommendActions } from './recommend-actions.ts';
 import { mergeTimeline } from './timeline.ts';
@@ -95,10 +95,9 @@ function headlineOf(
 ): Pick<ClusterStatus, 'headline' | 'doubt'> {
   const { quorum } = assessment;
   if ('unknown' in quorum) {
-    const doubt = `It is unknown whether the cluster works: ${quorum.unknown}.`;
     return hasOnlySurvivors(evidence, assessment)
-      ? { headline: survivorsText(evidence), doubt }
-      : { headline: doubt };
+      ? describeSurvivors(evidence, quorum.unknown)
+      : { headline: `It is unknown whether the cluster works: ${quorum.unknown}.` };
   }
   const count = servingText(evidence, assessment);
   if (!quorum.value) return { headline: `The cluster has no quorum: ${count}.` };

@@ -12,6 +12,7 @@ export interface VitalsSources {
   readonly config: Pick<Config, 'etcd' | 'snapshots'>;
   readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'quotaBytes'>;
   readonly audit?: HostVitals['audit'];
+  readonly disagreement?: HostVitals['disagreement'];
   readonly fence?: FenceStatus | undefined;
 }
 
@@ -21,15 +22,19 @@ export interface VitalsSources {
  * @param reading - `undefined` if the member does not respond.
  */
 export async function readVitals(
-  { config, etcd, audit, fence }: VitalsSources,
+  { config, etcd, audit, disagreement: compared, fence }: VitalsSources,
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
   const { endpoint, tls, auth } = config.etcd;
   const isConflict = fence?.state === 'fork' || fence?.state === 'rival';
+  // A restore since the comparison has ended it.
+  const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
+  const disagreement = isOutdated ? undefined : compared;
   return {
     access: { endpoint, tls, auth },
-    member: reading && (await readMemberVitals(etcd, reading, signal)),
+    member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
+    disagreement,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
     conflict: isConflict
       ? { state: fence.state, operations: fence.operations, clusterId: fence.clusterId }
@@ -41,10 +46,11 @@ export async function readVitals(
 async function readMemberVitals(
   etcd: VitalsSources['etcd'],
   { status, member }: MemberReading,
+  isDisputed: boolean,
   signal: AbortSignal,
 ): Promise<MemberVitals> {
   const alarms = alarmsIn(status.errors);
-  const needsMembers = alarms.some(({ alarm }) => alarm !== 'NOSPACE');
+  const needsMembers = isDisputed || alarms.some(({ alarm }) => alarm !== 'NOSPACE');
   const [quota, listed] = await Promise.all([
     etcd.quotaBytes(signal).then(
       (quotaBytes) => ({ quotaBytes }),

@@ -1,7 +1,9 @@
 import { mkdir, readFile, rename, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import { makeCertificates } from '../../support/certificates.ts';
+import { damageValue } from '../../support/etcd/damage.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   contentsOf,
@@ -100,6 +102,25 @@ test('the printed commands replace the member that the alarm CORRUPT names', asy
   expect(found).toContain('member h2');
   await follow(scene, steps);
 
+  await untilRepaired(scene);
+});
+
+test('the printed commands give a member that disagrees the data of the others', async () => {
+  await using scene = await openHealthyScene({ hosts: 3 });
+  const { lab } = scene;
+  const [h1, , h3] = threeOf(scene);
+  await putKeys(h3, 100);
+  const contents = await contentsOf(scene, h3);
+  await lab.stopAgent(h3, 'SIGTERM');
+  await damageValue(databaseOf(h3.dataDir));
+  await lab.startAgent(h3);
+
+  const { hosts, steps } = await expectProblem(scene, h1, 'members-disagree', 'etcd.agreement');
+  expect(hosts).toEqual(['h3']);
+  await follow(scene, steps);
+
+  await expectContentsEverywhere(scene, contents);
+  await save(scene, h1);
   await untilRepaired(scene);
 });
 

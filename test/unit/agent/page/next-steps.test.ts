@@ -40,6 +40,13 @@ test('a healthy cluster needs nothing', () => {
   expect(nextSteps(HEALTHY)).toEqual([]);
 });
 
+test('nothing is green with a problem, or with a member that its agent could not ask', () => {
+  const problem = { id: 'a-later-one', title: '', found: '', hosts: [], steps: [] };
+  expect(levelOf({ ...HEALTHY, problems: [{ ...problem, severity: 'warning' }] })).toBe('warning');
+  expect(levelOf({ ...HEALTHY, problems: [{ ...problem, severity: 'critical' }] })).toBe('down');
+  expect(levelOf({ ...HEALTHY, hosts: [{ agent: 'h1', member: 'no answer' }] })).toBe('warning');
+});
+
 test('a command is separate from the host on which to run it', () => {
   const status = { ...HEALTHY, proposals: [REJOIN] };
   expect(levelOf(status)).toBe('warning');
