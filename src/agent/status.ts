@@ -9,8 +9,8 @@ import type { HostVitals } from '../formats/host-vitals.ts';
 import { fenceStatusOf } from '../health/assessment/describe-fence.ts';
 import { findOwnProblems } from '../health/assessment/find-problems.ts';
 import type { KnownProblem } from '../health/assessment/problem-facts.ts';
-import { checkOfProblem } from '../health/doctor/checks/problems.ts';
 import { stopCauseText } from '../health/doctor/find-stop-cause.ts';
+import { quotaWarnings } from '../health/doctor/problem-checks.ts';
 import { readSnapshotAhead } from '../health/doctor/read-snapshot-ahead.ts';
 import { readMember, type MemberReading } from '../health/survey/read-member.ts';
 import type { EtcdState } from '../host/supervisor/supervisor.ts';
@@ -64,9 +64,7 @@ function findingsOf(
   problems: KnownProblem[],
   early: readonly DoctorCheck[],
 ): Pick<AgentStatus, 'problems' | 'warnings'> {
-  // Programs that were written before `problems` existed look for the quota in `warnings`.
-  const quota = problems.map(checkOfProblem).filter(({ id }) => id === 'etcd.quota' || id === 'etcd.alarms');
-  const warnings = [...quota, ...early];
+  const warnings = [...quotaWarnings(problems), ...early];
   return { ...(problems.length === 0 ? {} : { problems }), ...(warnings.length === 0 ? {} : { warnings }) };
 }
 

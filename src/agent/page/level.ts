@@ -17,18 +17,26 @@ const WORKING: readonly string[] = ['leader', 'follower', 'learner'];
 
 /** The level of the page and of `lifeboat status`. `ok` needs proof that clients can write, and that the data is protected. */
 export function levelOf(status: ClusterStatus): Level {
-  const { operation, proposals, quorum, silent, hosts, problems = [] } = status;
-  const isStuck = operation?.phase === 'stuck';
-  if (operation !== undefined && !isStuck && !isOver(operation)) return 'busy';
-  if (isStuck || quorum === 'no' || problems.some(({ severity }) => severity === 'critical')) return 'down';
-  if (quorum === 'unknown')
-    return silent.length > 0 && hosts.some(({ member }) => member === 'no quorum') ? 'down' : 'unknown';
-  const isComplete =
+  const { operation, quorum } = status;
+  if (operation?.phase === 'stuck') return 'down';
+  if (operation !== undefined && !isOver(operation)) return 'busy';
+  if (isCritical(status)) return 'down';
+  if (quorum === 'unknown') return 'unknown';
+  return isComplete(status) ? 'ok' : 'warning';
+}
+
+function isCritical({ quorum, silent, hosts, problems = [] }: ClusterStatus): boolean {
+  if (quorum === 'no' || problems.some(({ severity }) => severity === 'critical')) return true;
+  return quorum === 'unknown' && silent.length > 0 && hosts.some(({ member }) => member === 'no quorum');
+}
+
+function isComplete({ proposals, silent, hosts, problems = [] }: ClusterStatus): boolean {
+  return (
     silent.length === 0 &&
     problems.length === 0 &&
     hosts.every(({ member }) => WORKING.includes(member)) &&
-    proposals.every(({ action }) => action === 'nothing');
-  return isComplete ? 'ok' : 'warning';
+    proposals.every(({ action }) => action === 'nothing')
+  );
 }
 
 /** Splits the problems into those before the next command and those after it. Without quorum, the data comes first. */

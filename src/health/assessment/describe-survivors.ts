@@ -1,5 +1,6 @@
 import { formatCount } from '../../base/units.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
+import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
 import { hasDataOf, type ClusterEvidence, type HostEvidence } from './evidence.ts';
@@ -57,7 +58,7 @@ export function saveSurvivor(
   const holders = hosts.filter((host) => clusterId !== undefined && hasDataOf(host, clusterId));
   const survivor = holders.find(({ agent }) => agent === newest?.agent) ?? holders[0];
   if (survivor === undefined) return [];
-  const { agent, etcd, data, snapshots } = survivor;
+  const { agent, snapshots } = survivor;
   const isSaved = snapshots.some(
     (snapshot) =>
       snapshot.agent === agent &&
@@ -67,17 +68,17 @@ export function saveSurvivor(
   );
   if (isSaved) return [];
   const access = summaries.find((summary) => summary.agent === agent)?.vitals?.access;
-  // Without quorum, etcd cannot check a password. A stream also lacks the writes that are only in the log.
-  const canStream =
-    etcd !== undefined &&
-    access !== undefined &&
-    access.auth === undefined &&
-    (data?.revisionAtMost ?? 0) <= etcd.revision;
   return [
     {
       ...{ action: 'start', hosts: [agent], loss: 'nothing' },
       what: `first, on ${agent}: save its data, because it can be the last copy`,
-      command: canStream ? 'lifeboat snapshot save' : 'lifeboat snapshot copy',
+      command: canStream(survivor, access) ? 'lifeboat snapshot save' : 'lifeboat snapshot copy',
     },
   ];
+}
+
+/** Without quorum, etcd cannot check a password. A stream also lacks the writes that are only in the log. */
+function canStream({ etcd, data }: HostEvidence, access: EtcdAccess | undefined): boolean {
+  if (etcd === undefined || access === undefined || access.auth !== undefined) return false;
+  return (data?.revisionAtMost ?? 0) <= etcd.revision;
 }

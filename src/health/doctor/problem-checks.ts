@@ -1,6 +1,8 @@
 import { findOwnProblems } from '../assessment/find-problems.ts';
+import type { KnownProblem } from '../assessment/problem-facts.ts';
 import { readVitals } from '../survey/read-vitals.ts';
-import { checkProblems, PROBLEM_CHECKS } from './checks/problems.ts';
+import type { Check } from './checks/check.ts';
+import { checkOfProblem, checkProblems, PROBLEM_CHECKS } from './checks/problems.ts';
 import type { EtcdFacts } from './collect-etcd-facts.ts';
 import type { CheckGroup, DoctorContext } from './context.ts';
 
@@ -16,4 +18,11 @@ export function problemSteps(context: DoctorContext, { reading }: EtcdFacts): Ch
       },
     },
   ];
+}
+
+/** Programs that are older than the `problems` of the status look for a full database in its `warnings`. */
+export function quotaWarnings(problems: readonly KnownProblem[]): Check[] {
+  return problems
+    .filter(({ id }) => id === 'alarm-nospace' || id.startsWith('quota-'))
+    .map((problem) => ({ ...checkOfProblem(problem), id: 'etcd.quota' }));
 }
