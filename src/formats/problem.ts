@@ -42,4 +42,4 @@ export const problem = z.object({
   /** The repair, in order. */
   steps: z.array(repairStep),
 });
-export type Problem = z.infer<typeof problem>;
+export type StatusProblem = z.infer<typeof problem>;

@@ -1,5 +1,5 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import type { Problem } from '../../formats/problem.ts';
+import type { StatusProblem } from '../../formats/problem.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
 
 /** What an operator must see first. Each level has a colour, an icon and a word. */
@@ -41,8 +41,8 @@ function isComplete({ proposals, silent, hosts, problems = [] }: ClusterStatus):
 
 /** Splits the problems into those before the next command and those after it. Without quorum, the data comes first. */
 export function rankProblems({ problems = [], quorum, operation }: ClusterStatus): {
-  readonly first: Problem[];
-  readonly later: Problem[];
+  readonly first: StatusProblem[];
+  readonly later: StatusProblem[];
 } {
   // During a restore, the problems are those of the cluster that it replaces.
   if (operation !== undefined && !isOver(operation)) return { first: [], later: [] };

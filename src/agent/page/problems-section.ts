@@ -1,10 +1,13 @@
-import type { Problem, RepairStep } from '../../formats/problem.ts';
+import type { StatusProblem, RepairStep } from '../../formats/problem.ts';
 import type { CopiedCommand } from './copy-command.ts';
 import { element, icon } from './element.ts';
 import { commandBlock } from './next-section.ts';
 
 /** One card for each problem, with the steps of its repair. */
-export function problemsSection(problems: readonly Problem[], copied: CopiedCommand | undefined): Element[] {
+export function problemsSection(
+  problems: readonly StatusProblem[],
+  copied: CopiedCommand | undefined,
+): Element[] {
   return problems.map(({ severity, title, found, steps }) => {
     const level = severity === 'critical' ? 'down' : 'warning';
     return element(

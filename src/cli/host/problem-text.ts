@@ -1,9 +1,9 @@
-import type { Problem, RepairStep } from '../../formats/problem.ts';
+import type { StatusProblem, RepairStep } from '../../formats/problem.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { indent } from '../terminal/table.ts';
 
 /** Formats each problem with its repair, after an empty line. */
-export function problemLines(problems: readonly Problem[], paint: Paint): string[] {
+export function problemLines(problems: readonly StatusProblem[], paint: Paint): string[] {
   return problems.flatMap((problem) => [
     '',
     problemTitle(problem, paint),
@@ -11,7 +11,7 @@ export function problemLines(problems: readonly Problem[], paint: Paint): string
   ]);
 }
 
-export function problemTitle({ severity, title }: Problem, paint: Paint): string {
+export function problemTitle({ severity, title }: StatusProblem, paint: Paint): string {
   return paint(severity === 'critical' ? 'red' : 'yellow', `! ${title}`);
 }
 

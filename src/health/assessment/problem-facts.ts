@@ -1,11 +1,11 @@
 import type { HostVitals, MemberVitals } from '../../formats/host-vitals.ts';
-import type { Problem, ProblemId, RepairStep } from '../../formats/problem.ts';
+import type { StatusProblem, ProblemId, RepairStep } from '../../formats/problem.ts';
 import { etcdctlCommand } from './etcdctl-command.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 export type ReportingHost = HostVitals & { readonly agent: string };
 export type HostWithMember = ReportingHost & { readonly member: MemberVitals };
-export type KnownProblem = Problem & { readonly id: ProblemId };
+export type KnownProblem = StatusProblem & { readonly id: ProblemId };
 
 /** What `findProblems` knows: the facts of one host, or of all. */
 export interface ProblemFacts {

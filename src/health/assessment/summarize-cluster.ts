@@ -1,7 +1,7 @@
 import { formatRoughAge } from '../../base/age.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
-import type { Problem } from '../../formats/problem.ts';
+import type { StatusProblem } from '../../formats/problem.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
 import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
@@ -91,7 +91,7 @@ function hasOnlySurvivors({ hosts, silent }: ClusterEvidence, { quorum }: Cluste
 function headlineOf(
   evidence: ClusterEvidence,
   assessment: ClusterAssessment,
-  problems: readonly Problem[],
+  problems: readonly StatusProblem[],
 ): Pick<ClusterStatus, 'headline' | 'doubt'> {
   const { quorum } = assessment;
   if ('unknown' in quorum) {
@@ -134,7 +134,7 @@ export function offsiteText(
 function nextActions(
   evidence: ClusterEvidence,
   assessment: ClusterAssessment,
-  problems: readonly Problem[],
+  problems: readonly StatusProblem[],
 ): Proposal[] {
   // The usual advice is to rejoin, which is refused during a fork.
   const fork = problems.find(({ id }) => id === 'fork');

@@ -2,6 +2,7 @@ import { mkdir, readFile, rename, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
+import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -146,8 +147,8 @@ test('the printed command ends a fork with the chosen data', async () => {
 
   const { steps } = await expectProblem(scene, h1, 'fork', 'restore.history');
   expect((await lab.cli(h1, 'status', '--all')).stdout).not.toContain('member rejoin');
-  const planned = await type(h1, steps[1]?.command ?? '');
-  await type(h1, /lifeboat restore run --confirm \w+/.exec(planned)?.[0] ?? 'false');
+  const planned = await type(h1, `${steps[1]?.command ?? ''} -o json | tail -n 1`);
+  expect((await run(scene, h1, JSON.parse(planned) as RestorePlan)).view.phase).toBe('finished');
 
   await expectContentsEverywhere(scene, chosen);
   await untilRepaired(scene);

@@ -2,7 +2,7 @@ import { execa } from 'execa';
 import { dirname } from 'node:path';
 import { expect } from 'vitest';
 import { levelOf } from '../../../src/agent/page/level.ts';
-import type { Problem, ProblemId, RepairStep } from '../../../src/formats/problem.ts';
+import type { StatusProblem, ProblemId, RepairStep } from '../../../src/formats/problem.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { scrape } from '../../support/scrape.ts';
@@ -20,7 +20,7 @@ export async function expectProblem(
   host: LabHost,
   id: ProblemId,
   checkId: string,
-): Promise<Problem> {
+): Promise<StatusProblem> {
   const { lab } = scene;
   const metric = async () =>
     (await scrape(host.monitoringUrl)).value('etcd_lifeboat_problem', { problem: id });
