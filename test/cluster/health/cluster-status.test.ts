@@ -35,9 +35,10 @@ async function expectStatus(scene: Scene, host: LabHost, headline: string): Prom
   return await readPageEvent(host);
 }
 
-/** Ages and revisions change between two readings. */
+/** Ages and revisions change between two readings, and a new hour can begin. */
 function withoutNumbers(text: string): string {
   return text
+    .replace(/^last 24 h.*/m, (line) => line.replaceAll(/[ |]/g, ''))
     .replaceAll(/just now|[\d.,]+ (ms|s|min)( ago)?/g, 'N')
     .replaceAll(/ +/g, ' ')
     .trim();

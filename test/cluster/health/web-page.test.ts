@@ -86,6 +86,8 @@ test.skipIf(whyNoBrowser !== undefined)(
       expect(await page.evaluate('navigator.clipboard.readText()')).toBe('lifeboat doctor');
     }
     await lab.stopAgent(h2, 'SIGTERM');
+    for (const { page } of windows)
+      await expect.poll(() => page.getByRole('button', { name: 'Copied' }).count(), PATIENT).toBe(0);
     await expectShown(windows, 'two-hosts-off', 'down', {
       '#summary': 'h1 runs without quorum at revision',
       '#next .step:first-of-type': 'lifeboat snapshot save',
