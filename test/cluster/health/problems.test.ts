@@ -5,6 +5,7 @@ import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
+import type { LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   contentsOf,
@@ -130,16 +131,15 @@ test('the printed command ends a fork with the chosen data', async () => {
   const { lab } = scene;
   const [h1, h2] = [lab.host(0), lab.host(1)];
   for (const host of [h1, h2]) await save(scene, host);
-  for (const host of [h1, h2]) await lab.stopAgent(host, 'SIGTERM');
-  for (const [host, other] of [
-    [h1, h2],
-    [h2, h1],
-  ] as const) {
-    await lab.startAgent(host);
+  const restoreAlone = async (host: LabHost, other: LabHost): Promise<void> => {
     await run(scene, host, await plan(scene, host, '--discard-current', '--without', other.name));
     await putKeys(host, 1, `only-on-${host.name}-`);
-    if (host === h1) await lab.stopAgent(host, 'SIGTERM');
-  }
+  };
+  await lab.stopAgent(h2, 'SIGTERM');
+  await restoreAlone(h1, h2);
+  await lab.stopAgent(h1, 'SIGTERM');
+  await lab.startAgent(h2);
+  await restoreAlone(h2, h1);
   const chosen = await contentsOf(scene, h2);
   await lab.startAgent(h1);
   const choices = async () => (await lab.ask(h1, 'cluster.status', {})).problems?.[0]?.steps.length;

@@ -13,7 +13,16 @@ import { RUNS_ALL } from '../../support/all-cases.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
-import { openHealthyScene, PATIENT, plan, putKeys, runUnwatched, save, threeOf } from '../restore-scene.ts';
+import {
+  openHealthyScene,
+  PATIENT,
+  plan,
+  putKeys,
+  runUnwatched,
+  save,
+  threeOf,
+  type Scene,
+} from '../restore-scene.ts';
 import { fillQuota, follow, SMALL_QUOTA } from './shown-problems.ts';
 
 const WINDOWS = [
@@ -46,6 +55,11 @@ async function expectShown(
   }
 }
 
+async function repairFirstProblem(scene: Scene): Promise<void> {
+  const { problems } = await scene.lab.ask(scene.lab.host(0), 'cluster.status', {});
+  await follow(scene, problems?.[0]?.steps ?? []);
+}
+
 test.skipIf(whyNoBrowser !== undefined)(
   `the web page shows the cluster, a restore and the next command in a browser${whyNoBrowser === undefined ? '' : ` (${whyNoBrowser})`}`,
   async () => {
@@ -67,12 +81,12 @@ test.skipIf(whyNoBrowser !== undefined)(
       '#summary': 'all data would be lost',
       '#problems': 'lifeboat snapshot push',
     });
-    await follow(scene, (await lab.ask(h1, 'cluster.status', {})).problems?.[0]?.steps ?? []);
+    await repairFirstProblem(scene);
     await expectShown(windows, 'healthy', 'ok', { '#summary': '3 of 3', '#hosts': 'h3' });
 
     await fillQuota(scene, h1);
     await expectShown(windows, 'nospace', 'down', { '#summary': 'NOSPACE', '#urgent': 'alarm disarm' });
-    await follow(scene, (await lab.ask(h1, 'cluster.status', {})).problems?.[0]?.steps ?? []);
+    await repairFirstProblem(scene);
 
     await lab.stopAgent(h3, 'SIGTERM');
     await expectShown(windows, 'one-host-down', 'warning', {
