@@ -1,4 +1,5 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { StatusProblem } from '../../formats/problem.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
 
 /** What an operator must see first. Each level has a colour, an icon and a word. */
@@ -12,11 +13,39 @@ export const LEVEL_WORDS = {
   busy: 'Restore is running',
 } as const satisfies Record<Level, string>;
 
-export function levelOf({ operation, proposals, quorum, silent }: ClusterStatus): Level {
-  const isStuck = operation?.phase === 'stuck';
-  if (operation !== undefined && !isStuck && !isOver(operation)) return 'busy';
-  if (isStuck || quorum === 'no') return 'down';
+const WORKING: readonly string[] = ['leader', 'follower', 'learner'];
+
+/** The level of the page and of `lifeboat status`. `ok` needs proof that clients can write, and that the data is protected. */
+export function levelOf(status: ClusterStatus): Level {
+  const { operation, quorum } = status;
+  if (operation?.phase === 'stuck') return 'down';
+  if (operation !== undefined && !isOver(operation)) return 'busy';
+  if (isCritical(status)) return 'down';
   if (quorum === 'unknown') return 'unknown';
-  const isComplete = silent.length === 0 && proposals.every(({ action }) => action === 'nothing');
-  return isComplete ? 'ok' : 'warning';
+  return isComplete(status) ? 'ok' : 'warning';
+}
+
+function isCritical({ quorum, silent, hosts, problems = [] }: ClusterStatus): boolean {
+  if (quorum === 'no' || problems.some(({ severity }) => severity === 'critical')) return true;
+  return quorum === 'unknown' && silent.length > 0 && hosts.some(({ member }) => member === 'no quorum');
+}
+
+function isComplete({ proposals, silent, hosts, problems = [] }: ClusterStatus): boolean {
+  return (
+    silent.length === 0 &&
+    problems.length === 0 &&
+    hosts.every(({ member }) => WORKING.includes(member)) &&
+    proposals.every(({ action }) => action === 'nothing')
+  );
+}
+
+/** Splits the problems into those before the next command and those after it. Without quorum, the data comes first. */
+export function rankProblems({ problems = [], quorum, operation }: ClusterStatus): {
+  readonly first: StatusProblem[];
+  readonly later: StatusProblem[];
+} {
+  // During a restore, the problems are those of the cluster that it replaces.
+  if (operation !== undefined && !isOver(operation)) return { first: [], later: [] };
+  const first = problems.filter(({ severity }) => severity === 'critical' && quorum === 'yes');
+  return { first, later: problems.filter((problem) => !first.includes(problem)) };
 }

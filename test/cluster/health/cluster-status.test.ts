@@ -35,9 +35,10 @@ async function expectStatus(scene: Scene, host: LabHost, headline: string): Prom
   return await readPageEvent(host);
 }
 
-/** Ages and revisions change between two readings. */
+/** Ages and revisions change between two readings, and a new hour can begin. */
 function withoutNumbers(text: string): string {
   return text
+    .replace(/^last 24 h.*/m, (line) => line.replaceAll(/[ |]/g, ''))
     .replaceAll(/just now|[\d.,]+ (ms|s|min)( ago)?/g, 'N')
     .replaceAll(/ +/g, ' ')
     .trim();
@@ -115,8 +116,9 @@ test('the page and `status --all` show the same in each situation, with the next
   await lab.stopAgent(h1, 'SIGTERM');
   await lab.stopAgent(h2, 'SIGTERM');
   // Nobody can tell whether the members of the silent hosts run.
-  await expectStatus(scene, h3, 'It is unknown whether the cluster works: ');
-  expect((await lab.cli(h3, 'status')).stdout).toMatch(/next\n.*h1/);
+  const alone = await expectStatus(scene, h3, 'h3 runs without quorum at revision ');
+  expect(alone.doubt).toContain('It is unknown whether the cluster works: ');
+  expect((await lab.cli(h3, 'status')).stdout).toMatch(/next\n.*h3.*\n.*snapshot save\n.*h1/);
 });
 
 test('`status --watch` updates until Ctrl-C', async () => {

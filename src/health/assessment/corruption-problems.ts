@@ -1,0 +1,143 @@
+import { describeHashes } from '../../backup/take/compare-hashes.ts';
+import type { Disagreement } from '../../formats/member-agreement.ts';
+import type { RepairStep } from '../../formats/problem.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+import {
+  agentsOf,
+  etcdctlStep,
+  findServing,
+  NEEDS_QUORUM,
+  PATIENTLY,
+  withMembers,
+  type HostWithMember,
+  type KnownProblem,
+  type ProblemFacts,
+} from './problem-facts.ts';
+
+/** With fewer, no majority can outvote a member. */
+const VOTERS_TO_OUTVOTE = 3;
+
+/** The alarm CORRUPT: etcd has found that the data of its members differ. */
+export function corruptAlarm(facts: ProblemFacts): KnownProblem[] {
+  const hosts = withMembers(facts.hosts);
+  const namedBy = ({ member }: HostWithMember): string[] =>
+    member.alarms.filter(({ alarm }) => alarm !== 'NOSPACE').map(({ memberId }) => memberId);
+  const named = [...new Set(hosts.flatMap(namedBy))];
+  if (named.length === 0) return [];
+  const names = named.map((id) => memberText(id, hosts)).join(', ');
+  return [
+    {
+      ...{ id: 'alarm-corrupt', severity: 'critical', title: 'etcd refuses writes: alarm CORRUPT' },
+      found: `etcd has raised the alarm CORRUPT for ${names}: the data of the members differ`,
+      hosts: agentsOf(hosts.filter((host) => namedBy(host).length > 0)),
+      // The agents have compared all members, and etcd compares only with the leader.
+      steps: endAlarm(outvotedIn(newestDisagreement(facts)) ?? named, hosts),
+    },
+  ];
+}
+
+/** The agents have found that the data of the members differ. */
+export function disagreeingMembers(facts: ProblemFacts): KnownProblem[] {
+  const disagreement = newestDisagreement(facts);
+  if (disagreement === undefined) return [];
+  const { minority, hashes } = disagreement;
+  return [
+    {
+      ...{ id: 'members-disagree', severity: 'critical', title: 'The members have different data' },
+      found: `${describeHashes(disagreement)}. What a client reads depends on the member that it asks`,
+      hosts: minority ?? agentsOf(hashes),
+      steps: endDisagreement(outvotedIn(disagreement) ?? [], withMembers(facts.hosts)),
+    },
+  ];
+}
+
+function newestDisagreement({ hosts }: ProblemFacts): Disagreement | undefined {
+  return hosts.flatMap(({ disagreement }) => disagreement ?? []).sort((a, b) => b.revision - a.revision)[0];
+}
+
+/** Returns the IDs of the members that differ from the majority. `undefined` if there is no majority. */
+function outvotedIn(disagreement: Disagreement | undefined): string[] | undefined {
+  const minority = disagreement?.minority;
+  if (disagreement === undefined || minority === undefined) return undefined;
+  return disagreement.hashes.filter(({ agent }) => minority.includes(agent)).map(({ memberId }) => memberId);
+}
+
+function endDisagreement(outvoted: readonly string[], hosts: readonly HostWithMember[]): RepairStep[] {
+  const serving = findServingOther(outvoted, hosts);
+  if (serving === undefined) return [NEEDS_QUORUM];
+  const suspects = stillListed(outvoted, serving);
+  if (outvoted.length > 0 && suspects.length === 0) {
+    const what =
+      'The member was removed. If its host has not joined again yet, run this there. The agents then compare again';
+    return [{ what, command: REJOIN_COMMAND }];
+  }
+  return replaceMember(suspects, serving, hosts) ?? [restoreStep()];
+}
+
+/** Prefers a member that is not suspected. */
+function findServingOther(
+  ids: readonly string[],
+  hosts: readonly HostWithMember[],
+): HostWithMember | undefined {
+  return findServing(hosts.filter(({ member }) => !ids.includes(member.memberId))) ?? findServing(hosts);
+}
+
+function stillListed(ids: readonly string[], { member: { members } }: HostWithMember): string[] {
+  return ids.filter((id) => members?.some((member) => member.id === id) ?? true);
+}
+
+function endAlarm(named: readonly string[], hosts: readonly HostWithMember[]): RepairStep[] {
+  const serving = findServingOther(named, hosts);
+  if (serving === undefined) return [NEEDS_QUORUM];
+  const disarm = etcdctlStep(serving, 'Allow writes again', 'alarm', 'disarm');
+  const suspects = stillListed(named, serving);
+  // The alarm outlives its member.
+  if (suspects.length === 0 && !named.some(isNobody))
+    return [compareHashes(serving, 'Continue only if all are equal'), disarm];
+  const replace = replaceMember(suspects, serving, hosts);
+  return replace === undefined ? [restoreStep('--disarm-alarms')] : [...replace, disarm];
+}
+
+/** Returns the steps that give one member the data of the others. `undefined` if they cannot outvote it. */
+function replaceMember(
+  [id, ...others]: readonly string[],
+  serving: HostWithMember,
+  hosts: readonly HostWithMember[],
+): RepairStep[] | undefined {
+  const voters = (serving.member.members ?? []).filter(({ isLearner }) => isLearner !== true);
+  if (id === undefined || others.length > 0 || voters.length < VOTERS_TO_OUTVOTE) return undefined;
+  const name = memberText(id, hosts);
+  const home = hosts.find(({ member }) => member.memberId === id)?.agent;
+  const rejoin = 'and gets the data of the others. Its old data is set aside';
+  return [
+    // If the leader is damaged, etcd names a sound member (etcd: etcdserver/corrupt.go, PeriodicCheck).
+    compareHashes(serving, `Continue only if all members answer, and no other than ${name} differs`),
+    etcdctlStep(serving, `Remove ${name} from the cluster`, 'member', 'remove', id),
+    home === undefined
+      ? { what: `Run this on the host of ${name}. It joins again, ${rejoin}`, command: REJOIN_COMMAND }
+      : { what: `The host joins again, ${rejoin}`, host: home, command: REJOIN_COMMAND },
+  ];
+}
+
+function compareHashes(serving: HostWithMember, condition: string): RepairStep {
+  const what = `Compare the hashes of the members. ${condition}`;
+  return etcdctlStep(serving, what, PATIENTLY, 'endpoint', 'hashkv', '--cluster');
+}
+
+function restoreStep(...options: readonly string[]): RepairStep {
+  return {
+    what: 'No majority of the members is known to have the right data. Plan a restore from a snapshot from before the damage. This changes nothing yet',
+    command: [PLAN_COMMAND, '--discard-current', ...options].join(' '),
+  };
+}
+
+/** etcd names the ID 0 if no majority of the members has the same hash. */
+function isNobody(id: string): boolean {
+  return /^0+$/.test(id);
+}
+
+function memberText(id: string, hosts: readonly HostWithMember[]): string {
+  if (isNobody(id)) return 'the whole cluster';
+  const name = hosts.flatMap(({ member }) => member.members ?? []).find((member) => member.id === id)?.name;
+  return name === undefined || name === '' ? `member ${id}` : `member ${name} (${id})`;
+}
