@@ -4,6 +4,10 @@ export const REJOIN_COMMAND = 'lifeboat member rejoin';
 /** Shows what a restore would do and lose. Changes nothing. */
 export const PLAN_COMMAND = 'lifeboat restore plan';
 
+export function planCommandWithout(deadAgents: readonly string[]): string {
+  return [PLAN_COMMAND, ...deadAgents.map((agent) => `--without ${agent}`)].join(' ');
+}
+
 /** Returns to the data from before a restore. */
 export function undoCommand(operation: string): string {
   return `lifeboat restore undo ${operation}`;

@@ -1,9 +1,8 @@
 import { majorityOf } from '../../base/majority.ts';
-import { shownHash } from '../../base/shown-hash.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
-import type { SnapshotPosition } from '../history/ancestry.ts';
-import { lossOf, type ClusterAssessment } from './assess-cluster.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand } from './commands.ts';
+import { historyStatus } from '../history/history-status.ts';
+import type { ClusterAssessment } from './assess-cluster.ts';
+import { REJOIN_COMMAND, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
@@ -13,13 +12,10 @@ import {
   type HostEvidence,
   type SilentHost,
 } from './evidence.ts';
-import { lossOfPlan, lossText } from './loss-text.ts';
-import { measuredLoss } from './measured-loss.ts';
 import { quorumOfMember } from './member-quorum.ts';
 import { urlsOfOtherMembers } from './other-members.ts';
+import { recommendPlan, restoreFrom, saveFirst } from './recommend-restore.ts';
 import { restoreLostData } from './restore-lost-data.ts';
-
-type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent' | 'declaredDead'>;
 
 /**
  * Returns the possible repairs of the cluster, the least destructive first. A restore discards all data that is not in
@@ -28,7 +24,7 @@ type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent' | 'declaredDead'>;
  * @param plan - The restore that can be run now, if any.
  */
 export function recommendActions(
-  evidence: Evidence,
+  evidence: ClusterEvidence,
   assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
 ): Proposal[] {
@@ -45,8 +41,19 @@ export function recommendActions(
 /** Only the operator can decide which of two clusters has the right data. */
 function chooseCluster(
   { clusterId, agents, serving, replacedBy }: OtherCluster,
-  { clusterId: current = 'unknown', quorum }: ClusterAssessment,
+  { clusterId: current = 'unknown', quorum, generations }: ClusterAssessment,
 ): Proposal {
+  if (historyStatus({ clusterId, memberId: undefined }, generations).kind === 'fork') {
+    // A rejoin is refused during a fork.
+    const what = 'decide which data to keep, and restore all hosts from it';
+    return {
+      action: 'decide',
+      hosts: [...agents],
+      loss: 'the data that you give up',
+      what,
+      command: 'lifeboat status --all',
+    };
+  }
   const state = 'value' in quorum && quorum.value ? 'also has quorum' : 'has no quorum';
   const undo =
     replacedBy === undefined ? '' : `. To keep cluster ${clusterId}, run \`${undoCommand(replacedBy)}\``;
@@ -58,7 +65,7 @@ function chooseCluster(
 }
 
 /** A cluster with quorum needs no restore, unless it lost data. Its failed members can be repaired one by one. */
-function repairMembers({ hosts, silent }: Evidence, assessment: ClusterAssessment): Proposal[] {
+function repairMembers({ hosts, silent }: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
   const serving = servingHosts(hosts);
   const lostData = restoreLostData(serving, hosts);
   if (lostData !== undefined) return [lostData];
@@ -89,10 +96,11 @@ function repairMember(host: HostEvidence, assessment: ClusterAssessment): Propos
 }
 
 function recoverCluster(
-  { hosts, silent, declaredDead }: Evidence,
+  evidence: ClusterEvidence,
   assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
 ): Proposal[] {
+  const { hosts, silent, declaredDead } = evidence;
   const { quorum } = assessment;
   const { holders, members } = findVoters(hosts, assessment);
   const lost = silent.filter(({ agent }) => !declaredDead.includes(agent));
@@ -110,106 +118,11 @@ function recoverCluster(
   } else if (holders.length + lost.length >= needed) {
     proposals.push(...lost.map(recoverHost));
   }
-  if (plan === undefined && 'unknown' in quorum) {
-    // A restore would be refused.
-    return proposals.length > 0 ? proposals : [checkMembers(quorum.unknown)];
-  }
-  const save = saveFirst({ hosts, silent, declaredDead }, assessment, plan);
-  return [...proposals, ...save, ...restoreFrom(plan)];
-}
-
-/** A member can have newer data than the snapshot. */
-function saveFirst(
-  evidence: Evidence,
-  assessment: ClusterAssessment,
-  plan: RestorePlan | undefined,
-): Proposal[] {
-  const { hosts } = evidence;
-  const { newest, quorum } = assessment;
-  const host = hosts.find(({ agent }) => agent === newest?.agent);
-  if (newest === undefined || host === undefined) return [];
-  const snapshots = plan === undefined ? usableSnapshots(assessment) : [plan.decided.snapshot];
-  if (snapshots.some((snapshot) => hasNewestData(snapshot, assessment))) return [];
-  const { agent } = host;
-  const { atMost } = newest;
-  // The copy has the whole log of the member.
-  const saved = Math.max(newest.revision, host.data?.revisionAtMost ?? 0);
-  const loss = measuredLoss({
-    known: 0,
-    atMost: 'unknown' in atMost ? atMost : { ...atMost, value: Math.max(0, atMost.value - saved) },
-  });
-  const isStreamable = canStreamAll(host);
-  const planCommand = nextPlanCommand(quorum, evidence);
-  return [
-    {
-      ...{ action: 'restore', hosts: hosts.map((one) => one.agent) },
-      ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
-      what: `${isStreamable ? 'save a snapshot' : 'copy the data'} of ${agent} first (revision ${newest.revision}), and restore from it${ifDead(evidence)}`,
-      loss: lossText(loss),
-      command: isStreamable
-        ? `lifeboat snapshot save  # on ${agent}; then ${planCommand}`
-        : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
-    },
-  ];
-}
-
-/** Returns the stored snapshots from which a restore needs no special options. */
-function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotPosition[] {
-  return hosts
-    .flatMap(({ snapshots }) => snapshots)
-    .filter((snapshot) => snapshot.clusterId === clusterId && ['hashed', 'booted'].includes(snapshot.grade));
-}
-
-/** Whether a copy of the newest member would save nothing more than this snapshot. */
-function hasNewestData(snapshot: SnapshotPosition, assessment: ClusterAssessment): boolean {
-  const { known, isInLog, auth } = lossOf(assessment, snapshot);
-  // With a snapshot from another history, the operator has chosen against the present data.
-  return known === undefined || (isInLog !== true && auth === undefined);
-}
-
-/**
- * Whether a streamed snapshot has all writes of a member. Without a leader, it lacks the end of the log, and nobody can
- * log in.
- */
-function canStreamAll({ etcd, data }: HostEvidence): boolean {
-  if (etcd === undefined || data?.auth?.enabled === true || data?.authIndex !== undefined) return false;
-  return (data?.revisionAtMost ?? 0) <= etcd.revision;
-}
-
-/** Returns the command for another plan. Without the options of this plan, the next one would be refused. */
-export function nextPlanCommand(
-  quorum: ClusterAssessment['quorum'],
-  { silent, declaredDead }: Evidence,
-): string {
-  const dead = new Set([...declaredDead, ...silent.map(({ agent }) => agent)]);
-  const options = [...dead].map((agent) => `--without ${agent}`);
-  if ('unknown' in quorum) options.push('--discard-current');
-  return [PLAN_COMMAND, ...options].join(' ');
-}
-
-/** The condition under which the operator may use `nextPlanCommand`. */
-export function ifDead({ silent, declaredDead }: Evidence): string {
-  const agents = silent.map(({ agent }) => agent).filter((agent) => !declaredDead.includes(agent));
-  if (agents.length === 0) return '';
-  return `, if ${agents.join(' and ')} cannot be repaired`;
-}
-
-function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
-  if (plan === undefined) return [];
-  const { decided, measured, hash } = plan;
-  const { id, revision, kind, takenAt, takenBy } = decided.snapshot;
-  const origin = kind === undefined ? `taken by ${takenBy} at ${takenAt}` : `${kind} by ${takenBy}`;
-  const { lostRevisions } = measured;
-  return [
-    {
-      action: 'restore',
-      hosts: decided.hosts.map(({ agent }) => agent),
-      what: `restore from snapshot ${id} (revision ${revision}, ${origin})`,
-      loss: lossText(lossOfPlan(measured)),
-      ...(lostRevisions === undefined ? {} : { lostRevisions }),
-      command: `lifeboat restore run --confirm ${shownHash(hash)}`,
-    },
-  ];
+  if (plan !== undefined)
+    return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
+  const repairs = proposals.length > 0 ? proposals : lost.map(recoverHost);
+  const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
+  return [...checks, ...recommendPlan(evidence, assessment)];
 }
 
 function startMembers(hosts: readonly HostEvidence[], why: string): Proposal {

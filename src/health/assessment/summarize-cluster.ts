@@ -5,7 +5,6 @@ import type { StatusProblem } from '../../formats/problem.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
 import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
-import { PLAN_COMMAND } from './commands.ts';
 import { isOver } from './current-operation.ts';
 import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
 import { clusterOfHost, servingHosts, type ClusterEvidence } from './evidence.ts';
@@ -142,10 +141,5 @@ function nextActions(
     const what = 'decide which data to keep, and restore all hosts from it';
     return [{ action: 'decide', hosts: fork.hosts, loss: 'the data that you give up', what }];
   }
-  const actions = recommendActions(evidence, assessment, undefined);
-  const { quorum } = assessment;
-  const isLost = 'value' in quorum && !quorum.value;
-  if (!isLost || actions.some(({ action }) => action === 'restore')) return actions;
-  const what = 'find out what a restore would do and lose; this changes nothing';
-  return [...actions, { action: 'restore', hosts: [], loss: 'nothing', what, command: PLAN_COMMAND }];
+  return recommendActions(evidence, assessment, undefined);
 }

@@ -10,6 +10,7 @@ import {
   type UndoPlan,
   isUndo,
 } from '../../formats/restore-plan.ts';
+import { planCommandWithout } from '../../health/assessment/commands.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
 import { recommendActions } from '../../health/assessment/recommend-actions.ts';
 import {
@@ -121,7 +122,8 @@ async function decideOrPropose(
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     const found = await checkProposals(call, proposalsFor(input, seen, undefined), signal);
-    const proposals = found.map(proposalText);
+    const refused = planCommandWithout(input.without);
+    const proposals = found.filter(({ command }) => command !== refused).map(proposalText);
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }
@@ -131,7 +133,7 @@ function proposalsFor(
   seen: PlanCircumstances,
   plan: RestorePlan | undefined,
 ): Proposal[] {
-  const evidence = { hosts: seen.facts, silent: seen.silent, declaredDead: without };
+  const evidence = { hosts: seen.facts, silent: seen.silent, openUrls: seen.openUrls, declaredDead: without };
   return recommendActions(evidence, assessSeen(seen, without), plan);
 }
 

@@ -7,6 +7,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   clusterIdAt,
   etcdPids,
+  loseMembers,
   openHealthyScene,
   plan,
   planUndo,
@@ -68,4 +69,23 @@ test('a restore and an undo stop no etcd if the password has changed since, and 
   const again = await planUndo(scene, h1, restored.decided.operation);
   expect((await run(scene, h1, again)).view.phase).toBe('finished');
   expect(await scene.lab.ctl(h1, ...asRoot, 'get', 'key', '--print-value-only')).toBe('new');
+});
+
+test('a member rejoins a cluster that needs a password, although a learner refuses every login', async () => {
+  await using files = await temporaryDirectory();
+  const passwordFile = join(files.path, 'password');
+  await writeFile(passwordFile, 'spring');
+  await using scene = await openHealthyScene({
+    hosts: 3,
+    etcdFlags: ['--bcrypt-cost', '4'],
+    overrides: () => ({ etcd: { auth: { user: 'root', passwordFile } } }),
+  });
+  const [h1, , h3] = threeOf(scene);
+  await scene.lab.ctl(h1, 'user', 'add', 'root:spring');
+  await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
+  await scene.lab.ctl(h1, 'auth', 'enable');
+  await loseMembers(scene, [h3]);
+
+  expect(await scene.lab.cli(h3, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+  await scene.lab.ctl(h3, '--user', 'root:spring', 'put', 'key', 'value');
 });

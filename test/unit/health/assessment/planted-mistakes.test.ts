@@ -77,7 +77,12 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
     'problems.length > 0 || !isAsked',
     'problems.length > 0',
   ],
-  ['restores without saving newer data first', 'recommend-actions.ts', '...save, ', ''],
+  [
+    'restores without saving newer data first',
+    'recommend-actions.ts',
+    '...saveFirst(evidence, assessment, plan), ',
+    '',
+  ],
 ];
 
 /** Returns the number of random clusters until the first false statement. */
@@ -90,7 +95,13 @@ function clustersUntilFound(assessor: Assessor): number {
 
 test.each(MISTAKES)('finds an assessment that %s', { timeout: 60_000 }, async (_, file, from, to) => {
   await using directory = await temporaryDirectory();
-  for (const part of [ASSESSMENT, 'base', 'health/history', 'formats/committed-revision.ts']) {
+  for (const part of [
+    ASSESSMENT,
+    'base',
+    'health/history',
+    'formats/committed-revision.ts',
+    'formats/snapshot-dispute.ts',
+  ]) {
     await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
   }
   const path = join(directory.path, ASSESSMENT, file);

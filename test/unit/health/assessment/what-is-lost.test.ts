@@ -176,7 +176,7 @@ test('a member that is behind its own snapshot was wiped, and the finished resto
     knownMembers: members.slice(0, 1),
     snapshots,
   };
-  expect(actionsOf([alone])).toEqual([]);
+  expect(actionsOf([alone])).toEqual(['restore']);
   const old = { clusterId: CLUSTER, hosts: [alone], generations: [] };
   expect(lossOfStoppedCluster(old, planOf([alone]))).toHaveProperty('lossUnknown');
 });

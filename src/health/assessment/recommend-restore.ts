@@ -1,0 +1,117 @@
+import { shownHash } from '../../base/shown-hash.ts';
+import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import { isDisputed } from '../../formats/snapshot-dispute.ts';
+import type { SnapshotPosition } from '../history/ancestry.ts';
+import { assessCluster, lossOf, type ClusterAssessment } from './assess-cluster.ts';
+import { planCommandWithout } from './commands.ts';
+import type { ClusterEvidence, HostEvidence } from './evidence.ts';
+import { lossOfPlan, lossText } from './loss-text.ts';
+import { measuredLoss } from './measured-loss.ts';
+
+/**
+ * Returns the way to a restore while there is no plan. Returns nothing if the plan would be refused, because the cluster
+ * can have quorum or a member runs on an unreachable host.
+ */
+export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessment): Proposal[] {
+  const lost = evidence.silent
+    .map(({ agent }) => agent)
+    .filter((agent) => !evidence.declaredDead.includes(agent));
+  if (lost.length > 0 && evidence.openUrls.length > 0) return [];
+  const assumed = { ...evidence, declaredDead: [...evidence.declaredDead, ...lost] };
+  const assessment = lost.length === 0 ? present : assessCluster(assumed);
+  if ('unknown' in assessment.quorum) return [];
+  const [save] = saveFirst(assumed, assessment, undefined);
+  const proposal: Proposal = save ?? {
+    ...{ action: 'restore', hosts: [], loss: 'nothing' },
+    what: 'find out what a restore would do and lose; this changes nothing',
+    command: nextPlanCommand(assessment.quorum, assumed),
+  };
+  const condition = lost.length === 0 ? '' : `if ${lost.join(' and ')} cannot be repaired: `;
+  return [{ ...proposal, what: `${condition}${proposal.what}` }];
+}
+
+/** A member can have newer data than the snapshot. */
+export function saveFirst(
+  evidence: ClusterEvidence,
+  assessment: ClusterAssessment,
+  plan: RestorePlan | undefined,
+): Proposal[] {
+  const { hosts } = evidence;
+  const { newest, quorum } = assessment;
+  const host = hosts.find(({ agent }) => agent === newest?.agent);
+  if (newest === undefined || host === undefined) return [];
+  const snapshots = plan === undefined ? usableSnapshots(assessment) : [plan.decided.snapshot];
+  if (snapshots.some((snapshot) => hasNewestData(snapshot, assessment))) return [];
+  const { agent } = host;
+  const { atMost } = newest;
+  // The copy has the whole log of the member.
+  const saved = Math.max(newest.revision, host.data?.revisionAtMost ?? 0);
+  const loss = measuredLoss({
+    known: 0,
+    atMost: 'unknown' in atMost ? atMost : { ...atMost, value: Math.max(0, atMost.value - saved) },
+  });
+  const isStreamable = canStreamAll(host);
+  const planCommand = nextPlanCommand(quorum, evidence);
+  return [
+    {
+      ...{ action: 'restore', hosts: hosts.map((one) => one.agent) },
+      ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
+      what: `${isStreamable ? 'save a snapshot' : 'copy the data'} of ${agent} first (revision ${newest.revision}), and restore from it`,
+      loss: lossText(loss),
+      command: isStreamable
+        ? `lifeboat snapshot save  # on ${agent}; then ${planCommand}`
+        : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
+    },
+  ];
+}
+
+/** Returns the stored snapshots from which a restore needs no special options. */
+function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotPosition[] {
+  return hosts
+    .flatMap(({ snapshots }) => snapshots)
+    .filter(
+      (snapshot) =>
+        snapshot.clusterId === clusterId &&
+        ['hashed', 'booted'].includes(snapshot.grade) &&
+        !isDisputed(snapshot),
+    );
+}
+
+/** Whether a copy of the newest member would save nothing more than this snapshot. */
+function hasNewestData(snapshot: SnapshotPosition, assessment: ClusterAssessment): boolean {
+  const { known, isInLog, auth } = lossOf(assessment, snapshot);
+  // With a snapshot from another history, the operator has chosen against the present data.
+  return known === undefined || (isInLog !== true && auth === undefined);
+}
+
+/**
+ * Whether a streamed snapshot has all writes of a member. Without a leader, it lacks the end of the log, and nobody can
+ * log in.
+ */
+function canStreamAll({ etcd, data }: HostEvidence): boolean {
+  if (etcd === undefined || data?.auth?.enabled === true || data?.authIndex !== undefined) return false;
+  return (data?.revisionAtMost ?? 0) <= etcd.revision;
+}
+
+/** Returns the command for another plan. Without the options of this plan, the next one would be refused. */
+function nextPlanCommand(quorum: ClusterAssessment['quorum'], { declaredDead }: ClusterEvidence): string {
+  return `${planCommandWithout(declaredDead)}${'unknown' in quorum ? ' --discard-current' : ''}`;
+}
+
+export function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
+  if (plan === undefined) return [];
+  const { decided, measured, hash } = plan;
+  const { id, revision, kind, takenAt, takenBy } = decided.snapshot;
+  const origin = kind === undefined ? `taken by ${takenBy} at ${takenAt}` : `${kind} by ${takenBy}`;
+  const { lostRevisions } = measured;
+  return [
+    {
+      action: 'restore',
+      hosts: decided.hosts.map(({ agent }) => agent),
+      what: `restore from snapshot ${id} (revision ${revision}, ${origin})`,
+      loss: lossText(lossOfPlan(measured)),
+      ...(lostRevisions === undefined ? {} : { lostRevisions }),
+      command: `lifeboat restore run --confirm ${shownHash(hash)}`,
+    },
+  ];
+}
