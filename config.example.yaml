@@ -180,8 +180,8 @@ snapshots:
 
   # Without a schedule, the agent takes snapshots only on command.
   schedule:
-    # Minute, hour, day of month, month, day of week. The quotes are required, because an unquoted
-    # `*` is an alias in YAML.
+    # As in crontab(5): minute, hour, day of month, month, day of week, or for example '@hourly'.
+    # The quotes are required, because `*` and `@` are special in YAML.
     cron: '*/30 * * * *'
     # In time zones other than UTC, daylight saving changes can skip runs.
     #timeZone: UTC

@@ -1,22 +1,20 @@
-import { createTask, schedule, setLogger } from 'node-cron';
-import { messageOf } from '../../base/agent-error.ts';
+import { schedule, setLogger } from 'node-cron';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { systemClock } from '../../base/clock.ts';
+import { parseCron, type CronTimes } from '../../base/cron-expression.ts';
 import type { Log } from '../../base/log/log.ts';
+import { clockChangeMs, longestPauseMs } from './longest-pause.ts';
+import { patternsOf } from './validate-cron.ts';
 
 interface TickerOptions {
   readonly cron: string;
   readonly timeZone: string;
   readonly log: Log;
-  /** Called at each due time. */
+  /** Called at each due time. Called twice if both the day of month and the day of week make it due. */
   readonly onDue: (due: Date) => void;
   /** Called for each due time that was missed because the event loop was blocked. */
   readonly onMissed: (due: Date) => void;
 }
-
-/**
- * Covers the night for a schedule with a run every 15 minutes, and the weekend for a daily
- * schedule.
- */
-const LOOK_AHEAD_RUNS = 128;
 
 /**
  * Calls back at the due times of a cron expression. Only the files of this folder import node-cron.
@@ -24,8 +22,6 @@ const LOOK_AHEAD_RUNS = 128;
 export interface CronTicker {
   /** Returns the next due time. */
   next(): Date;
-  /** Returns the longest interval between the next due times. */
-  longestWaitMs(): number;
   /** Recalculates the next due time. node-cron keeps the old one after the clock is set back. */
   restart(): Promise<void>;
   stop(): Promise<void>;
@@ -39,38 +35,42 @@ export function startTicker(options: TickerOptions): CronTicker {
   // By default, node-cron prints to the console. The module and each task have separate loggers.
   const logger = loggerInto(options.log);
   setLogger(logger);
-  const task = schedule(
-    options.cron,
-    ({ date }) => {
-      options.onDue(date);
-    },
-    { timezone: options.timeZone, logger },
-  );
-  task.on('execution:missed', ({ date }) => {
-    options.onMissed(date);
+  const tasks = patternsOf(timesOf(options.cron)).map((pattern) => {
+    const task = schedule(
+      pattern,
+      ({ date }) => {
+        options.onDue(date);
+      },
+      { timezone: options.timeZone, logger },
+    );
+    task.on('execution:missed', ({ date }) => {
+      options.onMissed(date);
+    });
+    return task;
   });
   return {
-    next: () => task.getNextRuns(1)[0] ?? new Date(NaN),
-    longestWaitMs: () => longestWaitMs(task.getNextRuns(LOOK_AHEAD_RUNS)),
+    next: () => new Date(Math.min(...tasks.flatMap((task) => task.getNextRuns(1)).map(Number))),
     restart: async () => {
-      await task.stop();
-      await task.start();
+      for (const task of tasks) {
+        await task.stop();
+        await task.start();
+      }
     },
     stop: async () => {
-      await task.destroy();
+      for (const task of tasks) await task.destroy();
     },
   };
 }
 
-/** Returns the longest interval between the next due times of a valid cron expression. */
+/** Returns the longest interval between two due times of a valid cron expression, in milliseconds. */
 export function longestWaitOf(cron: string, timeZone: string): number {
-  const task = createTask(cron, () => undefined, { timezone: timeZone });
-  return longestWaitMs(task.getNextRuns(LOOK_AHEAD_RUNS));
+  return longestPauseMs(timesOf(cron)) + clockChangeMs(timeZone, new Date(systemClock.now()));
 }
 
-function longestWaitMs(due: readonly Date[]): number {
-  const waits = due.slice(1).map((date, index) => date.getTime() - (due[index]?.getTime() ?? 0));
-  return Math.max(0, ...waits);
+function timesOf(cron: string): CronTimes {
+  const times = parseCron(cron);
+  if ('problem' in times) throw new AgentError('CONFIG_INVALID', `invalid schedule: ${times.problem}`);
+  return times;
 }
 
 function loggerInto(log: Log): NonNullable<Parameters<typeof setLogger>[0]> {

@@ -10,14 +10,14 @@ import {
   type ScheduledRun,
   type ScheduleRecord,
 } from '../../formats/schedule-record.ts';
-import { startTicker, type CronTicker } from './cron-ticker.ts';
+import { longestWaitOf, startTicker, type CronTicker } from './cron-ticker.ts';
 import * as tally from './run-tally.ts';
 import { validateCron } from './validate-cron.ts';
 
 type RunOutcome = 'done' | 'skipped';
 
 export interface ScheduleOptions {
-  /** Five fields, or six fields if the first one is seconds. */
+  /** See `parseCron`. */
   readonly cron: string;
   readonly timeZone: string;
   /** Maximum random delay before each run. */
@@ -115,7 +115,7 @@ export class Schedule {
         this.#onDue(due.getTime(), true);
       },
     });
-    this.#longestWaitMs = this.#ticker.longestWaitMs();
+    this.#longestWaitMs = longestWaitOf(options.cron, options.timeZone);
     this.#expectedMs = this.#ticker.next().getTime();
     this.#record = found.value ?? tally.firstRecord(this.#expectedMs);
     this.#catchUp(found);

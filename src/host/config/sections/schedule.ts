@@ -1,10 +1,19 @@
 import * as z from 'zod';
-import { cronProblem, isTimeZone } from './cron-expression.ts';
+import { parseCron } from '../../../base/cron-expression.ts';
 
 const cron = z.string().superRefine((expression, context) => {
-  const problem = cronProblem(expression);
-  if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
+  const times = parseCron(expression);
+  if ('problem' in times) context.addIssue({ code: 'custom', message: times.problem });
 });
+
+function isTimeZone(name: string): boolean {
+  try {
+    new Intl.DateTimeFormat('en', { timeZone: name });
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 interface JitterOptions {
   readonly jitterSeconds: number;
@@ -17,7 +26,7 @@ interface JitterOptions {
 export function scheduleKeys({ jitterSeconds, jitterReason }: JitterOptions) {
   return {
     cron: cron.describe(
-      'A cron expression: minute, hour, day of month, month, day of week. An optional field before these is seconds. Quote the expression, because an unquoted `*` is an alias in YAML.',
+      'A cron expression as in crontab(5): minute, hour, day of month, month, day of week, or a nickname such as `@hourly`. If neither day starts with `*`, a run is due on both. An optional field before the five is seconds. Quote the expression, because `*` and `@` are special in YAML.',
     ),
     timeZone: z
       .string()

@@ -1,7 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { validateCron } from '../../../../src/backup/schedule/validate-cron.ts';
-import { cronProblem } from '../../../../src/host/config/sections/cron-expression.ts';
+import { parseCron } from '../../../../src/base/cron-expression.ts';
+
+function cronProblem(expression: string): string | undefined {
+  const times = parseCron(expression);
+  return 'problem' in times ? times.problem : undefined;
+}
 
 test.each([
   '* * * * *',
@@ -30,6 +35,9 @@ test.each([
   '*-5 * * * *',
   '1-2-3 * * * *',
   '-5 * * * *',
+  '5-1 * * * *',
+  '@reboot',
+  '@hourly *',
 ])('the configuration and the scheduler reject %j', (expression) => {
   expect(cronProblem(expression)).toMatch(/^(must|field)/);
   expect(validateCron(expression, 'UTC')).toBeDefined();
