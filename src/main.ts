@@ -10,6 +10,7 @@ import { runCommandLine } from './cli/command-line.ts';
 import { exitStatusOfError } from './cli/exit-status.ts';
 import { watchOutput } from './cli/lost-output.ts';
 import { errorText } from './cli/session.ts';
+import { printableLines } from './cli/terminal/printable.ts';
 
 const output = watchOutput(process.stdout);
 process.exitCode = await runCommandLine(process.argv.slice(2), {
@@ -29,7 +30,7 @@ process.exitCode = await runCommandLine(process.argv.slice(2), {
 });
 await flushed(process.stdout);
 if (output.failure !== undefined) {
-  process.stderr.write(`${errorText(output.failure).join('\n')}\n`);
+  process.stderr.write(printableLines(errorText(output.failure)));
   process.exitCode = exitStatusOfError(output.failure.code);
 }
 await flushed(process.stderr);

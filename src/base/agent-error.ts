@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { ERROR_CODES, type ErrorCode } from './error-codes.ts';
 import { explainFileSystemError } from './file-system-error.ts';
+import { shellWord } from './shell-word.ts';
 
 interface AgentErrorOptions {
   readonly cause?: unknown;
@@ -29,7 +30,7 @@ export class AgentError extends Error {
   get hint(): string {
     const { hint } = ERROR_CODES[this.code];
     const { path } = this.details;
-    return typeof path === 'string' ? hint.replaceAll(/\bPATH\b/g, () => path) : hint;
+    return typeof path === 'string' ? hint.replaceAll(/\bPATH\b/g, () => shellWord(path)) : hint;
   }
 }
 

@@ -12,12 +12,14 @@ import { addDoctorCommand } from './host/doctor.ts';
 import { addInstallCommands } from './host/install-commands.ts';
 import { addMemberCommands } from './host/member.ts';
 import { addStatusCommand } from './host/status.ts';
+import { refuseControlCharacters, requirePlainPath } from './refuse-control-characters.ts';
 import { addRestoreCommands } from './restore/run.ts';
 import { type RunInSession, errorText, Session, type GlobalOptions, type Surroundings } from './session.ts';
 import { addSetupCommands } from './setup/commands.ts';
-import { printable } from './terminal/printable.ts';
+import { printableLines } from './terminal/printable.ts';
 import { warningPrinter } from './terminal/warning.ts';
 import { addSnapshotCommands } from './snapshot/commands.ts';
+import { messageLines } from './terminal/table.ts';
 
 export const EXIT_STATUS_HELP = `
 Exit status:
@@ -40,6 +42,9 @@ Exit status:
 export async function runCommandLine(args: readonly string[], surroundings: Surroundings): Promise<number> {
   let exitStatus = 0;
   const program = buildProgram(surroundings, async (command, work) => {
+    refuseControlCharacters(command);
+    requirePlainPath('LIFEBOAT_SOCKET', surroundings.controlSocket);
+    requirePlainPath('LIFEBOAT_CONFIG', surroundings.configFile);
     const options = command.optsWithGlobals<GlobalOptions>();
     exitStatus = await work(new Session(options, surroundings, program.args[0]));
   });
@@ -119,11 +124,12 @@ function usageError(error: CommanderError): AgentError {
 function printFailure(error: AgentError, isJson: boolean, { terminal }: Surroundings): void {
   const { code, message, hint, details } = error;
   if (isJson) {
-    terminal.stdout.write(`${JSON.stringify({ error: { code, message, hint, details } })}\n`);
+    terminal.stdout.write(printableLines([JSON.stringify({ error: { code, message, hint, details } })]));
     return;
   }
-  const stack = code === 'INTERNAL' && error.cause instanceof Error ? [error.cause.stack ?? ''] : [];
-  terminal.stderr.write(printable([...errorText(error), ...stack, ''].join('\n')));
+  const stack =
+    code === 'INTERNAL' && error.cause instanceof Error ? messageLines(error.cause.stack ?? '') : [];
+  terminal.stderr.write(printableLines([...errorText(error), ...stack]));
 }
 
 /** Reads the raw arguments, because the error to report can be that they cannot be parsed. */

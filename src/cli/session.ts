@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
+import { shellWord } from '../base/shell-word.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../formats/control.ts';
 import { jsonWithFormerFields } from '../formats/former-fields.ts';
@@ -10,8 +11,9 @@ import type { ConfigChecks } from '../host/config/load-config.ts';
 import { callAgent } from './control-client.ts';
 import { readConfig } from './read-config.ts';
 import { paintFor, type Paint } from './terminal/colour.ts';
-import { printable } from './terminal/printable.ts';
+import { printableLines } from './terminal/printable.ts';
 import { openProgressDisplay, type ProgressDisplay } from './terminal/progress.ts';
+import { messageLines } from './terminal/table.ts';
 import { isInteractive, type Terminal } from './terminal/terminal.ts';
 import { warningPrinter } from './terminal/warning.ts';
 
@@ -106,8 +108,8 @@ export class Session {
   /** The start of a command line for the same agent, for the next commands that are shown. */
   get commandPrefix(): string {
     const { socket, config } = this.#options;
-    if (socket !== undefined) return `lifeboat --socket ${socket}`;
-    return config === undefined ? 'lifeboat' : `lifeboat --config ${config}`;
+    if (socket !== undefined) return `lifeboat --socket ${shellWord(socket)}`;
+    return config === undefined ? 'lifeboat' : `lifeboat --config ${shellWord(config)}`;
   }
 
   /** Returns the socket from `--socket`, the `--config` file, LIFEBOAT_SOCKET, or the default, in this order. */
@@ -154,19 +156,17 @@ export class Session {
   }
 
   printJson(value: unknown): void {
-    this.surroundings.terminal.stdout.write(
-      `${jsonWithFormerFields(value, FORMER_FIELDS[this.#firstWord])}\n`,
-    );
+    this.printText([jsonWithFormerFields(value, FORMER_FIELDS[this.#firstWord])]);
   }
 
+  /** Prints exactly one line for each entry. Control characters in it become escapes. */
   printText(lines: readonly string[]): void {
-    this.surroundings.terminal.stdout.write(printable(lines.map((line) => `${line}\n`).join('')));
+    this.surroundings.terminal.stdout.write(printableLines(lines));
   }
 
   /** Prints a note on stderr, except with JSON output. */
   note(lines: readonly string[]): void {
-    if (!this.isJson)
-      this.surroundings.terminal.stderr.write(printable(lines.map((line) => `${line}\n`).join('')));
+    if (!this.isJson) this.surroundings.terminal.stderr.write(printableLines(lines));
   }
 
   /** Prints an error of a command that succeeded otherwise. JSON output contains it in the result. */
@@ -179,7 +179,7 @@ export class Session {
 export function errorText(error: AgentError): string[] {
   const { proposals } = error.details;
   return [
-    `error ${error.code}: ${error.message}`,
+    ...messageLines(`error ${error.code}: ${error.message}`),
     `hint: ${error.hint}`,
     // A refused plan lists alternatives.
     ...(Array.isArray(proposals) && proposals.length > 0

@@ -1,4 +1,5 @@
 import { destination, pino, type DestinationStream } from 'pino';
+import { escapeControlCharacters } from '../control-characters.ts';
 import { cleanFields } from './clean-fields.ts';
 import type { Log, LogFields } from './log.ts';
 
@@ -33,6 +34,8 @@ export function createLogger(
       formatters: { level: (label) => ({ level: label }) },
       // `cleanFields` has already expanded errors. The serializer of pino would drop code and hint.
       serializers: { err: (value: unknown) => value },
+      // JSON leaves C1 and the controls of direction as they are, and a log is often read on a terminal.
+      hooks: { streamWrite: (line) => `${escapeControlCharacters(line.trimEnd())}\n` },
     },
     sink,
   );

@@ -24,7 +24,7 @@ export function addCompletionCommand(program: Command, run: RunInSession): void 
     .action((shell: Shell, _options: object, command: Command) =>
       run(command, (session) => {
         const script = completionScript(shell, program);
-        session.print({ shell, script }, () => [script.trimEnd()]);
+        session.print({ shell, script }, () => script.trimEnd().split('\n'));
         return Promise.resolve(0);
       }),
     );

@@ -13,8 +13,8 @@ export function auditLineText(record: AuditRecord): string {
 }
 
 /** Like `auditLineText`, for a terminal: a long text follows on its own lines. */
-export function auditLinesText(record: AuditRecord): string {
-  return lineWithText(...partsOf(record)).join('\n');
+export function auditLinesText(record: AuditRecord): string[] {
+  return lineWithText(...partsOf(record));
 }
 
 function partsOf({ seq, at, event }: AuditRecord): [line: string, text: string] {

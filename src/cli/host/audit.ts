@@ -85,9 +85,9 @@ async function operationsIn(files: readonly string[]): Promise<string[]> {
 async function* linesOf(
   records: AsyncIterable<AuditRecord>,
   isWanted: (record: AuditRecord) => boolean,
-  lineOf: (record: AuditRecord) => string,
+  textOf: (record: AuditRecord) => string | string[],
 ): AsyncGenerator<string> {
-  for await (const record of records) if (isWanted(record)) yield lineOf(record);
+  for await (const record of records) if (isWanted(record)) yield* [textOf(record)].flat();
 }
 
 interface VerifyInput {

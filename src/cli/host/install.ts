@@ -1,3 +1,4 @@
+import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
 import { checkInstall, carryOutInstall, type AgentOutcome } from '../../host/install/install.ts';
 import { planInstall, type InstallPlan } from '../../host/install/plan-install.ts';
@@ -30,7 +31,8 @@ export async function installOnHost(
   signal: AbortSignal,
 ): Promise<number> {
   const { programFile, userId, release } = session.surroundings;
-  const { prefix, unit, user } = options;
+  const { unit, user } = options;
+  const prefix = withoutFinalSlashes(options.prefix) || options.prefix;
   const plan = await planInstall(await readDistribution(programFile), { prefix, unit, user }, signal);
   if (options.dryRun === true) {
     session.print({ dryRun: true, ...summaryOf(plan, release) }, () => installPlanText(plan, release));

@@ -46,7 +46,7 @@ export async function wholeId(
   const more = matches.length > LISTED ? [`and ${matches.length - LISTED} more`] : [];
   throw new AgentError(
     'ID_AMBIGUOUS',
-    [`${shown} can mean ${matches.length} IDs:`, ...matches.slice(0, LISTED), ...more].join('\n  '),
+    [`${shown} can mean ${matches.length} IDs:`, ...matches.slice(0, LISTED), ...more].join('\n'),
     { details: { ids: matches } },
   );
 }

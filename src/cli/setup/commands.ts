@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
+import { givenAddress } from '../terminal/option-values.ts';
 import type { InviteOptions } from './invite.ts';
 import type { setUpHost, SetupOptions } from './set-up-host.ts';
 
@@ -23,7 +24,11 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
       process.title = 'lifeboat';
       return run(command, (session) =>
         withStop(session, (signal) =>
-          loadAndSetUp(session, { ...options, invitation: { address, token } }, signal),
+          loadAndSetUp(
+            session,
+            { ...options, invitation: { address: givenAddress(address), token } },
+            signal,
+          ),
         ),
       );
     });

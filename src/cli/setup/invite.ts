@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { agentNameOf, type Member } from '../../host/discovery/draft-config.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
@@ -92,7 +93,7 @@ async function issue(
     const message = `other hosts cannot reach this agent, because it listens on ${address}. Set mesh.listen to 0.0.0.0:7400 and etcd.peerUrls to the URLs that the other members use. Then run \`lifeboat init\` here`;
     throw new AgentError('CONFIG_INVALID', message);
   }
-  return { command: `lifeboat join ${address} ${token}`, expiresAt };
+  return { command: `lifeboat join ${shellWord(address)} ${shellWord(token)}`, expiresAt };
 }
 
 /** Lists the commands with their hosts. */
@@ -103,6 +104,9 @@ export function joinText(joins: readonly JoinCommand[]): string[] {
       : 'Install the package on the other hosts, then run one of these commands on each. Each works once, for one hour:';
   return [
     head,
-    ...joins.map(({ command, host }) => `  ${command}${host === undefined ? '' : `  # ${host}`}`),
+    ...joins.flatMap(({ command, host }) => [
+      ...(host === undefined ? [] : [`  # on ${host}`]),
+      `  ${command}`,
+    ]),
   ];
 }

@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises';
 import { pathExists } from '../../base/files/directories.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { isLoopback } from '../../host/discovery/choose-endpoint.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
@@ -37,7 +37,7 @@ export async function prepareIdentity(input: IdentityInput, signal: AbortSignal)
   if (config.mesh.tls?.isPinned !== true) return false;
   const { stateDir, name } = config.agent;
   const self = { name, url: meshUrlOf(config) };
-  const formerAgents = formerAgentsIn(await readFile(configFile, 'utf8'));
+  const formerAgents = formerAgentsIn(await readInputText(configFile, MAX_SETTINGS_BYTES));
   await makeStateDirectory(stateDir, account);
   return await withRightsOf(account, async () => {
     const before = await knownAgents(stateDir);

@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { formatAgents } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
@@ -189,7 +189,7 @@ async function writeRecoveryFile(
   const file: InstallFile = {
     path: recoveryPathOf(name),
     mode: 0o644,
-    content: { text: recoveryText(name, await readFile(path, 'utf8'), agents) },
+    content: { text: recoveryText(name, await readInputText(path, MAX_SETTINGS_BYTES), agents) },
   };
   const isNew = (await compareFile(file, signal)) !== 'same';
   if (isNew) await writeInstallFile(file, signal);

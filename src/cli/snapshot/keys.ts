@@ -1,4 +1,6 @@
+import { isUtf8 } from 'node:buffer';
 import { AgentError } from '../../base/agent-error.ts';
+import { hasControlCharacters } from '../../base/control-characters.ts';
 import { findLastChange } from '../../etcd/mvcc/find-last-change.ts';
 import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
@@ -59,7 +61,7 @@ interface GetInput {
 }
 
 /**
- * `lifeboat snapshot get`: writes the exact bytes of the value. Adds a newline only on a terminal.
+ * `lifeboat snapshot get`: writes the exact bytes of the value. A terminal gets it as text, with escapes.
  *
  * @throws {AgentError} `KEY_UNKNOWN`; what `lookInto` and `findLastChange` throw.
  */
@@ -75,10 +77,20 @@ export async function getKey(session: Session, which: string, input: GetInput): 
       return 0;
     }
     const { stdout } = session.surroundings.terminal;
-    stdout.write(value);
-    if (stdout.isTTY === true) stdout.write('\n');
+    if (stdout.isTTY === true) showValue(session, value);
+    else stdout.write(value);
     return 0;
   });
+}
+
+function showValue(session: Session, value: Buffer): void {
+  const isText = isUtf8(value);
+  const lines = isText ? value.toString().split('\n') : [keyText(value)];
+  session.printText(lines);
+  if (!isText || lines.some(hasControlCharacters))
+    session.note([
+      'The value is shown with escapes. For its exact bytes, redirect the output to a file or a pipe.',
+    ]);
 }
 
 function unknownKey(

@@ -1,10 +1,9 @@
 import { open } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { decodeInput, MAX_SECRET_BYTES } from '../../base/files/input-file.ts';
+import { formatBytes } from '../../base/units.ts';
 import type { Session } from '../session.ts';
-
-/** Files with keys are much smaller. */
-const MAX_BYTES = 64 << 10;
 
 /**
  * Reads a small file with keys for the agent, which needs no right to read it.
@@ -26,10 +25,14 @@ export async function readSecretFile(session: Session, path: string): Promise<st
 }
 
 async function readSome(stream: AsyncIterable<Buffer | string>): Promise<string> {
-  let text = '';
+  let bytes = Buffer.alloc(0);
   for await (const chunk of stream) {
-    text += chunk.toString();
-    if (text.length > MAX_BYTES) throw new AgentError('FILE_UNREADABLE', 'the file with keys is too large');
+    bytes = Buffer.concat([bytes, Buffer.from(chunk)]);
+    if (bytes.length > MAX_SECRET_BYTES)
+      throw new AgentError(
+        'FILE_UNREADABLE',
+        `the file with keys is too large: the limit is ${formatBytes(MAX_SECRET_BYTES)}`,
+      );
   }
-  return text;
+  return decodeInput(bytes);
 }

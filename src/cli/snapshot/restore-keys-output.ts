@@ -8,6 +8,7 @@ import type { Selection } from '../../recovery/keys/selection.ts';
 import type { SkippedKey, WriteReport } from '../../recovery/keys/write-planned.ts';
 import type { Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { printableLines } from '../terminal/printable.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { keyFields } from './key-document.ts';
 
@@ -61,7 +62,7 @@ function jsonOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysO
   return {
     key: async (key) => {
       if (key.decision.kind === 'unchanged') return;
-      const isRoom = terminal.stdout.write(`${JSON.stringify(keyDocument(key))}\n`);
+      const isRoom = terminal.stdout.write(printableLines([JSON.stringify(keyDocument(key))]));
       if (!isRoom) await once(terminal.stdout, 'drain', { signal: stdoutGone });
     },
     plan: (plan) => {

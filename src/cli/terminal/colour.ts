@@ -1,4 +1,5 @@
 import { styleText } from 'node:util';
+import { markColours } from './printable.ts';
 
 type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow';
 
@@ -7,7 +8,10 @@ export type Paint = (style: Style, text: string) => string;
 
 export const plain: Paint = (_style, text) => text;
 
-/** Colours text for `stream`. Node.js checks the terminal and NO_COLOR. */
+/** Stands for the text, which must not be marked. */
+const PLACE = '*';
+
+/** Colours text for `stream`. Node.js checks the terminal and NO_COLOR. Write the result through `printable`. */
 export function paintFor(stream: NodeJS.WritableStream): Paint {
-  return (style, text) => styleText(style, text, { stream });
+  return (style, text) => markColours(styleText(style, PLACE, { stream })).replace(PLACE, () => text);
 }

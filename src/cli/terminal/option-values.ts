@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
@@ -45,4 +46,16 @@ export function wholeNumber(option: string, text: string, most = Number.MAX_SAFE
   if (value <= most) return value;
   const upTo = most === Number.MAX_SAFE_INTEGER ? 'on' : `to ${most}`;
   throw new AgentError('USAGE', `${option} ${text}: must be a number from 1 ${upTo}`);
+}
+
+/**
+ * Parses `host:port`. Also takes it from the URL of an agent.
+ *
+ * @throws {AgentError} `USAGE` for anything else.
+ */
+export function givenAddress(text: string): string {
+  const address = withoutFinalSlashes(text).replace(/^wss:\/\//, '');
+  const port = Number(/^[^\s/]+:(\d+)$/.exec(address)?.[1]);
+  if (port >= 1 && port <= 65_535) return address;
+  throw new AgentError('USAGE', `${text} is not an address: host:port, with a port from 1 to 65535`);
 }

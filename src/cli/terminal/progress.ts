@@ -3,7 +3,7 @@ import { TransferRate } from '../../base/transfer-rate.ts';
 import type { Progress } from '../../formats/control.ts';
 import { LiveBlock } from './live-block.ts';
 import { progressLine } from './progress-line.ts';
-import { printable } from './printable.ts';
+import { printableLines } from './printable.ts';
 import type { OutputStream } from './terminal.ts';
 import { formatClockTime } from './times.ts';
 
@@ -42,7 +42,7 @@ function openPlainLines(stream: OutputStream, clock: Clock): ProgressDisplay {
       const atMs = clock.now();
       if (shown?.phase === progress.phase && atMs - shown.atMs < PLAIN_INTERVAL_MS) return;
       shown = { phase: progress.phase, atMs };
-      stream.write(printable(`${formatClockTime(atMs)} ${progressLine(progress, rate)}\n`));
+      stream.write(printableLines([`${formatClockTime(atMs)} ${progressLine(progress, rate)}`]));
     },
     clear: () => undefined,
   };

@@ -1,4 +1,5 @@
 import { stripVTControlCharacters } from 'node:util';
+import { escaped } from './printable.ts';
 
 export interface Column {
   readonly header: string;
@@ -47,11 +48,22 @@ function wrapWords(text: string, width: number): string[] {
   return lines;
 }
 
+/** A label, and a value of one line or several. */
+export type Field = readonly [label: string, value: string | readonly string[] | undefined];
+
 /** Formats `label  value` lines with aligned values. Skips pairs without a value. */
-export function formatFields(fields: readonly (readonly [string, string | undefined])[]): string[] {
-  const present = fields.filter((field): field is [string, string] => field[1] !== undefined);
+export function formatFields(fields: readonly Field[]): string[] {
+  const present = fields.filter(([, value]) => value !== undefined);
   const width = Math.max(0, ...present.map(([label]) => label.length));
-  return present.map(([label, value]) => `${label.padEnd(width)}${GAP}${value}`);
+  return present.flatMap(([label, value = []]) =>
+    [value].flat().map((line, index) => `${(index === 0 ? label : '').padEnd(width)}${GAP}${line}`),
+  );
+}
+
+/** Formats a message that can have several lines, such as the end of a log. Indents all but the first, so that none looks like a row. */
+export function messageLines(message: string, by = GAP): string[] {
+  const [first = '', ...more] = message.split(/\r?\n/);
+  return [first, ...indent(more, by)];
 }
 
 /** Indents all lines that are not empty. */
@@ -60,7 +72,7 @@ export function indent(lines: readonly string[], by = GAP): string[] {
 }
 
 function widthOf(cell: string): number {
-  return stripVTControlCharacters(cell).length;
+  return stripVTControlCharacters(escaped(cell)).length;
 }
 
 function pad(cell: string, width: number, align: 'left' | 'right'): string {

@@ -1,3 +1,4 @@
+import { shellWord } from '../../base/shell-word.ts';
 import { showUnit } from './show-unit.ts';
 import type { UnitLaunch } from './unit-launch.ts';
 
@@ -18,10 +19,11 @@ export function commandForBoot(
   unit: string,
   { fileState, startedBy }: Pick<UnitLaunch, 'fileState' | 'startedBy'>,
 ): string | undefined {
+  const word = shellWord(unit);
   // Links below /run start the unit now, and are gone after a boot.
-  if (fileState === 'enabled-runtime') return `systemctl enable ${unit}`;
-  if (fileState === 'masked') return `systemctl unmask ${unit} && systemctl enable ${unit}`;
+  if (fileState === 'enabled-runtime') return `systemctl enable ${word}`;
+  if (fileState === 'masked') return `systemctl unmask ${word} && systemctl enable ${word}`;
   if (startedBy.length > 0) return undefined;
-  if (fileState === 'static') return `systemctl add-wants multi-user.target ${unit}`;
-  return ['disabled', 'linked', 'indirect'].includes(fileState) ? `systemctl enable ${unit}` : undefined;
+  if (fileState === 'static') return `systemctl add-wants multi-user.target ${word}`;
+  return ['disabled', 'linked', 'indirect'].includes(fileState) ? `systemctl enable ${word}` : undefined;
 }

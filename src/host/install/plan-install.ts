@@ -1,6 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { requireStateFile, setAsideCommand } from '../../base/files/state-file.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { installedRecord, type InstalledRecord } from '../../formats/installed-record.ts';
 import { installedPrefixOf } from './adapt-unit.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
@@ -75,6 +76,6 @@ async function refuseOtherPrefix({ prefix }: InstallInput): Promise<void> {
   if (other === undefined || other === prefix) return;
   throw new AgentError(
     'INSTALL_REFUSED',
-    `etcd-lifeboat is installed in ${other}. Run \`${other}/bin/lifeboat uninstall\` first`,
+    `etcd-lifeboat is installed in ${other}. Run \`${shellWord(other)}/bin/lifeboat uninstall\` first`,
   );
 }

@@ -149,7 +149,7 @@ test('the audit log fits on a terminal, and has one line for each entry elsewher
     },
   };
   expect(auditLineText(record)).not.toContain('\n');
-  expect(auditLinesText(record)).toMatchInlineSnapshot(`
+  expect(auditLinesText(record).join('\n')).toMatchInlineSnapshot(`
     "1234  2026-11-23 15:00:00 UTC  snapshot-deleted
         20261123T143000Z-etcd-prod-eu-1.example.com-r1000005390-a92abb, 1.2 GiB,
         by anna@etcd-prod-eu-1.example.com, with --force"

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { TransferRate } from '../../../src/base/transfer-rate.ts';
 import { LiveBlock } from '../../../src/cli/terminal/live-block.ts';
+import { markColours } from '../../../src/cli/terminal/printable.ts';
 import { progressLine } from '../../../src/cli/terminal/progress-line.ts';
 import { openProgressDisplay } from '../../../src/cli/terminal/progress.ts';
 import { formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';
@@ -94,7 +95,9 @@ test('on a terminal, overwrites one line and removes it at the end', () => {
 
 test('cuts a line to the terminal width and removes its colours', () => {
   const stream = Object.assign(new PassThrough(), { columns: 10 });
-  new LiveBlock(stream).show(['\u001B[31m0123456789abc\u001B[39m', '\u001B[31mred\u001B[39m']);
+  new LiveBlock(stream).show(
+    ['\u001B[31m0123456789abc\u001B[39m', '\u001B[31mred\u001B[39m'].map(markColours),
+  );
 
   expect(readWritten(stream)).toBe('01234567…\n\u001B[31mred\u001B[39m\n');
 });

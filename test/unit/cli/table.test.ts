@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { markColours, printable } from '../../../src/cli/terminal/printable.ts';
 import { formatFields, formatTable, indent } from '../../../src/cli/terminal/table.ts';
 
 test('pads columns to their widest cell, without trailing spaces', () => {
@@ -18,9 +19,12 @@ test('pads columns to their widest cell, without trailing spaces', () => {
 });
 
 test('ignores colour codes in the width of a cell', () => {
-  const lines = formatTable([{ header: 'A' }, { header: 'B' }], [['\u001B[31mred\u001B[39m', 'x']]);
+  const lines = formatTable(
+    [{ header: 'A' }, { header: 'B' }],
+    [[markColours('\u001B[31mred\u001B[39m'), 'x']],
+  );
 
-  expect(lines).toEqual(['A    B', '\u001B[31mred\u001B[39m  x']);
+  expect(lines.map(printable)).toEqual(['A    B', '\u001B[31mred\u001B[39m  x']);
 });
 
 test('a text that does not fit on the line follows below it', () => {
