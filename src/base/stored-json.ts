@@ -28,6 +28,7 @@ export interface UnusableText {
 export type StoredText<T> = { readonly state: 'read'; readonly value: T } | UnusableText;
 
 const MAX_ISSUES = 5;
+const MAX_DEPTH = 64;
 /** The names of the field with the version. Two off-site files use `format`. */
 const VERSION_FIELDS = new Set<unknown>(['version', 'format']);
 
@@ -37,6 +38,8 @@ const VERSION_FIELDS = new Set<unknown>(['version', 'format']);
  * @param noun - Names the text in a problem.
  */
 export function parseStoredJson<T>(text: string, schema: Schema<T>, noun = 'file'): StoredText<T> {
+  if (isTooDeep(text))
+    return { state: 'damaged', problem: `the ${noun} is nested deeper than ${MAX_DEPTH} levels` };
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -51,6 +54,21 @@ export function parseStoredJson<T>(text: string, schema: Schema<T>, noun = 'file
   if (newer !== undefined) return { state: 'newer', problem: `the ${noun} was ${newer}` };
   const problems = issues.map(({ path, message }) => `${path.join('.') || noun}: ${message}`);
   return { state: 'damaged', problem: problems.slice(0, MAX_ISSUES).join('; ') };
+}
+
+/** JSON.parse needs seconds for megabytes of brackets, and code that walks the result runs out of stack. */
+function isTooDeep(text: string): boolean {
+  let depth = 0;
+  let isInString = false;
+  for (let index = 0; index < text.length && depth <= MAX_DEPTH; index += 1) {
+    const character = text.charAt(index);
+    if (character === '\\') index += 1;
+    else if (character === '"') isInString = !isInString;
+    else if (isInString) continue;
+    else if ('[{'.includes(character)) depth += 1;
+    else if (']}'.includes(character)) depth -= 1;
+  }
+  return depth > MAX_DEPTH;
 }
 
 /**

@@ -1,10 +1,15 @@
 import { link, rm } from 'node:fs/promises';
-import { AgentError, messageOf } from '../agent-error.ts';
+import { AgentError, messageOf, systemCodeOf } from '../agent-error.ts';
 import { atPath } from '../file-system-error.ts';
 import { shellWord } from '../shell-word.ts';
 import { parseStoredJson, type Schema, type StoredText, type UnusableText } from '../stored-json.ts';
-import { readTextIfPresent, renameDurably } from './durable-file.ts';
+import { formatBytes } from '../units.ts';
+import { renameDurably } from './durable-file.ts';
 import { sizeOf } from './if-present.ts';
+import { readUpTo, withoutByteOrderMark } from './input-file.ts';
+
+/** Far more than the agent writes. */
+const MAX_BYTES = 16 << 20;
 
 /** What a reader finds. Only `absent` means that there is no such state. */
 export type StateFile<T> = { readonly state: 'absent' } | StoredText<T>;
@@ -22,13 +27,15 @@ export async function examineStateFile<T>(
   schema: Schema<T>,
   noun?: string,
 ): Promise<StateFile<T> | Unreadable> {
-  let text: string | undefined;
+  let bytes: Buffer | undefined;
   try {
-    text = await atPath(path, readTextIfPresent(path));
+    bytes = await atPath(path, readUpTo(path, MAX_BYTES));
   } catch (cause) {
+    if (systemCodeOf(cause) === 'ENOENT') return { state: 'absent' };
     return { state: 'unreadable', problem: messageOf(cause), cause };
   }
-  return text === undefined ? { state: 'absent' } : parseStoredJson(text, schema, noun);
+  if (bytes !== undefined) return parseStoredJson(withoutByteOrderMark(bytes).toString(), schema, noun);
+  return { state: 'damaged', problem: `the ${noun ?? 'file'} is larger than ${formatBytes(MAX_BYTES)}` };
 }
 
 /** Like `examineStateFile`, but throws the file system's error if the file cannot be read. */

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { readPemFile } from '../../base/files/input-file.ts';
 import { readPassword } from './auth-token.ts';
 import type { EtcdAuth } from './connection-options.ts';
 
@@ -34,7 +34,7 @@ export async function readLogin({ auth, certFile }: LoginSettings): Promise<Etcd
 
 async function readCommonName(path: string): Promise<string | undefined> {
   try {
-    const { subject } = new X509Certificate(await readFile(path)).toLegacyObject();
+    const { subject } = new X509Certificate(await readPemFile(path)).toLegacyObject();
     // Go, and so etcd, uses the last of several common names.
     return [subject.CN].flat().at(-1);
   } catch (cause) {

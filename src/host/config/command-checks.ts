@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import type { ConfigSections } from './config-schema.ts';
-import { IDENTITY_FLAGS, readEtcdCommand } from './etcd-command.ts';
+import { IDENTITY_FLAGS, readEtcdCommand, urlsOf } from './etcd-command.ts';
 import type { Problem } from './problem.ts';
 import { etcdCommandIn } from './sections/supervisor.ts';
 
@@ -38,7 +38,9 @@ function fileProblems(etcd: EtcdSection, etcdFile: unknown): Problem[] {
   const keys = (typeof etcdFile === 'object' ? etcdFile : null) as Readonly<Record<string, unknown>> | null;
   return IDENTITY_FLAGS.flatMap(([flag, key]) => {
     const value = keys?.[flag];
-    const found = typeof value === 'string' && value !== '' ? value : undefined;
+    // etcd takes `name: 1` as the text "1".
+    const found =
+      typeof value === 'number' || (typeof value === 'string' && value !== '') ? String(value) : undefined;
     if (found === undefined ? etcd[key] === undefined : isSame(etcd, key, found)) return [];
     const message =
       found === undefined
@@ -69,7 +71,7 @@ export function uncheckedSettings({ etcd, supervisor }: Sections, etcdFile?: unk
 
 function isSame(etcd: EtcdSection, key: (typeof IDENTITY_FLAGS)[number][1], value: string): boolean {
   if (key === 'memberName') return value === etcd.memberName;
-  if (key === 'peerUrls') return sameSet(value.split(','), etcd.peerUrls);
+  if (key === 'peerUrls') return sameSet(urlsOf(value), etcd.peerUrls);
   return posix.resolve('/', value) === etcd[key];
 }
 

@@ -1,4 +1,5 @@
 import { basename } from 'node:path/posix';
+import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 
 /** The etcd flags that must match the section `etcd`, each with its key there. */
 export const IDENTITY_FLAGS = [
@@ -30,6 +31,14 @@ export function readEtcdCommand(command: readonly string[]): EtcdCommand {
     if (value !== undefined) values.set(flag, value);
   }
   return { configFile: valueOf('config-file'), values };
+}
+
+/** Splits a setting of etcd that lists URLs. Returns them in the form that the configuration has. */
+export function urlsOf(list: string): string[] {
+  return list
+    .split(',')
+    .map((url) => withoutFinalSlashes(url.trim()))
+    .filter((url) => url !== '');
 }
 
 /** Splits `env NAME=… COMMAND` into the variables and the command. */

@@ -9,17 +9,37 @@ const TYPE_MESSAGES: Readonly<Record<string, string>> = {
   number: 'must be a number',
 };
 
-/** Converts a schema error to problems for the operator. Each unknown key is a separate problem. */
-export function explainIssue(issue: z.core.$ZodIssue, raw: unknown): Problem[] {
+/** Converts the errors of a schema to problems for the operator. Each unknown key is a separate problem. */
+export function explainIssues(issues: readonly z.core.$ZodIssue[], raw: unknown): Problem[] {
+  // zod also checks the length of a value of the wrong type, and would call a long text a long list.
+  const mistyped = new Set(
+    issues.filter(({ code }) => code === 'invalid_type').map(({ path }) => path.join('.')),
+  );
+  return issues
+    .filter(({ code, path }) => code === 'invalid_type' || !mistyped.has(path.join('.')))
+    .flatMap((issue) => explainIssue(issue, raw));
+}
+
+function explainIssue(issue: z.core.$ZodIssue, raw: unknown): Problem[] {
   const path = issue.path.map((part) => (typeof part === 'symbol' ? String(part) : part));
-  if (issue.code === 'unrecognized_keys') return issue.keys.map((key) => unknownKey(path, key));
+  if (issue.code === 'unrecognized_keys')
+    return issue.keys.map((key) => unknownKey(asWritten(path, raw), key));
   if (issue.code === 'invalid_union' && issue.errors.length > 0) {
-    return closestVariant(issue.errors).flatMap((inner) =>
-      explainIssue({ ...inner, path: [...issue.path, ...inner.path] }, raw),
-    );
+    const inner = closestVariant(issue.errors).map((one) => ({ ...one, path: [...issue.path, ...one.path] }));
+    return explainIssues(inner, raw);
   }
-  const value = valueAt(raw, path);
-  return [{ path, message: value === undefined ? 'is missing' : messageFor(issue, value) }];
+  const written = asWritten(path, raw);
+  const value = valueAt(raw, written);
+  if (value === null) return [{ path: written, message: 'has no value' }];
+  return [{ path: written, message: value === undefined ? 'is missing' : messageFor(issue, value) }];
+}
+
+/** Leaves out the index of a list that the file has as a single value. */
+function asWritten(path: Problem['path'], raw: unknown): Problem['path'] {
+  return path.reduce<Problem['path']>(
+    (above, part) => (part === 0 && !Array.isArray(valueAt(raw, above)) ? above : [...above, part]),
+    [],
+  );
 }
 
 /** Returns the problems of the variant that the operator meant: the first one of the right type. */

@@ -1,16 +1,17 @@
-import { open } from 'node:fs/promises';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { decodeInput, MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
 import type { OwnIdentity } from '../identity/own-identity.ts';
 import { completeConfig, configSchema, type Config } from './config-schema.ts';
 import { crossProblems, type ValidSections } from './cross-checks.ts';
-import { explainIssue } from './explain-issue.ts';
+import { explainIssues } from './explain-issue.ts';
 import { withTodaysKeys } from './former-keys.ts';
 import { readUsedIdentity, withIdentity } from './own-identity.ts';
 import type { Problem } from './problem.ts';
 import { readEtcdFile } from './read-etcd-file.ts';
-import { readYaml, type Place } from './yaml-text.ts';
+import { readYaml, type Place, type YamlText } from './yaml-text.ts';
 
-const MAX_FILE_BYTES = 256 * 1024;
+/** More problems mean that it is the wrong file. */
+const MAX_PROBLEMS = 100;
 
 /** Inputs for checks that need other layers. */
 export interface ConfigChecks {
@@ -31,23 +32,26 @@ export interface ConfigChecks {
  *   `file:line:column key: problem`. They are also in `details.problems`.
  */
 export async function loadConfig(path: string, checks: ConfigChecks = {}): Promise<Config> {
-  const text = await readText(path);
-  const sections = validSections(withEmptySections(readYaml(text).value));
+  const yaml = readYaml(await readText(path));
+  const sections = validSections(withEmptySections(yaml.value));
   const etcdFile = await readEtcdFile(sections.supervisor);
   const identity = await readUsedIdentity(sections);
-  return parseConfig(text, path, { etcdFile, ...(identity === undefined ? {} : { identity }), ...checks });
+  return configOf(yaml, path, { etcdFile, ...(identity === undefined ? {} : { identity }), ...checks });
 }
 
 /** Like `loadConfig`, for text. Problems start with `fileName`. */
 export function parseConfig(text: string, fileName: string, checks: ConfigChecks = {}): Config {
-  const yaml = readYaml(text);
+  return configOf(readYaml(text), fileName, checks);
+}
+
+function configOf(yaml: YamlText, fileName: string, checks: ConfigChecks): Config {
   if (yaml.syntaxProblems.length > 0) throw invalid(fileName, yaml.syntaxProblems);
   const { raw, warnings, conflicts, asWritten } = withTodaysKeys(withEmptySections(yaml.value));
   const parsed = configSchema.safeParse(raw);
   const issues = parsed.error?.issues ?? [];
   const sections = validSections(raw);
   const problems = [
-    ...issues.flatMap((issue) => explainIssue(issue, raw)),
+    ...explainIssues(issues, raw),
     ...crossProblems(sections, checks),
     ...scheduleProblems(sections, checks),
   ]
@@ -81,14 +85,9 @@ function scheduleProblems(sections: ValidSections, { scheduleProblem }: ConfigCh
 
 async function readText(path: string): Promise<string> {
   try {
-    await using file = await open(path, 'r');
-    const chunks: Buffer[] = [];
-    for await (const chunk of file.createReadStream({ end: MAX_FILE_BYTES })) chunks.push(chunk as Buffer);
-    const bytes = Buffer.concat(chunks);
-    if (bytes.length > MAX_FILE_BYTES) throw new Error(`the file is larger than ${MAX_FILE_BYTES} bytes`);
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+    return decodeInput(await readInputFile(path, MAX_SETTINGS_BYTES), { fatal: true });
   } catch (cause) {
-    const reason = systemCodeOf(cause) ?? messageOf(cause);
+    const reason = systemCodeOf(cause) ?? messageOf(cause).replace(path, 'the file');
     throw new AgentError('FILE_UNREADABLE', `cannot read ${path}: ${reason}`, {
       cause,
       details: { path },
@@ -126,14 +125,15 @@ function pathOf(problem: Problem): string {
   return problem.path.map((part) => (isSafeToShow(part) ? String(part) : '…')).join('.') || '(top level)';
 }
 
-/** An unusual key could be a secret in the wrong place. Do not show it. */
+/** An unusual key could be a secret in the wrong place. Do not show it. The only key with a digit is `s3`. */
 function isSafeToShow(part: string | number): boolean {
-  return typeof part === 'number' || /^[A-Za-z][A-Za-z_-]{0,29}$/.test(part);
+  return typeof part === 'number' || /^(?:[A-Za-z]|s3)(?:[A-Za-z_.-]|s3){0,29}$/i.test(part);
 }
 
 function invalid(fileName: string, problems: readonly (Place & { readonly message: string })[]): AgentError {
   const lines = problems
     .toSorted((left, right) => left.line - right.line || left.col - right.col)
+    .slice(0, MAX_PROBLEMS)
     .map(({ line, col, message }) => `${fileName}:${line}:${col} ${message}`);
   return new AgentError('CONFIG_INVALID', lines.join('\n'), { details: { file: fileName, problems: lines } });
 }

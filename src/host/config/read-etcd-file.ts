@@ -1,10 +1,8 @@
-import { readFile, stat } from 'node:fs/promises';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import type { ConfigSections } from './config-schema.ts';
 import { readEtcdCommand } from './etcd-command.ts';
 import { parseEtcdConfigFile } from './etcd-config-file.ts';
 import { etcdCommandIn } from './sections/supervisor.ts';
-
-const MAX_FILE_BYTES = 1 << 20;
 
 /**
  * Reads the `--config-file` in `supervisor.command`. Returns `undefined` if there is no such flag
@@ -17,8 +15,7 @@ export async function readEtcdFile(supervisor: ConfigSections['supervisor'] | un
   const { configFile } = readEtcdCommand(command);
   if (configFile?.startsWith('/') !== true) return undefined;
   try {
-    if ((await stat(configFile)).size > MAX_FILE_BYTES) return undefined;
-    return parseEtcdConfigFile(await readFile(configFile, 'utf8'), configFile) ?? {};
+    return parseEtcdConfigFile(await readInputText(configFile, MAX_SETTINGS_BYTES), configFile) ?? {};
   } catch {
     return undefined;
   }

@@ -1,4 +1,17 @@
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Document } from 'yaml';
+import {
+  Composer,
+  CST,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  Parser,
+  type Document,
+  type ParseOptions,
+  type SchemaOptions,
+} from 'yaml';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Problem } from './problem.ts';
 
@@ -17,8 +30,6 @@ const SYNTAX: Readonly<Record<string, string>> = {
   DUPLICATE_KEY: 'duplicate key',
   MISSING_CHAR: 'a closing quote, a bracket, a brace, a comma or the space after a colon is missing',
   MULTILINE_IMPLICIT_KEY: 'the colon after a key is missing, or the value needs quotes',
-  MULTIPLE_DOCS: 'the file must contain only one YAML document. Remove the `---` line',
-  RESOURCE_EXHAUSTION: 'the nesting is too deep',
   TAB_AS_INDENT: 'the line is indented with a tab. YAML allows only spaces',
   TAG_RESOLVE_FAILED: 'unknown YAML tag. Put a value that starts with ! in quotes',
   UNEXPECTED_TOKEN: 'unexpected text. Put values that start with * or another special character in quotes',
@@ -26,6 +37,19 @@ const SYNTAX: Readonly<Record<string, string>> = {
 
 /** Prevents a small file with nested aliases from filling the memory. */
 const MAX_ALIAS_EXPANSIONS = 100;
+/** Keys, values and punctuation. A large configuration has 1,000. The time to parse grows with the square of the keys. */
+const MAX_TOKENS = 10_000;
+const MAX_DEPTH = 32;
+const NOT_COUNTED: ReadonlySet<unknown> = new Set(['space', 'newline', 'comment', 'scalar']);
+
+/** How another program reads YAML, if it differs from YAML 1.2. */
+export interface Dialect {
+  readonly options: ParseOptions & SchemaOptions;
+  /** Ignore warnings, and all documents after the first. */
+  readonly isLenient: boolean;
+}
+
+const STRICT: Dialect = { options: { uniqueKeys: true }, isLenient: false };
 
 export interface Place {
   readonly line: number;
@@ -42,28 +66,76 @@ export interface YamlText {
   placeOf(problem: Problem): Place;
 }
 
-export function readYaml(text: string): YamlText {
+export function readYaml(text: string, { options, isLenient }: Dialect = STRICT): YamlText {
   const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: true });
-  // Warnings count as errors: a value with an unknown tag, for example, can have an unexpected
-  // meaning.
-  const faults = [...document.errors, ...document.warnings].map((fault) => ({
-    ...lines.linePos(fault.pos[0]),
-    message: SYNTAX[fault.code] ?? `not valid YAML (${fault.code})`,
-  }));
-  const placeOf = (problem: Problem): Place => lines.linePos(offsetOf(document, problem));
-  if (faults.length > 0) return { value: undefined, syntaxProblems: firstOfEachLine(faults), placeOf };
+  const refused = (faults: readonly Fault[]): YamlText => ({
+    value: undefined,
+    syntaxProblems: firstOfEachLine(
+      faults.map(({ offset, message }) => ({ ...lines.linePos(offset), message })),
+    ),
+    placeOf: () => lines.linePos(0),
+  });
+  const tokens = parseWithinLimits(text, lines);
+  if (!Array.isArray(tokens)) return refused([tokens]);
+  const [document, second] = new Composer(options).compose(tokens, true, text.length);
+  if (document === undefined) return refused([]);
+  const faults = isLenient ? faultsOf(document.errors) : strictFaults(document, second);
+  if (faults.length > 0) return refused(faults);
   try {
-    return { value: document.toJS({ maxAliasCount: MAX_ALIAS_EXPANSIONS }), syntaxProblems: [], placeOf };
+    const value: unknown = document.toJS({ maxAliasCount: MAX_ALIAS_EXPANSIONS });
+    return { value, syntaxProblems: [], placeOf: (problem) => lines.linePos(offsetOf(document, problem)) };
   } catch (error) {
-    if (!messageOf(error).includes('alias')) throw error;
-    const message = 'the YAML aliases expand to too many values';
-    return { value: undefined, syntaxProblems: [{ line: 1, col: 1, message }], placeOf };
+    return refused([{ offset: 0, message: aliasProblem(messageOf(error)) }]);
   }
 }
 
+interface Fault {
+  readonly offset: number;
+  readonly message: string;
+}
+
+/** Stops at the first token above a limit. `parseDocument` would need seconds for a wrong file. */
+function parseWithinLimits(text: string, lines: LineCounter): CST.Token[] | Fault {
+  const parser = new Parser(lines.addNewLine);
+  const tokens: CST.Token[] = [];
+  let count = 0;
+  lines.addNewLine(0);
+  for (const source of new Lexer().lex(text)) {
+    for (const token of parser.next(source)) tokens.push(token);
+    if (!NOT_COUNTED.has(CST.tokenType(source))) count += 1;
+    const { offset, stack } = parser;
+    if (count > MAX_TOKENS)
+      return { offset, message: `the file has more than ${MAX_TOKENS} keys, values and punctuation marks` };
+    // The stack also holds the document and the present value.
+    if (stack.length > MAX_DEPTH + 2)
+      return { offset, message: `the nesting is deeper than ${MAX_DEPTH} levels` };
+  }
+  return [...tokens, ...parser.end()];
+}
+
+/** Warnings count as errors: a value with an unknown tag, for example, can have an unexpected meaning. */
+function strictFaults({ errors, warnings }: Document.Parsed, second: Document.Parsed | undefined): Fault[] {
+  const message = 'the file must contain only one YAML document. Remove the `---` line';
+  const more = second === undefined ? [] : [{ offset: second.range[0], message }];
+  return [...faultsOf([...errors, ...warnings]), ...more];
+}
+
+function faultsOf(errors: Document.Parsed['errors']): Fault[] {
+  return errors.map(({ pos, code }) => ({
+    offset: pos[0],
+    message: SYNTAX[code] ?? `not valid YAML (${code})`,
+  }));
+}
+
+function aliasProblem(libraryMessage: string): string {
+  return libraryMessage.startsWith('Excessive alias')
+    ? 'the YAML aliases expand to too many values'
+    : 'a YAML alias refers to nothing that it can use. Put a value that starts with * in quotes';
+}
+
 function firstOfEachLine<T extends Place>(faults: readonly T[]): T[] {
-  return faults.filter((fault, index) => faults.findIndex(({ line }) => line === fault.line) === index);
+  const firstOfLine = new Map(faults.toReversed().map((fault) => [fault.line, fault]));
+  return faults.filter((fault) => firstOfLine.get(fault.line) === fault);
 }
 
 function offsetOf(document: Document.Parsed, problem: Problem): number {

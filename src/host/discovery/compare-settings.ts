@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
 import type { FoundEtcd } from './find-etcd.ts';
@@ -126,10 +127,7 @@ function peerUrlsDifference(
 
 /** The URLs in a form that is equal for equal sets. */
 export function urlsText(urls: readonly string[]): string {
-  return urls
-    .map((url) => url.replace(/\/$/, ''))
-    .sort()
-    .join(', ');
+  return urls.map(withoutFinalSlashes).sort().join(', ');
 }
 
 function endpointDifference(

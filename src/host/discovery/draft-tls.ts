@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
+import { readPemFile } from '../../base/files/input-file.ts';
 import type { ConfigDraft, OpenKey } from '../config/config-draft.ts';
 import type { ChosenEndpoint } from './choose-endpoint.ts';
 import type { EtcdSettings } from './etcd-settings.ts';
@@ -40,7 +40,7 @@ export async function readServerCertificate(settings: EtcdSettings): Promise<Ser
 
 async function readCertificate(path: string): Promise<X509Certificate | undefined> {
   try {
-    return new X509Certificate(await readFile(path));
+    return new X509Certificate(await readPemFile(path));
   } catch {
     // The draft contains the path anyway. `lifeboat doctor` reports why the file is unusable.
     return undefined;

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path/posix';
+import { urlsOf } from '../config/etcd-command.ts';
 import { configFileOf, readFlags, variableOf, type EtcdLaunch } from './launch.ts';
 
 /** The source of a setting. */
@@ -70,9 +71,9 @@ export function settingsOf(launch: EtcdLaunch): EtcdSettings {
     certFile: path(look('cert-file')?.value),
     keyFile: path(look('key-file')?.value),
     trustedCaFile: path(look('trusted-ca-file')?.value),
-    clientCertAuth: look('client-cert-auth')?.value === 'true',
-    autoTls: look('auto-tls')?.value === 'true',
-    forceNewCluster: look('force-new-cluster')?.value === 'true',
+    clientCertAuth: isOn(look('client-cert-auth')),
+    autoTls: isOn(look('auto-tls')),
+    forceNewCluster: isOn(look('force-new-cluster')),
     sources,
   };
 }
@@ -107,11 +108,12 @@ function absolute(path: string | undefined, workingDirectory: string | undefined
   return workingDirectory === undefined ? undefined : resolve(workingDirectory, path);
 }
 
-function urlsOf(list: string): string[] {
-  return list
-    .split(',')
-    .map((url) => url.trim().replace(/\/$/, ''))
-    .filter((url) => url !== '');
+/**
+ * Reads a switch. In flags and variables, etcd accepts what Go's strconv.ParseBool does, and does not start with another
+ * value. In its file, a switch is a boolean of YAML, which `fromFile` returns as `true` or `false`.
+ */
+function isOn(setting: ReturnType<Lookup>): boolean {
+  return ['1', 't', 'T', 'true', 'True', 'TRUE'].includes(setting?.value ?? '');
 }
 
 interface Member {

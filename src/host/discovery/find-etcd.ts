@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
 import { commandLineOf } from '../procfs/open-files.ts';
 import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
 import { settingsOf, type EtcdSettings } from './etcd-settings.ts';
@@ -236,7 +236,12 @@ async function environmentOf(unit: UnitLaunch, unknown: string[]): Promise<Reado
   let variables = unit.environment;
   for (const { path, optional } of unit.environmentFiles) {
     try {
-      variables = { ...variables, ...parseEnvironmentFile(await readFile(path, 'utf8')) };
+      const text = (await readInputFile(path, MAX_SETTINGS_BYTES)).toString();
+      variables = { ...variables, ...parseEnvironmentFile(text) };
+      if (/^\uFEFF *\w+ *=/.test(text))
+        unknown.push(
+          `${path} starts with a byte order mark, so systemd ignores its first line. Save it without the mark`,
+        );
     } catch (error) {
       if (!optional || !messageOf(error).includes('ENOENT')) unknown.push(`${path}: ${messageOf(error)}`);
     }

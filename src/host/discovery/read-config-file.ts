@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path/posix';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { configFileOf, type EtcdLaunch } from './launch.ts';
 
 interface EtcdConfigFile {
@@ -26,7 +26,7 @@ export async function readConfigFile(
 
 async function readText(path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8');
+    return await readInputText(path, MAX_SETTINGS_BYTES);
   } catch (cause) {
     throw new AgentError(
       'FILE_UNREADABLE',

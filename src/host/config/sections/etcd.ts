@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { absolutePath, etcdEndpoint, etcdUrl, seconds } from './fields.ts';
+import { absolutePath, etcdEndpoint, etcdUrl, listOrOne, seconds } from './fields.ts';
 
 const tls = z
   .strictObject({
@@ -29,7 +29,7 @@ const auth = z
       .min(1, 'must not be empty')
       .describe('An etcd user with the root role, which Snapshot and HashKV requests require.'),
     passwordFile: absolutePath().describe(
-      'A file that contains only the password. A trailing newline is ignored.',
+      'A file that contains only the password. A trailing newline and a byte order mark are ignored.',
     ),
   })
   .describe(
@@ -45,14 +45,15 @@ export const etcdSection = z
     endpoint: etcdEndpoint().describe(
       'A client URL of the member on this host: `http://host:port`, `https://host:port`, or a Unix socket as `unix:///path` (with TLS: `unixs:///path`). Do not use the URL of a load balancer or of another member.',
     ),
-    peerUrls: z
-      .array(etcdUrl())
-      .min(1, 'must contain at least one URL')
-      .max(16, 'must contain at most 16 URLs')
-      .refine((urls) => new Set(urls).size === urls.length, 'must not contain the same URL twice')
-      .describe(
-        'The peer URLs of the member, as `etcdctl member list` shows them. At first these are its `--initial-advertise-peer-urls`. A restored cluster is created with these URLs.',
-      ),
+    peerUrls: listOrOne(
+      z
+        .array(etcdUrl())
+        .min(1, 'must contain at least one URL')
+        .max(16, 'must contain at most 16 URLs')
+        .refine((urls) => new Set(urls).size === urls.length, 'must not contain the same URL twice'),
+    ).describe(
+      'The peer URLs of the member, as `etcdctl member list` shows them. At first these are its `--initial-advertise-peer-urls`. A restored cluster is created with these URLs. A single URL needs no list.',
+    ),
     dataDir: absolutePath().describe("The value of the member's `--data-dir`."),
     walDir: absolutePath()
       .exactOptional()

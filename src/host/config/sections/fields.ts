@@ -1,8 +1,16 @@
 import * as z from 'zod';
-import { parseListenAddress, type ListenAddress } from './listen-address.ts';
+import { hasControlCharacters } from '../../../base/control-characters.ts';
+import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
+import { isPort, parseListenAddress, type ListenAddress } from './listen-address.ts';
 
 // Field types that several sections share. The messages follow the key ("etcd.dataDir: must …") and
 // never contain the value, because it could be a secret.
+
+const CONTROL_CHARACTERS = 'must not contain control characters, for example a line break or a tab';
+const PORT_RANGE = 'must have a port from 1 to 65535';
+
+/** The host in a URL, as a part of a regular expression. */
+export const HOST = String.raw`(\[[0-9a-fA-F:.]+\]|[^\s/:@[\]]+)`;
 
 /** An absolute path without `.` and `..`. */
 export function absolutePath(): z.ZodType<string, string> {
@@ -10,18 +18,34 @@ export function absolutePath(): z.ZodType<string, string> {
     .string()
     .regex(/^\//, 'must be an absolute path')
     .regex(/^(?!.*(^|\/)\.\.?(\/|$))/, 'must not contain `.` or `..` as a path segment')
+    .refine(isPlain, CONTROL_CHARACTERS)
     .transform(withoutTrailingSlash);
 }
 
-/** A program and its arguments. It runs without a shell. */
-export function command(): z.ZodType<string[], string[]> {
-  return z
-    .array(z.string().min(1, 'must not be empty'))
+/** A list that can be written as its only entry. */
+export function listOrOne<T>(list: z.ZodType<T>): z.ZodType<T> {
+  return z.preprocess((value) => (isSingle(value) ? [value] : value), list);
+}
+
+function isSingle(value: unknown): boolean {
+  return value !== undefined && value !== null && !Array.isArray(value);
+}
+
+/** A program and its arguments. It runs without a shell. A program without arguments needs no list. */
+export function command(): z.ZodType<string[]> {
+  const words = z
+    .array(
+      z.string().min(1, 'must not be empty'),
+      'must be a list: the program and each argument are one entry',
+    )
     .min(1, 'must contain a program and its arguments, one list entry each')
-    .refine((words) => words[0] === undefined || words[0].startsWith('/'), {
+    .refine(([program]) => program === undefined || program.startsWith('/'), {
       error: 'must be the absolute path of a program',
       path: [0],
-    });
+    })
+    .refine(([program = '']) => isPlain(program), { error: CONTROL_CHARACTERS, path: [0] });
+  // A text with spaces could be a path or a command line.
+  return z.preprocess((value) => (typeof value === 'string' && /^\S+$/.test(value) ? [value] : value), words);
 }
 
 /** A time limit in whole seconds, from 1 to a day. */
@@ -33,26 +57,38 @@ export function seconds(): z.ZodType<number, number> {
 }
 
 /**
+ * A URL without a path. Removes slashes at its end, so that equal URLs have equal texts.
+ *
+ * @param form - A regular expression for the URL without these slashes.
+ */
+export function url(form: string, message: string): z.ZodType<string, string> {
+  return z
+    .string()
+    .regex(new RegExp(`^(${form})/*$`), { error: message, abort: true })
+    .refine(isPlain, CONTROL_CHARACTERS)
+    .overwrite(withoutFinalSlashes)
+    .refine(hasValidPort, PORT_RANGE);
+}
+
+function hasValidPort(text: string): boolean {
+  const port = /^\w+:\/\/[^/]+:(\d+)$/.exec(text)?.[1];
+  return port === undefined || isPort(Number(port));
+}
+
+/**
  * `http://host:port` or `https://host:port`. etcd requires a port and allows no path (etcd:
  * client/pkg/types/urls.go).
  */
 export function etcdUrl(): z.ZodType<string, string> {
-  return z
-    .string()
-    .regex(
-      /^https?:\/\/(\[[0-9a-fA-F:.]+\]|[^\s/:@[\]]+):\d{1,5}$/,
-      'must be http://host:port or https://host:port',
-    );
+  return url(String.raw`https?://${HOST}:\d+`, 'must be http://host:port or https://host:port');
 }
 
 /** A client URL of etcd. `unix` and `unixs` (with TLS) are Unix sockets. */
 export function etcdEndpoint(): z.ZodType<string, string> {
-  return z
-    .string()
-    .regex(
-      /^(https?:\/\/(\[[0-9a-fA-F:.]+\]|[^\s/:@[\]]+):\d{1,5}|unixs?:\/\/\/\S+)$/,
-      'must be http://host:port, https://host:port, unix:///path or unixs:///path',
-    );
+  return url(
+    String.raw`https?://${HOST}:\d+|unixs?:///\S*[^\s/]`,
+    'must be http://host:port, https://host:port, unix:///path or unixs:///path',
+  );
 }
 
 /**
@@ -62,9 +98,12 @@ export function listenAddress(): z.ZodType<ListenAddress, string> {
   return z.string().transform((text, context): ListenAddress => {
     const address = parseListenAddress(text);
     if (address !== undefined) return address;
+    const isOnlyPortWrong = parseListenAddress(text.replace(/:\d+$/, ':1')) !== undefined;
     context.addIssue({
       code: 'custom',
-      message: 'must be an IP address and a port, for example 10.0.0.1:7400 or [::1]:7400',
+      message: isOnlyPortWrong
+        ? PORT_RANGE
+        : 'must be an IP address and a port, for example 10.0.0.1:7400 or [::1]:7400',
     });
     return z.NEVER;
   });
@@ -82,6 +121,10 @@ export function agentName(): z.ZodType<string, string> {
       'must be a host name of lower-case letters, digits, hyphens and dots',
     )
     .max(63, 'must be at most 63 characters');
+}
+
+function isPlain(text: string): boolean {
+  return !hasControlCharacters(text);
 }
 
 function withoutTrailingSlash(path: string): string {

@@ -13,7 +13,11 @@ export function parseListenAddress(text: string): ListenAddress | undefined {
   const port = Number(parts[3]);
   const host = v6 ?? v4 ?? '';
   if (isIP(host) !== (v6 === undefined ? 4 : 6)) return undefined;
-  return port >= 1 && port <= 65_535 ? { host, port } : undefined;
+  return isPort(port) ? { host, port } : undefined;
+}
+
+export function isPort(port: number): boolean {
+  return port >= 1 && port <= 65_535;
 }
 
 /** Returns true for 127.0.0.0/8, `::1` and `localhost`. */

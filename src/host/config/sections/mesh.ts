@@ -1,15 +1,14 @@
 import * as z from 'zod';
-import { absolutePath, agentName, listenAddress, seconds } from './fields.ts';
+import { absolutePath, agentName, HOST, listenAddress, listOrOne, seconds, url } from './fields.ts';
 
 const peer = z
   .strictObject({
     name: agentName().describe('The `agent.name` of the peer.'),
-    url: z
-      .string()
-      .regex(
-        /^wss?:\/\/(\[[0-9a-fA-F:.]+\]|[^\s/:@[\]]+):\d{1,5}$/,
-        'must be wss://host:port, or ws://host:port if TLS is not used',
-      )
+    url: url(String.raw`wss?://${HOST}:\d+`, 'must be wss://host:port, or ws://host:port if TLS is not used')
+      .refine((text) => URL.canParse(text), {
+        error: 'must have a valid host name or IP address',
+        when: ({ issues }) => issues.length === 0,
+      })
       .describe(
         "The address of the peer's mesh listener: `wss://host:port`. Without TLS: `ws://host:port`, on loopback only.",
       ),
@@ -33,9 +32,7 @@ export const meshSection = z
       .describe(
         'The address and port where this agent accepts connections from its peers. Any address other than loopback requires `tls` or the own key of the agent.',
       ),
-    peers: z
-      .array(peer)
-      .max(31, 'must contain at most 31 peers')
+    peers: listOrOne(z.array(peer).max(31, 'must contain at most 31 peers'))
       .default([])
       .describe(
         'All other agents of this etcd cluster. Do not list this agent. Without `peers`, `tls` and `secretFile`, the agent uses its own key and learns its peers: docs/security.md.',

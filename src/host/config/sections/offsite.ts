@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { recipientProblem } from '../../../base/age-keys.ts';
-import { absolutePath } from './fields.ts';
+import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
+import { absolutePath, HOST, url } from './fields.ts';
 import { keepPolicy } from './keep-policy.ts';
 
 /** Parts as in the names of a remote store. */
@@ -10,11 +11,16 @@ const s3 = z
   .strictObject({
     bucket: z
       .string()
+      .overwrite(withoutFinalSlashes)
       .regex(/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/, 'must be the name of a bucket, without `s3://`')
       .describe('The bucket.'),
     prefix: z
       .string()
-      .regex(PREFIX, 'must be names with `/` between them, without `/` at the start or the end')
+      .overwrite(withoutFinalSlashes)
+      .regex(
+        PREFIX,
+        'must be names with `/` between them, without `/` at the start. A name has letters, digits and . _ - and does not start with a dot',
+      )
       .max(200, 'must be at most 200 characters')
       .exactOptional()
       .describe('Begins the names of all copies. Clusters that share a bucket need different prefixes.'),
@@ -23,12 +29,7 @@ const s3 = z
       .regex(/^[a-z0-9-]+$/, 'must be the name of a region, for example eu-central-1')
       .exactOptional()
       .describe("The region of the bucket. If unset, from AWS's environment variables and files."),
-    endpoint: z
-      .string()
-      .regex(
-        /^https?:\/\/(\[[0-9a-fA-F:.]+\]|[^\s/:@[\]]+)(:\d{1,5})?$/,
-        'must be https://host or https://host:port',
-      )
+    endpoint: url(String.raw`https?://${HOST}(:\d+)?`, 'must be https://host or https://host:port')
       .exactOptional()
       .describe('The URL of an S3-compatible server. If unset: AWS.'),
     pathStyle: z
@@ -66,12 +67,17 @@ const recipient = z.string().check(({ value, issues }) => {
   if (message !== undefined) issues.push({ code: 'custom', input: value, message });
 });
 
+const recipientOrNone = z.string().check(({ value, issues }) => {
+  if (value === 'none') return;
+  const message = /^(age|ssh)/i.test(value)
+    ? recipientProblem(value)
+    : 'must be a list of public keys, or `none`';
+  if (message !== undefined) issues.push({ code: 'custom', input: value, message });
+});
+
 const encryptTo = z
-  .union([
-    z.array(recipient).min(1, 'must have a recipient, or be `none`'),
-    z.string().regex(/^none$/, 'must be a list of public keys, or `none`'),
-  ])
-  .transform((recipients) => (typeof recipients === 'string' ? [] : recipients))
+  .union([z.array(recipient).min(1, 'must have a recipient, or be `none`'), recipientOrNone])
+  .transform((recipients) => (recipients === 'none' ? [] : [recipients].flat()))
   .describe(
     'The public keys of age (`age1…`) that can decrypt the copies. The agents cannot. Without the secret key, the copies are lost, so use two keys. `none` sends plain copies: whoever can read them has all keys and values of etcd.',
   );

@@ -53,7 +53,7 @@ test('reports all problems at once, each with line and column', () => {
     '  colour: blue',
     'etcd:',
     '  memberName: 5',
-    '  endpoint: https://127.0.0.1:2379/',
+    '  endpoint: https://127.0.0.1:2379/v3',
     '  peerUrls: []',
     '  dataDir: var/lib/etcd',
     'supervisor:',

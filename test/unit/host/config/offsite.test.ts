@@ -38,15 +38,15 @@ test.each([
   ],
   [
     '{s3: {bucket: "s3://backups"}, encryptTo: none}',
-    'snapshots.offsite.….bucket: must be the name of a bucket',
+    'snapshots.offsite.s3.bucket: must be the name of a bucket',
   ],
-  ['{s3: {bucket: backups, prefix: /prod}, encryptTo: none}', 'snapshots.offsite.….prefix: must be names'],
+  ['{s3: {bucket: backups, prefix: /prod}, encryptTo: none}', 'snapshots.offsite.s3.prefix: must be names'],
   [
     '{s3: {bucket: backups}, encryptTo: [AGE-SECRET-KEY-1ABC]}',
     'snapshots.offsite.encryptTo.0: is a secret key',
   ],
   [
-    `{s3: {bucket: backups}, encryptTo: ${RECIPIENT}}`,
+    '{s3: {bucket: backups}, encryptTo: nobody}',
     'snapshots.offsite.encryptTo: must be a list of public keys',
   ],
   ['{s3: {bucket: backups}, encryptTo: []}', 'snapshots.offsite.encryptTo: must have a recipient'],
