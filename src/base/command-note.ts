@@ -10,8 +10,8 @@ export function splitNote(text: string): { readonly command: string; readonly no
   return note === undefined ? { command } : { command, note };
 }
 
-/** A recommended command inside a sentence: `` `lifeboat doctor` (on h3) ``. */
-export function commandInSentence(text: string): string {
+/** Formats a recommended command for the end of a line: `(on h3) lifeboat doctor`. */
+export function commandAtEnd(text: string): string {
   const { command, note } = splitNote(text);
-  return note === undefined ? `\`${command}\`` : `\`${command}\` (${note})`;
+  return note === undefined ? command : `(${note}) ${command}`;
 }

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { commandInSentence, splitNote } from '../../../src/base/command-note.ts';
+import { commandAtEnd, splitNote } from '../../../src/base/command-note.ts';
 import { shellCommand } from '../../../src/base/shell-word.ts';
 import { commandLines } from '../../../src/cli/terminal/command-lines.ts';
 import { printable } from '../../../src/cli/terminal/printable.ts';
@@ -27,8 +27,8 @@ test('a command without a note stays whole', () => {
   expect(splitNote("cd '/a  # b'")).toEqual({ command: "cd '/a  # b'" });
 });
 
-test('in a sentence, the note is outside of the command', () => {
-  expect(commandInSentence('lifeboat doctor  # on h3')).toBe('`lifeboat doctor` (on h3)');
+test('after a sentence, the note stands before the command', () => {
+  expect(commandAtEnd('lifeboat doctor  # on h3')).toBe('(on h3) lifeboat doctor');
 });
 
 test('the commands in a hint quote the path', () => {
