@@ -34,7 +34,7 @@ test('a file without an end is refused', async () => {
 });
 
 test.each([
-  ['too large', ' '.repeat(17 << 20), { state: 'damaged', problem: 'the file is larger than 16 MiB' }],
+  ['too large', ' '.repeat(17 << 20), { state: 'damaged', problem: 'the file is larger than 16.0 MiB' }],
   [
     'too deep',
     '['.repeat(1 << 20),
