@@ -30,6 +30,9 @@ const FIELDS: readonly CronField[] = [
   { name: 'day of week', lowest: 0, highest: 7, words: WEEKDAYS },
 ];
 
+/** An expression that lists every value has 600. */
+const MAX_CHARACTERS = 2000;
+
 const NICKNAMES = new Map([
   ['@hourly', '0 * * * *'],
   ['@daily', '0 0 * * *'],
@@ -46,6 +49,7 @@ const NICKNAMES = new Map([
  */
 export function parseCron(expression: string): CronTimes | { readonly problem: string } {
   const text = expression.trim().toLowerCase();
+  if (text.length > MAX_CHARACTERS) return { problem: `must be at most ${MAX_CHARACTERS} characters` };
   if (text.startsWith('@') && !NICKNAMES.has(text))
     return { problem: `must have 5 fields, or be one of ${[...NICKNAMES.keys()].join(', ')}` };
   const written = (NICKNAMES.get(text) ?? text).match(/\S+/g) ?? [];

@@ -39,6 +39,7 @@ const SYNTAX: Readonly<Record<string, string>> = {
 const MAX_ALIAS_EXPANSIONS = 100;
 /** Keys, values and punctuation. A large configuration has 1,000. The time to parse grows with the square of the keys. */
 const MAX_TOKENS = 10_000;
+const MAX_LINES = 30_000;
 const MAX_DEPTH = 32;
 const NOT_COUNTED: ReadonlySet<unknown> = new Set(['space', 'newline', 'comment', 'scalar']);
 
@@ -106,6 +107,8 @@ function parseWithinLimits(text: string, lines: LineCounter): CST.Token[] | Faul
     const { offset, stack } = parser;
     if (count > MAX_TOKENS)
       return { offset, message: `the file has more than ${MAX_TOKENS} keys, values and punctuation marks` };
+    if (lines.lineStarts.length > MAX_LINES)
+      return { offset, message: `the file has more than ${MAX_LINES} lines` };
     // The stack also holds the document and the present value.
     if (stack.length > MAX_DEPTH + 2)
       return { offset, message: `the nesting is deeper than ${MAX_DEPTH} levels` };

@@ -25,6 +25,8 @@ export interface EtcdSettings {
   readonly autoTls: boolean;
   /** At each start, etcd removes all other members from the member list. */
   readonly forceNewCluster: boolean;
+  /** etcd acknowledges writes that are not on the disk yet. */
+  readonly unsafeNoFsync: boolean;
   /** The sources of name, data directory and URLs, by flag name. */
   readonly sources: Readonly<Record<string, SettingSource>>;
 }
@@ -74,6 +76,7 @@ export function settingsOf(launch: EtcdLaunch): EtcdSettings {
     clientCertAuth: isOn(look('client-cert-auth')),
     autoTls: isOn(look('auto-tls')),
     forceNewCluster: isOn(look('force-new-cluster')),
+    unsafeNoFsync: isOn(look('unsafe-no-fsync')),
     sources,
   };
 }

@@ -99,6 +99,7 @@ function problemsOf(text: string): string[] {
 test.each([
   ['many keys', Array.from({ length: 25_000 }, (_, index) => `k${index}: 1`).join('\n'), 'more than 10000'],
   ['many errors', ': }\n'.repeat(60_000), 'more than 10000'],
+  ['many empty lines', '\n'.repeat(200_000), 'more than 30000 lines'],
   ['nested brackets', '['.repeat(200_000), 'deeper than 32'],
   ['nested lists', '- '.repeat(100_000), 'deeper than 32'],
   ['an alias without an anchor', 'name: *m1', 'alias refers to nothing'],
