@@ -97,7 +97,9 @@ interface Fault {
 
 /** Stops at the first token above a limit. `parseDocument` would need seconds for a wrong file. */
 function parseWithinLimits(text: string, lines: LineCounter): CST.Token[] | Fault {
-  const parser = new Parser(lines.addNewLine);
+  const parser = new Parser((offset) => {
+    lines.addNewLine(offset);
+  });
   const tokens: CST.Token[] = [];
   let count = 0;
   lines.addNewLine(0);

@@ -248,3 +248,15 @@ test('what the agent keeps is found by its ID and as latest, with the agent down
   expect(unreadable).toMatchObject({ exitCode: 0 });
   expect(unreadable.stdout).toMatch(/^ {2}manifest +unreadable: /m);
 });
+
+test('a terminal gets a value with escapes, and a pipe gets its exact bytes', async () => {
+  await using directory = await temporaryDirectory();
+  await using etcd = await startEtcd();
+  const value = 'a\u001B]0;title\u0007\u009B2J\u202E\nb';
+  await etcd.ctl('put', 'k', value);
+  const get = ['snapshot', 'get', await saved(etcd, directory.path, 'snapshot'), 'k'];
+  expect(await typed(get)).toMatchObject({ stdout: value, stderr: '' });
+  const stdout = Object.assign(new PassThrough(), { isTTY: true });
+  await typed(get, { terminal: { stdin: new PassThrough(), stdout, stderr: new PassThrough() } });
+  expect(String(stdout.read())).toBe('a\\u001b]0;title\\u0007\\u009b2J\\u202e\nb\n');
+});
