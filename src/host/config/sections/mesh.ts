@@ -33,7 +33,7 @@ export const meshSection = z
         'The address and port where this agent accepts connections from its peers. Any address other than loopback requires `tls` or the own key of the agent.',
       ),
     peers: listOrOne(z.array(peer).max(31, 'must contain at most 31 peers'))
-      .default([])
+      .prefault([])
       .describe(
         'All other agents of this etcd cluster. Do not list this agent. Without `peers`, `tls` and `secretFile`, the agent uses its own key and learns its peers: docs/security.md.',
       ),
