@@ -7,8 +7,8 @@ import {
   type KeyObject,
   type X509Certificate,
 } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { AgentError, messageOf } from '../base/agent-error.ts';
+import { readPemFile } from '../base/files/input-file.ts';
 import type { AgentSignature } from '../formats/offsite/copy-manifest.ts';
 import { certificatesIn, leadsTo } from './certificate-chain.ts';
 import { readSecret } from './link/shared-secret.ts';
@@ -117,7 +117,7 @@ function certificateProblem(
 
 async function readCas(path: string): Promise<X509Certificate[]> {
   try {
-    return certificatesIn(await readFile(path, 'utf8'));
+    return certificatesIn(String(await readPemFile(path)));
   } catch (cause) {
     throw new AgentError('FILE_UNREADABLE', `cannot read ${path}: ${messageOf(cause)}`, { cause });
   }

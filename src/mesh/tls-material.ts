@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureVersion } from 'node:tls';
 import { AgentError, messageOf } from '../base/agent-error.ts';
+import { readPemFile } from '../base/files/input-file.ts';
 import type { MeshTls } from './mesh-options.ts';
 import { hasDnsName } from './peer-certificate.ts';
 
@@ -55,7 +55,7 @@ export function sameMaterial(one: TlsMaterial, other: TlsMaterial): boolean {
 
 async function readPem(path: string): Promise<Buffer> {
   try {
-    return await readFile(path);
+    return await readPemFile(path);
   } catch (cause) {
     throw new AgentError('FILE_UNREADABLE', `cannot read ${path}: ${messageOf(cause)}`, { cause });
   }

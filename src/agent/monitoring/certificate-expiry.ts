@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
+import { readPemFile } from '../../base/files/input-file.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { caExpiryMs, certificatesIn, chainExpiryMs } from '../../mesh/certificate-chain.ts';
 
@@ -24,7 +24,7 @@ export async function readCertificateExpiries({ mesh, etcd }: Config): Promise<C
   const read = files.map(async ([certificate, path, expiryMsOf]) => {
     if (path === undefined) return [];
     try {
-      const certificates = certificatesIn(await lookAt(dirname(path), () => readFile(path, 'utf8')));
+      const certificates = certificatesIn(String(await lookAt(dirname(path), () => readPemFile(path))));
       return [{ certificate, path, expiresAtMs: expiryMsOf(certificates) }];
     } catch (error) {
       return [{ certificate, path, problem: messageOf(error) }];

@@ -1,3 +1,4 @@
+import { splitNote } from '../../base/command-note.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
@@ -41,7 +42,7 @@ export function stepsOf({ next }: Pick<OperationView, 'next'>): NextStep[] {
 
 /** `lifeboat doctor  # on h3` → the command, and `On h3`. */
 export function splitCommand(line: string): { readonly command: string; readonly note?: string } {
-  const [, command = line, note] = /^(.*?) {2}# (.*)$/s.exec(line) ?? [];
+  const { command, note } = splitNote(line);
   return { command, ...(note === undefined ? {} : { note: sentence(note) }) };
 }
 

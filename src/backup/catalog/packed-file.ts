@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
+import { shellWord } from '../../base/shell-word.ts';
 
 /** A format in which other tools store snapshots. */
 interface Packing {
@@ -47,8 +48,7 @@ export async function packingOf(path: string): Promise<PackingName | undefined> 
 /** Returns the `FILE_PACKED` error, whose message contains the command that unpacks the file. */
 export function packedError(path: string, packing: PackingName): AgentError {
   const known: Packing | undefined = PACKINGS.find(({ name }) => name === packing);
-  const quoted = /^[\w./:@+-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
-  const command = `${known?.unpack ?? ''} ${quoted}${known?.toStdout === true ? ' > snapshot.db' : ''}`;
+  const command = `${known?.unpack ?? ''} ${shellWord(path)}${known?.toStdout === true ? ' > snapshot.db' : ''}`;
   return new AgentError('FILE_PACKED', `${path} is packed with ${packing}. Unpack it: \`${command}\``, {
     details: { path, packing },
   });

@@ -1,7 +1,7 @@
-import { access, constants, readFile } from 'node:fs/promises';
 import { S3Client } from '@aws-sdk/client-s3';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
 import { AgentError, messageOf, withFileSystemCode } from '../../base/agent-error.ts';
+import { MAX_SECRET_BYTES, readInputFile, readPemFile } from '../../base/files/input-file.ts';
 import type { S3Settings } from './remote-settings.ts';
 
 const CONNECTION_TIMEOUT_MS = 10_000;
@@ -41,7 +41,7 @@ export async function openS3Client(settings: S3Settings, silenceTimeoutMs: numbe
 /** The SDK ignores a file that it cannot read, and then only reports that there are no credentials. */
 async function requireReadable(file: string): Promise<void> {
   try {
-    await access(file, constants.R_OK);
+    await readInputFile(file, MAX_SECRET_BYTES);
   } catch (cause) {
     const message = `the agent cannot read ${file}: ${messageOf(cause)}`;
     throw new AgentError('REMOTE_CREDENTIALS_MISSING', message, { cause });
@@ -50,7 +50,7 @@ async function requireReadable(file: string): Promise<void> {
 
 async function readCertificates(file: string): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    return String(await readPemFile(file));
   } catch (error) {
     throw withFileSystemCode(error);
   }

@@ -3,6 +3,7 @@ import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
 import { fillTimeline } from '../../health/assessment/timeline.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { formatTable, indent } from '../terminal/table.ts';
 import { problemLines } from './problem-text.ts';
 
@@ -68,7 +69,7 @@ function nextText(proposals: ClusterStatus['proposals'], paint: Paint): string[]
     ...indent(
       proposals.flatMap(({ what, loss, command }) => [
         loss === 'nothing' ? what : `${what}. Loses ${loss}`,
-        ...(command === undefined ? [] : [`  → ${command}`]),
+        ...(command === undefined ? [] : commandLines([command], '  → ')),
       ]),
     ),
   ];

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { LookWithoutAgent } from '../../agent/examine-without-agent.ts';
 import { asAgentError, type AgentError } from '../../base/agent-error.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import {
   reportOf,
   type DoctorReport,
@@ -88,7 +89,7 @@ function withoutConfig(
         id: 'agent.config',
         status: 'fail',
         found: configProblem.message,
-        hint: `Create one with \`lifeboat init\`, or check it with \`lifeboat config check --config ${configFile}\`.`,
+        hint: `Create one with \`lifeboat init\`, or check it with \`lifeboat config check --config ${shellWord(configFile)}\`.`,
       },
     ],
   };

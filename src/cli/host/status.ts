@@ -16,9 +16,10 @@ import { operationBlock } from '../restore/operation-block.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import { paintFor, type Paint } from '../terminal/colour.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
-import { formatFields, formatTable, indent } from '../terminal/table.ts';
+import { formatFields, formatTable, indent, type Field } from '../terminal/table.ts';
 import { formatSnapshotAge, formatTime } from '../terminal/times.ts';
 import { adviceText, clusterStatusText } from './cluster-status.ts';
 import { problemLines, problemTitle } from './problem-text.ts';
@@ -179,11 +180,7 @@ function memberOf({ memberId, clusterId, leaderId, isLearner }: AgentStatus['etc
 }
 
 /** Explains why the agent keeps etcd stopped on this host. */
-function fenceFields(
-  fence: AgentStatus['fence'],
-  nowMs: number,
-  paint: Paint,
-): (readonly [string, string | undefined])[] {
+function fenceFields(fence: AgentStatus['fence'], nowMs: number, paint: Paint): Field[] {
   if (fence === undefined) return [];
   const { state, operations, since, clusterId, memberId, newClusterId, problem, next } = fence;
   const member =
@@ -202,7 +199,7 @@ function fenceFields(
     ['data', member],
     ['new cluster', newClusterId],
     ['problem', problem],
-    ['next', next.join('; ')],
+    ['next', commandLines(next)],
   ];
 }
 

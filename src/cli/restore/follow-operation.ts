@@ -5,6 +5,7 @@ import { callAgent } from '../control-client.ts';
 import { exitStatusOfPhase, exitStatusOfWanted, READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { indent } from '../terminal/table.ts';
 import { openOperationDisplay, type OperationDisplay } from './operation-display.ts';
 import { operationText } from './operation-text.ts';
@@ -85,7 +86,7 @@ function printNextCommands(session: Session, { method, latest, isRefused }: Inte
     session.note([
       `Restore ${latest.operation} continues without this command (phase: ${latest.phase}).`,
       'Next:',
-      ...indent(latest.next.map((next) => next.replace(/^lifeboat\b/, () => command))),
+      ...indent(commandLines(latest.next.map((next) => next.replace(/^lifeboat\b/, () => command)))),
     ]);
   } else if (method === 'restore.run' && !isRefused) {
     session.note([`The restore may have started. To check: ${command} restore status`]);

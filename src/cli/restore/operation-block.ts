@@ -2,7 +2,7 @@ import { formatDuration } from '../../base/units.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatAmount } from '../terminal/progress-line.ts';
-import { formatTable, indent, lineWithText } from '../terminal/table.ts';
+import { formatTable, indent, lineWithText, messageLines } from '../terminal/table.ts';
 
 const COLUMNS = [
   { header: 'AGENT' },
@@ -29,7 +29,7 @@ export function operationBlock(view: OperationView, nowMs: number, paint: Paint)
     ),
     ...indent(
       view.hosts.flatMap((host) =>
-        host.failure === undefined ? [] : [failureLine(host.agent, host.failure)],
+        host.failure === undefined ? [] : messageLines(failureText(host.agent, host.failure), '    '),
       ),
     ),
     ...indent(view.gate.map((finding) => `gate: ${finding}`)),
@@ -53,6 +53,6 @@ function hostRow(host: OperationView['hosts'][number], paint: Paint): string[] {
   ];
 }
 
-function failureLine(agent: string, failure: { readonly code: string; readonly message: string }): string {
-  return `${agent}: ${failure.code}: ${failure.message.replaceAll('\n', '\n      ')}`;
+function failureText(agent: string, failure: { readonly code: string; readonly message: string }): string {
+  return `${agent}: ${failure.code}: ${failure.message}`;
 }

@@ -2,7 +2,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { paintFor } from '../terminal/colour.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
+import { printableLines } from '../terminal/printable.ts';
 import { formatAmount } from '../terminal/progress-line.ts';
+import { messageLines } from '../terminal/table.ts';
 import type { OutputStream } from '../terminal/terminal.ts';
 import { formatClockTime } from '../terminal/times.ts';
 import { operationBlock } from './operation-block.ts';
@@ -50,7 +52,8 @@ function openChangeLines(stream: OutputStream, clock: Clock): OperationDisplay {
         if (isPrinted || isDue) printedAtMs.set(host.agent, nowMs);
       }
       before = view;
-      for (const line of lines) stream.write(`${formatClockTime(nowMs)} ${line}\n`);
+      for (const line of lines)
+        stream.write(printableLines(messageLines(`${formatClockTime(nowMs)} ${line}`)));
     },
     clear: () => undefined,
   };

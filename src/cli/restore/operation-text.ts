@@ -3,7 +3,8 @@ import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { lossText } from '../../health/assessment/loss-text.ts';
 import type { Paint } from '../terminal/colour.ts';
-import { formatFields, indent, lineWithText } from '../terminal/table.ts';
+import { commandLines } from '../terminal/command-lines.ts';
+import { formatFields, indent, lineWithText, messageLines, type Field } from '../terminal/table.ts';
 import { operationBlock } from './operation-block.ts';
 
 /** Formats an operation with its outcome, the old data on each host, and the next commands. */
@@ -13,17 +14,14 @@ export function operationText(view: OperationView, nowMs: number, paint: Paint):
     ...operationBlock(view, nowMs, paint),
     ...indent(formatFields(outcomeFields(view))),
     ...setAside,
-    ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(view.next)]),
+    ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(view.next))]),
   ];
 }
 
-function outcomeFields(view: OperationView): (readonly [string, string | undefined])[] {
+function outcomeFields(view: OperationView): Field[] {
   const { failure, forced, result, downtimeMs } = view;
   return [
-    [
-      'cause',
-      failure === undefined ? undefined : `${failure.code}: ${failure.message.replaceAll('\n', '\n      ')}`,
-    ],
+    ['cause', failure === undefined ? undefined : messageLines(`${failure.code}: ${failure.message}`)],
     ['hint', hintOf(view)],
     ['forced', forcedText(forced)],
     ...sourceFields(view),
@@ -32,7 +30,7 @@ function outcomeFields(view: OperationView): (readonly [string, string | undefin
     ['keys', result?.keyCount === undefined ? undefined : formatCount(result.keyCount)],
     ['lost', lossOf(view)],
     ['undone by', view.undoneBy],
-    ...(view.hooks ?? []).map((hook) => ['command', hookText(hook)] as const),
+    ...(view.hooks ?? []).map((hook) => ['command', messageLines(hookText(hook))] as const),
     ['downtime', downtimeMs === undefined ? undefined : formatDuration(downtimeMs)],
   ];
 }
@@ -82,7 +80,7 @@ function revisionText({ revisionBump }: OperationView, revision: number): string
 const HOOK_STATES = { due: 'will run', running: 'is running', done: 'finished', failed: 'FAILED' } as const;
 
 function hookText({ hook, after, state, reason }: NonNullable<OperationView['hooks']>[number]): string {
-  const why = reason === undefined ? '' : `: ${reason.replaceAll('\n', '\n      ')}`;
+  const why = reason === undefined ? '' : `: ${reason}`;
   const when = after === undefined || after === 'finished' ? '' : ` (${after})`;
   return `restore.${hook}${when} ${HOOK_STATES[state]} on this host${why}`;
 }

@@ -10,6 +10,7 @@ import {
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { formatFields, indent, formatTable } from '../terminal/table.ts';
 import { formatTaken, formatTime } from '../terminal/times.ts';
@@ -54,7 +55,7 @@ function alternatives({ measured, hash }: RestorePlan, paint: Paint): string[] {
     'Before you restore: actions that lose less data',
     gentler.flatMap(({ what, loss, command }) => [
       `- ${what}. Loses ${loss}.`,
-      ...(command === undefined ? [] : [`    ${command}`]),
+      ...(command === undefined ? [] : commandLines([command], '    ')),
     ]),
   );
 }

@@ -3,8 +3,9 @@ import type { ControlResult } from '../../formats/control.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { confirmChange } from '../terminal/confirm.ts';
-import { formatFields, indent } from '../terminal/table.ts';
+import { formatFields, indent, messageLines } from '../terminal/table.ts';
 
 interface ReleaseCommandOptions {
   readonly keepStopped?: boolean;
@@ -70,7 +71,9 @@ function plannedText({ release: planned, next }: Release): string[] {
       : []),
     '',
     ...indent(stateFields(planned)),
-    ...(next.length === 0 ? [] : ['', 'The agent also accepts these commands now:', ...indent(next)]),
+    ...(next.length === 0
+      ? []
+      : ['', 'The agent also accepts these commands now:', ...indent(commandLines(next))]),
   ];
 }
 
@@ -78,10 +81,8 @@ function releasedText({ release: released, startProblem, next }: Release): strin
   return [
     `released from ${released.operation}`,
     ...indent(stateFields(released)),
-    ...(startProblem === undefined
-      ? []
-      : indent([`etcd did not start: ${startProblem.replaceAll('\n', '\n    ')}`])),
-    ...(next.length === 0 ? [] : ['', 'Next:', ...indent(next)]),
+    ...(startProblem === undefined ? [] : indent(messageLines(`etcd did not start: ${startProblem}`))),
+    ...(next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(next))]),
   ];
 }
 

@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { MAX_SECRET_BYTES, readInputText } from '../../base/files/input-file.ts';
 import type { EtcdAuth } from './connection-options.ts';
 import { isTimeout } from './grpc-failure.ts';
 
@@ -70,7 +70,7 @@ export class AuthToken {
 /** @throws {AgentError} `FILE_UNREADABLE` */
 export async function readPassword(file: string): Promise<string> {
   try {
-    return (await readFile(file, 'utf8')).replace(/\r?\n$/, '');
+    return (await readInputText(file, MAX_SECRET_BYTES)).replace(/\n$/, '');
   } catch (cause) {
     throw new AgentError('FILE_UNREADABLE', messageOf(cause), { cause, details: { path: file } });
   }

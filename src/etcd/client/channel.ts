@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { ChannelCredentials, Client, type ChannelOptions } from '@grpc/grpc-js';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { readPemFile } from '../../base/files/input-file.ts';
 import type { EtcdConnectionOptions, EtcdTlsFiles } from './connection-options.ts';
 import { parseEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
@@ -77,7 +77,7 @@ async function tlsCredentials(
 async function readIfNamed(file: string | undefined): Promise<Buffer | null> {
   if (file === undefined) return null;
   try {
-    return await readFile(file);
+    return await readPemFile(file);
   } catch (cause) {
     throw new AgentError('FILE_UNREADABLE', messageOf(cause), { cause, details: { path: file } });
   }

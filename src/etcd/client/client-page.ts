@@ -1,7 +1,7 @@
-import { readFile } from 'node:fs/promises';
 import { request as plainRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { isIP } from 'node:net';
+import { readPemFile } from '../../base/files/input-file.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
 import { parseEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
@@ -61,7 +61,7 @@ async function overTls(
 }
 
 async function readIfNamed(file: string | undefined): Promise<Buffer | undefined> {
-  return file === undefined ? undefined : await readFile(file);
+  return file === undefined ? undefined : await readPemFile(file);
 }
 
 async function textOf(response: IncomingMessage, maxBytes: number): Promise<string> {

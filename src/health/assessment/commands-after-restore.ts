@@ -1,5 +1,6 @@
 import { basename, dirname } from 'node:path';
 import { majorityOf } from '../../base/majority.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
 import type { OperationPlan } from '../../formats/restore-plan.ts';
 import type { Successor } from '../history/successors.ts';
@@ -27,7 +28,7 @@ export function commandsAfterFinish(
     ...measured.hosts.flatMap(({ agent, unitNotEnabled: unit }) =>
       unit === undefined
         ? []
-        : [`systemctl enable ${unit}  # on ${agent}, where etcd will not start at the next boot`],
+        : [`systemctl enable ${shellWord(unit)}  # on ${agent}, where etcd will not start at the next boot`],
     ),
     ...(place?.kind === 'newest' && canUndo(decided)
       ? [
@@ -74,7 +75,7 @@ export function commandsAfterRelease(id: string, { isDone, missing, left }: Rele
 function returnCommand(id: string, missing: string, left: HostRelease['left']): string[] {
   const [path = '', ...others] = left.flatMap((one) => (one.holds === 'before' ? [one.path] : []));
   if (!path.startsWith(`${missing}.before-`) || others.length > 0) return [];
-  const move = `cd ${dirname(missing)} && mv ${basename(path)} ${basename(missing)}`;
+  const move = `cd ${shellWord(dirname(missing))} && mv ${shellWord(basename(path))} ${shellWord(basename(missing))}`;
   return [`${move} && lifeboat restore release ${id}  # returns to the old data of this host`];
 }
 

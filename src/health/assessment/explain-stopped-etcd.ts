@@ -83,6 +83,6 @@ function causeFrom({ state, detail = '' }: EtcdState): string {
 
 /** The explanation in one line, for `lifeboat status`. */
 export function stoppedEtcdText({ cause, command, otherwise }: StoppedEtcd): string {
-  const other = otherwise === undefined ? '' : ` (${otherwise.when}: ${otherwise.command})`;
-  return `${cause}. Next: ${command}${other}`;
+  if (otherwise === undefined) return `${cause}. Next: ${command}`;
+  return `${cause}. Next: \`${command}\` (${otherwise.when}: \`${otherwise.command}\`)`;
 }

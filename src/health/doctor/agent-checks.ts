@@ -1,8 +1,9 @@
-import { mkdtemp, open, readFile, rm, stat } from 'node:fs/promises';
+import { mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
 import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { isUpToDate, recoveryPathOf } from '../../host/identity/recovery-file.ts';
@@ -118,7 +119,7 @@ async function findOutdatedRecoveryFile({ config, configFile }: DoctorContext): 
   const recovery = await readTextIfPresent(path);
   if (recovery === undefined) return undefined;
   const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
-  return isUpToDate(recovery, await readFile(configFile, 'utf8'), agents) ? undefined : path;
+  return isUpToDate(recovery, await readInputText(configFile, MAX_SETTINGS_BYTES), agents) ? undefined : path;
 }
 
 function listenerCheck({ config, agent }: DoctorContext): Check {

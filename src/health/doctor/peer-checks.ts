@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';
 import { checkClock, checkMembers, type ClockSample, checkPeers } from './checks/peers.ts';
@@ -58,7 +59,7 @@ async function identityCheck({ config, clock }: DoctorContext): Promise<Check> {
       : warn(
           id,
           `every user on this host can read the secret in ${secretFile}`,
-          `Run \`chmod 600 ${secretFile}\`.`,
+          `Run \`chmod 600 ${shellWord(secretFile)}\`.`,
         );
   } catch (error) {
     return fail(

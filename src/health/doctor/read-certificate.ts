@@ -1,6 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
-import { readFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
+import { readPemFile } from '../../base/files/input-file.ts';
 import { caExpiryMs, certificatesIn, chainExpiryMs, leadsTo } from '../../mesh/certificate-chain.ts';
 import { hasDnsName } from '../../mesh/peer-certificate.ts';
 import type { CertificateFacts } from './checks/certificate.ts';
@@ -24,9 +25,9 @@ export async function readCertificate(files: CertificateFiles, name?: string): P
     }
   };
   const [cas, chain, key, keyMode] = [
-    await attempt(files.caFile, async () => certificatesIn(await readFile(files.caFile, 'utf8'))),
-    await attempt(files.certFile, async () => certificatesIn(await readFile(files.certFile, 'utf8'))),
-    await attempt(files.keyFile, async () => createPrivateKey(await readFile(files.keyFile))),
+    await attempt(files.caFile, async () => certificatesIn(String(await readPemFile(files.caFile)))),
+    await attempt(files.certFile, async () => certificatesIn(String(await readPemFile(files.certFile)))),
+    await attempt(files.keyFile, async () => createPrivateKey(await readPemFile(files.keyFile))),
     await attempt(files.keyFile, async () => (await stat(files.keyFile)).mode),
   ];
   const leaf = chain?.[0];

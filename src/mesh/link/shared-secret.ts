@@ -1,6 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { withoutByteOrderMark } from '../../base/files/input-file.ts';
 
 /** The input of a proof. A proof is valid for one greeting between these two agents only. */
 export interface Transcript {
@@ -60,7 +61,7 @@ export async function readSecret(path: string): Promise<Buffer> {
       `${path} contains ${found} bytes. A secret needs ${MIN_BYTES} to ${MAX_BYTES} bytes`,
     );
   }
-  return bytes.subarray(0, end);
+  return withoutByteOrderMark(bytes.subarray(0, end));
 }
 
 async function readWithMode(path: string): Promise<{ bytes: Buffer; mode: number }> {

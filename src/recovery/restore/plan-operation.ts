@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { commandAtEnd } from '../../base/command-note.ts';
 import { compactTime } from '../../base/units.ts';
 import type { SetAsideFacts } from '../../formats/host-facts.ts';
 import type { LostKeys } from '../../formats/lost-keys.ts';
@@ -139,7 +140,7 @@ function proposalsFor(
 
 /** For example `start etcd on h2. Loses nothing. systemctl start etcd`. */
 export function proposalText({ what, loss, command }: Proposal): string {
-  return `${what}. Loses ${loss}.${command === undefined ? '' : ` ${command}`}`;
+  return `${what}. Loses ${loss}.${command === undefined ? '' : ` ${commandAtEnd(command)}`}`;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { shellWord } from '../../../base/shell-word.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The state directory, as the current user finds it. */
@@ -30,7 +31,7 @@ export function checkState(facts: StateFacts, by: 'agent' | 'command', user: str
     return fail(
       id,
       `the agent cannot write to ${path}: ${problem}. Snapshots and restores need it`,
-      `Check free space and permissions: \`df ${path}\`, \`ls -ld ${path}\`.`,
+      `Check free space and permissions: \`df ${shellWord(path)}\`, \`ls -ld ${shellWord(path)}\`.`,
     );
   }
   const found = `${path}: ${owner}, mode ${(mode & 0o7777).toString(8).padStart(4, '0')}`;
@@ -38,7 +39,7 @@ export function checkState(facts: StateFacts, by: 'agent' | 'command', user: str
     return warn(
       id,
       `${found}. Other users can read it, and its snapshots contain all secrets in etcd`,
-      `Run \`chmod 700 ${path}\`.`,
+      `Run \`chmod 700 ${shellWord(path)}\`.`,
     );
   }
   return ok(id, `${found}, writable`);
@@ -82,13 +83,17 @@ export function checkConfig(facts: {
   const id = 'agent.config';
   const { path, problem, mode = 0, changedAtMs, readAtMs } = facts;
   if (problem !== undefined) {
-    return fail(id, problem, `Correct the file, then check it: \`lifeboat config check --config ${path}\`.`);
+    return fail(
+      id,
+      problem,
+      `Correct the file, then check it: \`lifeboat config check --config ${shellWord(path)}\`.`,
+    );
   }
   if ((mode & 0o022) !== 0) {
     return fail(
       id,
       `users other than the owner can write to ${path}, which contains commands that the agent runs`,
-      `Run \`chmod go-w ${path}\`.`,
+      `Run \`chmod go-w ${shellWord(path)}\`.`,
     );
   }
   if (readAtMs !== undefined && changedAtMs !== undefined && changedAtMs > readAtMs) {

@@ -1,3 +1,4 @@
+import { shellWord } from '../../../base/shell-word.ts';
 import { fail, ok, warn, worstOf, type Check, type CheckId } from './check.ts';
 
 /** The content of a certificate, its key and its CA file. */
@@ -78,7 +79,7 @@ function identityResults(facts: CertificateFacts, { id, name, chain }: Requireme
       fail(
         id,
         found,
-        `Use certificates from the same CA on all hosts. Details: \`openssl verify -CAfile ${caFile} ${certFile}\`.`,
+        `Use certificates from the same CA on all hosts. Details: \`openssl verify -CAfile ${shellWord(caFile)} ${shellWord(certFile)}\`.`,
       ),
     );
   }
@@ -93,7 +94,7 @@ function keyModeResults({ keyFile, keyMode = 0 }: CertificateFacts, id: CheckId)
     warn(
       id,
       `every user on this host can read the key ${keyFile} (mode ${mode})`,
-      `Run \`chmod 600 ${keyFile}\`.`,
+      `Run \`chmod 600 ${shellWord(keyFile)}\`.`,
     ),
   ];
 }

@@ -1,3 +1,4 @@
+import { shellWord } from '../../../base/shell-word.ts';
 import { HINTS } from '../../assessment/commands.ts';
 import type { DirectoryFacts } from '../probe-directory.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
@@ -23,7 +24,7 @@ function directoryCheck(facts: DirectoryFacts, etcdRuns: boolean): Check {
     return fail(
       id,
       `the agent cannot write to ${path}: the file system is mounted read-only (${found})`,
-      `Run \`systemctl edit lifeboat.service\` and add \`ReadWritePaths=${path}\` under [Service]. If the path is already there, check the disk: \`dmesg\`.`,
+      `Run \`systemctl edit lifeboat.service\` and add \`ReadWritePaths=${shellWord(path)}\` under [Service]. If the path is already there, check the disk: \`dmesg\`.`,
     );
   }
   const type = mount?.type ?? '';
@@ -45,7 +46,7 @@ function directoryCheck(facts: DirectoryFacts, etcdRuns: boolean): Check {
     return warn(
       id,
       `every user on this host can access the data of etcd (${found})`,
-      `Run \`chmod 700 ${path}\`.`,
+      `Run \`chmod 700 ${shellWord(path)}\`.`,
     );
   }
   return ok(id, found);

@@ -1,5 +1,6 @@
 import { AgentError } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
+import { shellCommand } from '../../../base/shell-word.ts';
 import { commonOptions } from '../common-options.ts';
 import { describeLeftoverPermit } from '../leftover-permit.ts';
 import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
@@ -10,8 +11,8 @@ export function commandKind(section: SectionOf<'command'>, host: HostSections): 
   return {
     etcdName: 'etcd',
     description: 'supervisor.kind: command',
-    startCommand: section.start.join(' '),
-    logCommand: section.status.join(' '),
+    startCommand: shellCommand(section.start),
+    logCommand: shellCommand(section.status),
     etcdTarget: {},
     systemctl: 'systemctl',
     isChildOfAgent: false,

@@ -1,3 +1,4 @@
+import { shellWord } from '../../../base/shell-word.ts';
 import { settingsOf } from '../../discovery/etcd-settings.ts';
 import { commonOptions } from '../common-options.ts';
 import { requireFlagsReachEtcd } from '../require-flags-reach-etcd.ts';
@@ -13,7 +14,7 @@ export function processKind(section: SectionOf<'process'>, host: HostSections): 
     description: 'supervisor.kind: process',
     // The agent starts etcd by itself, unless an operation stopped it.
     startCommand: 'lifeboat restore status',
-    logCommand: `tail -n 50 ${logFile}`,
+    logCommand: `tail -n 50 ${shellWord(logFile)}`,
     etcdTarget: {},
     systemctl: 'systemctl',
     isChildOfAgent: true,

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { AgentError } from '../../../base/agent-error.ts';
+import { shellWord } from '../../../base/shell-word.ts';
 import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
 import { findEtcd, nextEtcdOfUnit, type DiscoveryOptions } from '../../discovery/find-etcd.ts';
 import { showUnit } from '../../discovery/show-unit.ts';
@@ -22,8 +23,8 @@ export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): 
   return {
     etcdName: unit,
     description: unit,
-    startCommand: `systemctl start ${unit}`,
-    logCommand: `journalctl -u ${unit} -n 50`,
+    startCommand: `systemctl start ${shellWord(unit)}`,
+    logCommand: `journalctl -u ${shellWord(unit)} -n 50`,
     etcdTarget: { unit },
     systemctl,
     isChildOfAgent: false,

@@ -201,7 +201,7 @@ describe('etcd', () => {
     [
       'without its data',
       MISSING,
-      'etcd is stopped: /var/lib/etcd/member is missing. Next: lifeboat member rejoin (without quorum: lifeboat restore plan)',
+      'etcd is stopped: /var/lib/etcd/member is missing. Next: `lifeboat member rejoin` (without quorum: `lifeboat restore plan`)',
     ],
     [
       'without its data and without peers',
