@@ -5,7 +5,7 @@ import { directoriesOf, memberPathsOf } from '../etcd/data-directory/paths.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';
 import { replayLog } from '../health/member-data/replay-log.ts';
 import { findDifferences } from '../host/discovery/find-differences.ts';
-import { findEtcdToStart } from '../host/discovery/next-settings.ts';
+import { readSwitch } from '../host/discovery/read-switch.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
 import { askForOutcomes } from '../recovery/restore/ask-for-outcome.ts';
@@ -46,7 +46,7 @@ export async function openRestores(
     supervisor,
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
     skipsFsync: async (signal) =>
-      (await findEtcdToStart(settingsCheck(config, supervisor), signal))?.settings.skipsFsync === true,
+      (await readSwitch('unsafeNoFsync', settingsCheck(config, supervisor), signal)) === true,
     etcd,
     catalog,
     verifier: verifications.urgent,

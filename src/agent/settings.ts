@@ -5,7 +5,7 @@ import type { EtcdConnectionOptions } from '../etcd/client/connection-options.ts
 import type { LoginSettings } from '../etcd/client/read-login.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
-import { usesClientCertAuth } from '../host/discovery/client-cert-auth.ts';
+import { usesClientCertAuth } from '../host/discovery/read-switch.ts';
 import type { ProgramSources } from '../host/discovery/etcd-to-run.ts';
 import type { SettingsCheck } from '../host/discovery/find-differences.ts';
 import type { Supervisor } from '../host/supervisor/supervisor.ts';

@@ -16,7 +16,8 @@ const etcdAccess = z.object({
       serverName: path.optional(),
     })
     .optional(),
-  auth: z.object({ user: path, passwordFile: path }).optional(),
+  /** `isFromWindows`: the file has a byte order mark or CRLF, which a shell takes for a part of the password. */
+  auth: z.object({ user: path, passwordFile: path, isFromWindows: z.boolean().optional() }).optional(),
 });
 export type EtcdAccess = z.infer<typeof etcdAccess>;
 

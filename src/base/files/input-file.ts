@@ -11,7 +11,7 @@ export const MAX_SECRET_BYTES = 64 << 10;
 const MAX_PEM_BYTES = 4 << 20;
 
 const CHUNK_BYTES = 64 << 10;
-const UTF8_MARK = Buffer.of(0xef, 0xbb, 0xbf);
+export const UTF8_MARK = Buffer.of(0xef, 0xbb, 0xbf);
 const ENCODING_OF_MARK: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be' };
 
 /** Reads a file, a pipe or a device. Returns `undefined` as soon as it has more than `maxBytes`. */

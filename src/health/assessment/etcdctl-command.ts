@@ -14,7 +14,9 @@ export function etcdctlCommand(access: EtcdAccess, ...args: readonly string[]): 
     ...(auth === undefined ? [] : ['--user', auth.user]),
     ...args,
   ];
-  const password = auth === undefined ? [] : [`ETCDCTL_PASSWORD="$(cat ${shellWord(auth.passwordFile)})"`];
+  const reader = auth?.isFromWindows === true ? String.raw`sed '1s/^\xef\xbb\xbf//; s/\r$//'` : 'cat';
+  const password =
+    auth === undefined ? [] : [`ETCDCTL_PASSWORD="$(${reader} ${shellWord(auth.passwordFile)})"`];
   return [...password, ...words.map(shellWord)].join(' ');
 }
 

@@ -133,7 +133,7 @@ function startMembers(hosts: readonly HostEvidence[], why: string): Proposal {
       restarting.length === 0
         ? `start etcd on ${names(hosts)}: ${why}`
         : `read the etcd log on ${names(restarting)} to find out why etcd keeps stopping, then start etcd on ${names(hosts)}: ${why}`,
-    command: `lifeboat member start  # on ${names(hosts)}`,
+    command: 'lifeboat member start',
   };
 }
 
@@ -154,8 +154,8 @@ function rejoin({ agent, found }: HostEvidence, why: string): Proposal {
   const present = found === 'absent' ? '' : '; its present data is set aside';
   return {
     ...{ action: 'rejoin', hosts: [agent], loss: 'nothing: the running members have all data' },
-    what: `${why}: add ${agent} to the running cluster with an empty data directory${present}`,
-    command: `${REJOIN_COMMAND}  # on ${agent}`,
+    what: `${why}: add ${agent} to the running cluster with an empty data directory${present}. Run this on ${agent}`,
+    command: REJOIN_COMMAND,
   };
 }
 
@@ -171,7 +171,7 @@ function checkHost({ agent, etcdProblem, problems }: HostEvidence): Proposal {
   return {
     ...{ action: 'start', hosts: [agent], loss: 'nothing' },
     what: `check etcd and the agent on ${agent}: ${why}`,
-    command: `lifeboat doctor  # on ${agent}`,
+    command: 'lifeboat doctor',
   };
 }
 
@@ -186,8 +186,8 @@ function upgradeHosts(outdated: readonly SilentHost[]): Proposal {
 function recoverHost({ agent, message }: SilentHost): Proposal {
   return {
     ...{ action: 'start', hosts: [agent], loss: 'nothing' },
-    what: `repair ${agent} or check which data it still has: its agent is unreachable (${message})`,
-    command: `lifeboat doctor  # on ${agent}`,
+    what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}). Run this on ${agent}`,
+    command: 'lifeboat doctor',
   };
 }
 

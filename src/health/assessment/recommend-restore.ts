@@ -54,12 +54,14 @@ export function saveFirst(
   const planCommand = nextPlanCommand(quorum, evidence);
   return [
     {
-      ...{ action: 'restore', hosts: hosts.map((one) => one.agent) },
+      ...{ action: 'restore', hosts: isStreamable ? [agent] : hosts.map((one) => one.agent) },
       ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
-      what: `${isStreamable ? 'save a snapshot' : 'copy the data'} of ${agent} first (revision ${newest.revision}), and restore from it`,
+      what: isStreamable
+        ? `save a snapshot of ${agent} first (revision ${newest.revision}). Run this on ${agent}, then \`${planCommand}\``
+        : `copy the data of ${agent} first (revision ${newest.revision}), and restore from it`,
       loss: lossText(loss),
       command: isStreamable
-        ? `lifeboat snapshot save  # on ${agent}; then ${planCommand}`
+        ? 'lifeboat snapshot save'
         : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
     },
   ];

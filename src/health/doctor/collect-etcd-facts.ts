@@ -3,6 +3,7 @@ import type { EtcdMember } from '../../etcd/client/cluster.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { etcdVersion } from '../../host/discovery/etcd-version.ts';
 import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { withConfiguredUrls } from '../../host/discovery/same-urls.ts';
 import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
 import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
@@ -73,7 +74,9 @@ async function askMember(
       dbSizeBytes: status.dbSizeBytes,
       isLearner: status.isLearner,
       errors: status.errors,
-      ...(listed === undefined ? {} : { name: listed.name, peerUrls: listed.peerUrls }),
+      ...(listed === undefined
+        ? {}
+        : { name: listed.name, peerUrls: await withConfiguredUrls(config.etcd.peerUrls, listed.peerUrls) }),
       quorum: quorumOfMember(member),
       ...(problem === undefined ? {} : { quorumProblem: problem }),
     };

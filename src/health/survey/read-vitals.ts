@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/agent-error.ts';
+import { MAX_SECRET_BYTES, readUpTo, withoutByteOrderMark } from '../../base/files/input-file.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
 import { idToHex } from '../../etcd/client/wire-numbers.ts';
@@ -32,7 +33,11 @@ export async function readVitals(
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
   return {
-    access: { endpoint, tls, auth },
+    access: {
+      endpoint,
+      tls,
+      auth: auth && { ...auth, isFromWindows: await isFromWindows(auth.passwordFile) },
+    },
     member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
     disagreement,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
@@ -41,6 +46,12 @@ export async function readVitals(
       : undefined,
     hasOffsiteStore: config.snapshots.offsite !== undefined,
   };
+}
+
+async function isFromWindows(path: string): Promise<boolean> {
+  // The login reports a file that cannot be read.
+  const bytes = await readUpTo(path, MAX_SECRET_BYTES).catch(() => undefined);
+  return bytes !== undefined && (bytes.includes('\r\n') || withoutByteOrderMark(bytes) !== bytes);
 }
 
 async function readMemberVitals(

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
+import { readPemFile } from '../../base/files/input-file.ts';
 import { readPassword } from '../../etcd/client/auth-token.ts';
 import { openChannel } from '../../etcd/client/channel.ts';
 import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
@@ -117,7 +117,7 @@ const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE---
 async function readCertificates(path: string | undefined): Promise<CertificateFile | undefined> {
   if (path === undefined) return undefined;
   try {
-    const blocks = (await readFile(path, 'utf8')).match(PEM_CERTIFICATE) ?? [];
+    const blocks = (await readPemFile(path)).toString().match(PEM_CERTIFICATE) ?? [];
     const [first, ...others] = blocks.map((block) => new X509Certificate(block));
     return first === undefined ? undefined : { path, all: [first, ...others] };
   } catch {

@@ -12,6 +12,7 @@ import { compareSettings, urlsText, type ConfiguredEtcd, type RunningFacts } fro
 import { listEtcds, readEtcdProcess } from './etcd-processes.ts';
 import { runningEtcd, type DiscoveryOptions, type FoundEtcd } from './find-etcd.ts';
 import { withConfiguredPaths } from './same-paths.ts';
+import { withConfiguredUrls } from './same-urls.ts';
 
 /** The configuration, and the means to compare it with the running etcd. */
 export interface SettingsCheck {
@@ -45,9 +46,10 @@ export interface MemberResponse {
  */
 export async function findDifferences(
   check: SettingsCheck,
-  member: MemberResponse,
+  response: MemberResponse,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  const member = await inConfiguredSpelling(check.configured, response);
   const state = await check.supervisor.state(signal);
   const writers = await writersIn(memberDirOf(check.configured.dataDir));
   const memberId = await memberIdInWal(check.configured, signal);
@@ -70,6 +72,23 @@ export async function findDifferences(
     (await foreignUsers(check.configured, pid)) ??
     (await startProblem(check, { ...facts, pid, version: member.version }, signal))
   );
+}
+
+/** Only the entry of this host is looked up, because the names of lost hosts can take long to fail. */
+async function inConfiguredSpelling(
+  { memberName, peerUrls }: ConfiguredEtcd,
+  response: MemberResponse,
+): Promise<MemberResponse> {
+  const respell = async (member: KnownMember): Promise<KnownMember> =>
+    member.name === memberName
+      ? { ...member, peerUrls: await withConfiguredUrls(peerUrls, member.peerUrls) }
+      : member;
+  const { members, knownMembers = [] } = response;
+  return {
+    ...response,
+    ...(members === undefined ? {} : { members: await Promise.all(members.map(respell)) }),
+    knownMembers: await Promise.all(knownMembers.map(respell)),
+  };
 }
 
 async function startProblem(

@@ -23,7 +23,7 @@ export async function checkProposals(
       const reason = await whyRefused(call, proposal.hosts, signal);
       if (reason === undefined) return proposal;
       const { command: _refused, ...others } = proposal;
-      return { ...others, what: `${proposal.what}. Not possible yet: ${reason}` };
+      return { ...others, what: `${proposal.what} later. Not possible yet: ${reason}` };
     }),
   );
 }

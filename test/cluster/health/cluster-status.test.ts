@@ -73,7 +73,7 @@ test('the page and `status --all` show the same in each situation, with the next
   expect(degraded).toMatchObject({
     hosts: [{ agent: 'h1' }, { agent: 'h2' }],
     silent: [{ agent: 'h3' }],
-    proposals: [{ action: 'start', hosts: ['h3'], command: 'lifeboat doctor  # on h3' }],
+    proposals: [{ action: 'start', hosts: ['h3'], command: 'lifeboat doctor' }],
   });
 
   const withoutH3 = await plan(scene, h1, '--discard-current', '--without', 'h3');
@@ -91,7 +91,7 @@ test('the page and `status --all` show the same in each situation, with the next
     .poll(async () => (await readPageEvent(h1)).hosts.map(({ member }) => member), PATIENT)
     .toContain('fenced');
   const fenced = await expectStatus(scene, h1, 'The cluster works: 2 of 2 members serve.');
-  expect(fenced.proposals).toMatchObject([{ hosts: ['h3'], command: 'lifeboat member rejoin  # on h3' }]);
+  expect(fenced.proposals).toMatchObject([{ hosts: ['h3'], command: 'lifeboat member rejoin' }]);
   await lab.json(h3, 'member', 'rejoin', '--yes');
   await expectStatus(scene, h3, 'The cluster works: 3 of 3 members serve.');
 

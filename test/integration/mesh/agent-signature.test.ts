@@ -1,3 +1,4 @@
+import { createHmac } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -131,6 +132,13 @@ test('without TLS, the shared secret signs', async () => {
   expect(await findSignatureProblem({ ...signedBy('h1'), text: '' }, signature, h2)).toContain(
     'does not fit',
   );
+  // Release 0.1.0 signed with the byte order mark.
+  const marked = '\ufeffsixteen bytes ok';
+  const old = {
+    method: 'secret',
+    value: createHmac('sha256', marked).update(TEXT).digest('base64'),
+  } as const;
+  expect(await findSignatureProblem(signedBy('h1'), old, await host('h3', marked))).toBeUndefined();
   const stranger = await host('h2', 'another 16 bytes');
   expect(await findSignatureProblem(signedBy('h1'), signature, stranger)).toContain('another secret');
   expect(await signText(TEXT, { self: 'h1', peers: [] })).toBeUndefined();

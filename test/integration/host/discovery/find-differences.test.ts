@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { parseEtcdConfigFile } from '../../../../src/host/config/etcd-config-file.ts';
-import { usesClientCertAuth } from '../../../../src/host/discovery/client-cert-auth.ts';
+import { usesClientCertAuth } from '../../../../src/host/discovery/read-switch.ts';
 import type { ConfiguredEtcd } from '../../../../src/host/discovery/compare-settings.ts';
 import {
   findDifferences,

@@ -98,7 +98,7 @@ test('a cluster with quorum is not restored: a stopped member is started, and a 
   expect(proposed([serving(1, true), serving(2, true), host(3)])).toEqual(['start h3']);
   expect(proposed([serving(1, true), serving(2, true), lost(3)])).toEqual(['rejoin h3']);
   const [replace] = recommend([serving(1, true), serving(2, true), lost(3)], { isPlanned: false });
-  expect(replace?.command).toBe('lifeboat member rejoin  # on h3');
+  expect(replace?.command).toBe('lifeboat member rejoin');
   expect(proposed([serving(1, true), serving(2, true)], ['h3'])).toEqual(['start h3']);
 });
 
@@ -113,7 +113,7 @@ test('if running members cannot form a quorum, the connections between them are 
 
 test('a running member that is newer than the snapshot is saved before the restore', () => {
   const facts = [serving(1, false, 9000), lost(2), lost(3)];
-  expect(proposed(facts)).toEqual(['restore h1 h2 h3', 'restore h1 h2 h3']);
+  expect(proposed(facts)).toEqual(['restore h1', 'restore h1 h2 h3']);
   const [save, restore] = recommend(facts);
   expect(save).toMatchObject({
     what: expect.stringContaining('save a snapshot of h1 first') as string,
@@ -147,8 +147,8 @@ test('while the quorum is unknown, running members are checked, and nothing clai
     return host(number, { found: 'running', etcd, etcdProblem: 'authentication failed' });
   });
   const actions = recommend(rejected, { isPlanned: false });
-  expect(actions.map(({ command }) => command)).toEqual(
-    ['h1', 'h2', 'h3'].map((agent) => `lifeboat doctor  # on ${agent}`),
+  expect(actions).toMatchObject(
+    ['h1', 'h2', 'h3'].map((agent) => ({ hosts: [agent], command: 'lifeboat doctor' })),
   );
 });
 
