@@ -29,8 +29,8 @@ const REPORT = process.env['VITEST_JSON_REPORT'];
 
 /**
  * `unit`: pure code and files. `contract`: one suite for each interface. `scenes`: the main job on real etcd.
- * `integration`: parts with real etcd, sockets and processes. `cluster`: whole agents. `package`: the packages on
- * this host. `hosts`: three hosts with systemd.
+ * `integration`: parts with real etcd, sockets and processes. `cluster`: whole agents. `disasters`: random
+ * disasters with fixed seeds. `package`: the packages on this host. `hosts`: three hosts with systemd.
  *
  * `npm test` runs the first three, `npm run test:all` all but `hosts`. One project runs after the other. Tests
  * wait more than they compute, so a few files run at once, and no test measures time.
@@ -42,7 +42,7 @@ export default defineConfig({
       {
         test: {
           name: 'unit',
-          include: ['test/{unit,docs}/**/*.test.ts'],
+          include: ['test/{unit,docs,disasters/unit}/**/*.test.ts'],
           ...SHARED,
           // Some go through every byte of a file.
           testTimeout: 30_000,
@@ -88,6 +88,16 @@ export default defineConfig({
       },
       {
         test: {
+          name: 'disasters',
+          include: ['test/disasters/*.test.ts'],
+          ...CLUSTER,
+          // Each wait in a run has its own limit, and a run that fails must reach its report.
+          testTimeout: 900_000,
+          sequence: { groupOrder: 5 },
+        },
+      },
+      {
+        test: {
           name: 'package',
           include: ['test/package/**/*.test.ts'],
           ...SHARED,
@@ -96,7 +106,7 @@ export default defineConfig({
           testTimeout: 300_000,
           hookTimeout: 300_000,
           fileParallelism: false,
-          sequence: { groupOrder: 5 },
+          sequence: { groupOrder: 6 },
         },
       },
       {
@@ -108,7 +118,7 @@ export default defineConfig({
           hookTimeout: 240_000,
           // Each file boots machines.
           fileParallelism: false,
-          sequence: { groupOrder: 6 },
+          sequence: { groupOrder: 7 },
         },
       },
     ],

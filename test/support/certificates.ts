@@ -37,6 +37,14 @@ export async function renewCertificate(directory: string, name: string): Promise
   return files;
 }
 
+/** Issues a certificate without a common name. With authentication, etcd's gateway accepts no other. */
+export async function makeNamelessCertificate(directory: string): Promise<CertificateFiles> {
+  const files = { certFile: join(directory, 'nameless.crt'), keyFile: join(directory, 'nameless.key') };
+  const ca = { certFile: join(directory, 'ca.crt'), keyFile: join(directory, 'ca.key') };
+  await issue(ca, 'nameless', files, '/O=test');
+  return files;
+}
+
 const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
 async function makeCa(ca: CertificateFiles): Promise<void> {
@@ -52,7 +60,12 @@ async function makeCa(ca: CertificateFiles): Promise<void> {
   await openssl('req', '-x509', '-days', '2', '-config', config, ...NEW_KEY, ...outputs(ca));
 }
 
-async function issue(ca: CertificateFiles, name: string, files: CertificateFiles): Promise<void> {
+async function issue(
+  ca: CertificateFiles,
+  name: string,
+  files: CertificateFiles,
+  subject = `/CN=${name}`,
+): Promise<void> {
   const request = `${files.certFile}.csr`;
   const extensions = `${files.certFile}.ext`;
   await writeFile(
@@ -64,7 +77,7 @@ async function issue(ca: CertificateFiles, name: string, files: CertificateFiles
       `subjectAltName = DNS:${name}, DNS:localhost, IP:127.0.0.1, IP:::1\n`,
     ].join('\n'),
   );
-  await openssl('req', '-new', '-subj', `/CN=${name}`, ...NEW_KEY, '-keyout', files.keyFile, '-out', request);
+  await openssl('req', '-new', '-subj', subject, ...NEW_KEY, '-keyout', files.keyFile, '-out', request);
   await openssl(
     ...['x509', '-req', '-days', '2', '-in', request, '-out', files.certFile, '-extfile', extensions],
     ...['-CA', ca.certFile, '-CAkey', ca.keyFile, '-CAcreateserial'],

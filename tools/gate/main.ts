@@ -95,7 +95,7 @@ async function runOtherTests(incomplete: readonly string[]): Promise<Row[]> {
   const project = (name: string, isBesideAnother = false): Promise<Row> =>
     runRow(version, name, { args: ['--project', name], isBesideAnother });
   const onLoopback = async (): Promise<Row[]> => {
-    const rows = [await project('cluster'), await project('integration')];
+    const rows = [await project('cluster'), await project('integration'), await project('disasters')];
     if (incomplete.length > 0) rows.push(await runRow(version, 'skipped by npm test', { args: incomplete }));
     for (const release of ON_OTHER_RELEASES) rows.push(await runOnOtherRelease(release));
     return rows;

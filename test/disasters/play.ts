@@ -1,0 +1,79 @@
+import { inspect } from 'node:util';
+import type { Violation } from './checks.ts';
+import { History } from './history.ts';
+import { recover } from './operator.ts';
+import { scenarioLines, stepText, type Scenario } from './scenario.ts';
+import { openSite } from './site.ts';
+import type { Run } from './terminal.ts';
+
+export interface Result {
+  readonly scenario: Scenario;
+  readonly violations: readonly Violation[];
+  /** Why the lab could not play the scenario to its end. This alone says nothing about the product. */
+  readonly labFailure: string | undefined;
+  readonly ends: readonly string[];
+  readonly transcript: readonly string[];
+  readonly seconds: number;
+}
+
+interface PlayOptions {
+  /** The main.js under test. */
+  readonly program: string;
+  /** Gets what ends the hosts, for a caller that can be interrupted. */
+  readonly cleanups?: AsyncDisposable[];
+}
+
+/** Plays a scenario on real etcd and real agents. Never throws. */
+export async function play(scenario: Scenario, { program, cleanups = [] }: PlayOptions): Promise<Result> {
+  const startedMs = performance.now();
+  const seconds = (): number => (performance.now() - startedMs) / 1000;
+  const transcript: string[] = [];
+  const note = (text: string): void => {
+    transcript.push(text.startsWith(' ') ? text : `[${seconds().toFixed(1)} s] ${text}`);
+  };
+  const record: Omit<Run, 'site'> = { violations: [], ends: [], note };
+  let labFailure: string | undefined;
+  try {
+    await playOn({ ...record, site: await openSite(scenario, program, cleanups) }, scenario);
+  } catch (error) {
+    labFailure = error instanceof Error ? error.message : String(error);
+    note(inspect(error));
+  } finally {
+    await cleanUp(cleanups);
+  }
+  const violations = [...new Map(record.violations.map((one) => [one.message, one])).values()];
+  return { scenario, violations, labFailure, ends: record.ends, transcript, seconds: seconds() };
+}
+
+export async function cleanUp(cleanups: AsyncDisposable[]): Promise<void> {
+  for (let last = cleanups.pop(); last !== undefined; last = cleanups.pop())
+    await last[Symbol.asyncDispose]();
+}
+
+async function playOn(run: Run, { history, disaster, operator }: Scenario): Promise<void> {
+  const player = new History(run);
+  for (const step of [...history, ...disaster]) {
+    run.note(stepText(step));
+    await player.play(step);
+    if (player.isBroken) return;
+  }
+  await run.site.settle();
+  await run.site.untilLinked();
+  await recover(run, operator);
+}
+
+export function hasFailed({ violations, labFailure }: Result): boolean {
+  return violations.length > 0 || labFailure !== undefined;
+}
+
+/** Returns what is needed to understand and repeat a run. `options` are those of the runner. */
+export function reportOf({ scenario, violations, labFailure, transcript }: Result, options = ''): string {
+  return [
+    `seed ${scenario.seed}`,
+    ...scenarioLines(scenario),
+    ...transcript,
+    ...violations.map(({ check, message }) => `VIOLATED check ${check}: ${message}`),
+    ...(labFailure === undefined ? [] : [`LAB FAILURE: ${labFailure}`]),
+    `To repeat it: npm run disasters -- --seeds ${scenario.seed}${options}`,
+  ].join('\n');
+}
