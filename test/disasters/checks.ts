@@ -91,6 +91,7 @@ export function checkPlannedLoss(outcome: PlanOutcome): Violation[] {
   const namesAccess = measured.warnings.some((warning) => /users|roles|authentication/i.test(warning));
   return [
     ...checkLossNumbers('the plan', measured, truth),
+    ...(areAllLogsReadable ? checkExact(measured, truth) : []),
     ...found(2, [
       [
         saysNothing && (truth.atLeast > 0 || isAccessLost),
@@ -101,12 +102,16 @@ export function checkPlannedLoss(outcome: PlanOutcome): Violation[] {
         isAccessLost && (isBounded || hadQuorum) && !namesAccess,
         'changes of users, roles or authentication are lost without a warning',
       ],
-      [
-        areAllLogsReadable && !isBounded,
-        `all logs are readable, but the loss is not exact: ${String(measured.lossUnknown)}`,
-      ],
     ]),
   ];
+}
+
+/** A write without an acknowledgement can be in a log, and nobody knows whether etcd would have applied it. */
+function checkExact({ lostRevisions, lostAtMost, lossUnknown }: StatedLoss, truth: TrueLoss): Violation[] {
+  const isVague =
+    lostAtMost === undefined || (lostAtMost !== lostRevisions && truth.atLeast === truth.atMost);
+  const stated = lossUnknown ?? `${String(lostRevisions)} to ${String(lostAtMost)} revisions`;
+  return found(2, [[isVague, `all logs are readable, but the loss is not exact: ${stated}`]]);
 }
 
 /** For advice that is said to lose nothing. */
@@ -129,8 +134,8 @@ export interface Revisions {
 export function checkRevisions({ seen, now, hasRecords, warnings }: Revisions): Violation[] {
   const isExcused = !hasRecords && warnings.some((warning) => /revision/i.test(warning));
   return found(4, [
-    [now < seen && !isExcused, `the cluster continues at revision ${now}, but the client has seen ${seen}`],
-    [now > seen + 1.6 * STEP, `the revision went from ${seen} to ${now}, which is more than one step`],
+    [now < seen && !isExcused, `the next revision follows ${now}, but the client has seen ${seen}`],
+    [now > seen + 1.6 * STEP, `the revision goes from ${seen} to ${now}, which is more than one step`],
   ]);
 }
 

@@ -7,7 +7,7 @@ import { freeze } from '../support/host/freeze-process.ts';
 import { killProcessesNaming, type LabHost } from '../support/lab-cluster.ts';
 import { until } from '../support/until.ts';
 import type { Fault } from './scenario.ts';
-import type { Site } from './site.ts';
+import { respelledUrlOf, type Site } from './site.ts';
 
 const FAULTS: Record<Fault, (site: Site, host: LabHost) => Promise<void>> = {
   kill,
@@ -57,6 +57,16 @@ export async function repair(site: Site, host: LabHost): Promise<void> {
 
 export async function repairLogin(site: Site, host: LabHost): Promise<void> {
   if (site.conditionsOf(host).delete('no-login')) await setLogin(site, host, true);
+}
+
+/** Gives the agent and etcd the peer URL of the member list, and restarts both. etcd can listen only on an address. */
+export async function adoptRespelledUrl(site: Site, host: LabHost): Promise<void> {
+  const advertised = new RegExp(`(?<!--listen-peer-urls\\s+- )${host.peerUrl}\\b`, 'g');
+  const change = (config: string): string => config.replaceAll(advertised, respelledUrlOf(host));
+  await site.reconfigure(host, change);
+  const conditions = site.conditionsOf(host).add('starting');
+  conditions.delete('respelled');
+  conditions.delete('frozen');
 }
 
 /** Returns the IDs of a member in decimal, also if it has no leader. */

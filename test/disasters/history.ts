@@ -1,5 +1,5 @@
 import { messageOf } from '../../src/base/agent-error.ts';
-import { killProcessesNaming, type LabHost } from '../support/lab-cluster.ts';
+import type { LabHost } from '../support/lab-cluster.ts';
 import { until } from '../support/until.ts';
 import type { Outcome } from './client.ts';
 import { idsOf, inflict } from './faults.ts';
@@ -182,9 +182,7 @@ export class History {
     const site = this.#site;
     const lowered = (config: string): string =>
       config.replace(`"${LARGE_QUOTA_BYTES}"`, `"${SMALL_QUOTA_BYTES}"`);
-    await Promise.all(
-      site.lab.hosts.map((host) => site.reconfigure(host, lowered, () => killProcessesNaming(host.dataDir))),
-    );
+    await Promise.all(site.lab.hosts.map((host) => site.reconfigure(host, lowered)));
     site.client.gateway.forgetTokens();
     await site.settle();
     await site.untilLinked();

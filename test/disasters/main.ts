@@ -67,7 +67,7 @@ async function playAll(
   const queue = [...seeds];
   const lanes = Array.from({ length: jobs }, (): AsyncDisposable[] => []);
   for (const signal of ['SIGINT', 'SIGTERM']) {
-    process.once(signal, () => {
+    process.on(signal, () => {
       queue.length = 0;
       Promise.allSettled(lanes.map(cleanUp)).then(() => process.exit(130), say);
     });

@@ -22,9 +22,10 @@ export async function recover(run: Run, temper: Temper): Promise<void> {
   // For check 1. Without quorum, a write could only add to the logs.
   if (site.expectsQuorum()) await site.client.tryWrite();
   const plain = await type(run, host, PLAN);
-  if (plain.exitCode === 0 && site.expectsQuorum()) {
+  const planned = plain.exitCode === 0 ? await plannedBy(run, host, PLAN, plain) : undefined;
+  if (planned !== undefined && site.expectsQuorum()) {
     // The agents check again before the stop, so only the restore itself decides check 1.
-    if ((await restore(run, await plannedBy(host, PLAN, plain))) !== 'unchanged') return;
+    if ((await restore(run, planned)) !== 'unchanged') return;
   }
   await followAdvice(run, { host, temper }, first, site.expectsQuorum() ? undefined : plain);
 }

@@ -2,8 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
-import { repairLogin } from './faults.ts';
-import { respelledUrlOf, type Site } from './site.ts';
+import { checkRevisions } from './checks.ts';
+import { adoptRespelledUrl, repairLogin } from './faults.ts';
+import type { Site } from './site.ts';
 import { notAccepted, type, type Run, type Typed } from './terminal.ts';
 
 export const PLAN = 'lifeboat restore plan';
@@ -21,13 +22,28 @@ export interface Planned {
   readonly runCommand: string;
 }
 
-/** Returns the plan that a command printed. The agent has stored the same plan as JSON. */
-export async function plannedBy(host: LabHost, typed: string, { stdout }: Typed): Promise<Planned> {
+/**
+ * Returns the plan that a command printed. The agent has stored the same plan as JSON. Makes check 4, also
+ * for a plan that the operator does not run.
+ */
+export async function plannedBy(
+  { site, violations }: Run,
+  host: LabHost,
+  typed: string,
+  { stdout }: Typed,
+): Promise<Planned> {
   const [, runCommand, hash] = /^ *(lifeboat .*restore run --confirm ([0-9a-f]{64}))$/m.exec(stdout) ?? [];
   if (runCommand === undefined || hash === undefined)
     throw new Error(`the plan names no command:\n${stdout}`);
   const file = await readFile(join(host.directory, 'state', 'plans', `${hash}.json`), 'utf8');
-  return { host, typed, text: stdout, plan: JSON.parse(file) as RestorePlan, runCommand };
+  const plan = JSON.parse(file) as RestorePlan;
+  const { revisions, snapshot } = plan.decided;
+  const now = revisions?.action === 'bump' ? revisions.to : snapshot.revision;
+  const seen = site.client.gateway.highestRevision;
+  violations.push(
+    ...checkRevisions({ seen, now, hasRecords: site.hasRecords(), warnings: plan.measured.warnings }),
+  );
+  return { host, typed, text: stdout, plan, runCommand };
 }
 
 /** Types a plan command, and follows the hints of its refusals. Returns `undefined` if they lead to no plan. */
@@ -49,14 +65,14 @@ export async function planByHints(
     command = next;
     typed = await type(run, host, command);
   }
-  return await plannedBy(host, command, typed);
+  return await plannedBy(run, host, command, typed);
 }
 
 /** Whether no restore is possible, or the snapshots can be unfit. */
 function isFairRefusal(site: Site, { code, exitCode, output }: Typed): boolean {
   if (exitCode === 2 || code === 'INTERNAL') return false;
   if (site.hadTrouble && /quota|alarm|CORRUPT|NOSPACE/i.test(output)) return true;
-  return site.hostsWithout('wiped', 'no-agent').length === 0 && !code?.startsWith('GUARD_HOST');
+  return !site.hasRecords() && !code?.startsWith('GUARD_HOST');
 }
 
 /** Does what the hint asks, and returns the next command. */
@@ -89,12 +105,8 @@ async function correctAgents(site: Site, code: string): Promise<boolean> {
     .hostsWith('respelled')
     .filter((host) => code === 'GUARD_SETTINGS' && !site.conditionsOf(host).has('no-agent'));
   for (const host of locked) await repairLogin(site, host);
-  for (const host of outdated) {
-    site.conditionsOf(host).delete('respelled');
-    await site.reconfigure(host, (config) =>
-      config.replace(/(peerUrls:\s+- )\S+/, `$1${respelledUrlOf(host)}`),
-    );
-  }
+  for (const host of outdated) await adoptRespelledUrl(site, host);
+  if (outdated.length > 0) await site.settle();
   await site.untilLinked();
   return locked.length + outdated.length > 0;
 }

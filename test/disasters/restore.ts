@@ -71,7 +71,7 @@ function factsOf(site: Site): { hadQuorum: boolean; areAllLogsReadable: boolean;
     hadQuorum: hasQuorum && site.hostsWith('no-login').length === 0,
     // Nobody can tell whether a frozen member is only slow.
     areAllLogsReadable: !hasQuorum && site.hostsWith('wiped', 'no-agent', 'no-login', 'frozen').length === 0,
-    hasRecords: site.hostsWithout('wiped', 'no-agent').length > 0,
+    hasRecords: site.hasRecords(),
   };
 }
 

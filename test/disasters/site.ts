@@ -5,6 +5,7 @@ import { majorityOf } from '../../src/base/majority.ts';
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import { freePorts } from '../support/free-port.ts';
 import {
+  killProcessesNaming,
   processesNaming,
   startLab,
   type LabCluster,
@@ -83,6 +84,11 @@ export class Site implements Parts {
     return voters.length >= this.#majority();
   }
 
+  /** Whether a host with an agent still has the data of its member. */
+  hasRecords(): boolean {
+    return this.hostsWithout('wiped', 'no-agent').length > 0;
+  }
+
   #answering(): LabHost[] {
     const hosts = this.connected();
     return hosts.filter(
@@ -116,14 +122,10 @@ export class Site implements Parts {
     this.conditionsOf(host).delete('no-agent');
   }
 
-  /** Restarts an agent with a changed configuration. Its etcd keeps running, unless `meanwhile` ends it. */
-  async reconfigure(
-    host: LabHost,
-    change: (config: string) => string,
-    meanwhile?: () => Promise<void>,
-  ): Promise<void> {
+  /** Restarts an agent and its etcd with a changed configuration. */
+  async reconfigure(host: LabHost, change: (config: string) => string): Promise<void> {
     await this.lab.stopAgent(host, 'SIGKILL');
-    await meanwhile?.();
+    await killProcessesNaming(host.dataDir);
     await writeFile(host.configFile, change(await readFile(host.configFile, 'utf8')));
     await this.startAgent(host);
   }

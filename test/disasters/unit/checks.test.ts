@@ -53,6 +53,7 @@ describe('the loss in a plan', () => {
     measured: { lostRevisions: 3, lossUnknown: 'h3 is off', warnings: [] },
     text: saying('At least 3 revisions'),
   };
+  const range = { measured: { ...exact, lostAtMost: 6 }, areAllLogsReadable: true };
   const warned = { isAccessLost: true, measured: { ...exact, warnings: ['Changes of users are lost.'] } };
   test.each<Row<PlanOutcome>>([
     ['a true number passes', { areAllLogsReadable: true }, []],
@@ -62,6 +63,8 @@ describe('the loss in a plan', () => {
     ['a lower bound passes', bound, []],
     ['a lower bound must be called one', { ...bound, text: saying('3 revisions') }, [2]],
     ['readable logs need an exact loss', { ...bound, areAllLogsReadable: true }, [2]],
+    ['a range is not exact', range, [2]],
+    ['a write without an answer allows a range', { ...range, truth: { atLeast: 5, atMost: 6 } }, []],
     ['lost users need a warning', { isAccessLost: true }, [2]],
     ['a working cluster shows them, too', { ...bound, isAccessLost: true, hadQuorum: true }, [2]],
     ['a warning about users passes', warned, []],
