@@ -41,7 +41,10 @@ async function followAdvice(
   if (status === undefined) return;
   if (!goesBack && (await run.site.client.tryRead()) !== undefined) return;
   const planned = await planAsAdvised(run, seat, status, status === first ? plain : undefined);
-  if (planned === undefined) return;
+  if (planned !== undefined) await runPlan(run, seat, planned);
+}
+
+async function runPlan(run: Run, seat: Seat, planned: Planned): Promise<void> {
   const isDisarmed = seat.temper.disarmsAlarms && planned.plan.decided.alarms.action === 'tolerate';
   const last = isDisarmed ? await planByHints(run, seat.host, `${planned.typed} --disarm-alarms`) : planned;
   if (last !== undefined && (await restore(run, last)) === 'finished') await look(run, seat.host);

@@ -24,7 +24,8 @@ export interface Typed {
   readonly code: string | undefined;
 }
 
-const MAX_COMMAND_MS = 180_000;
+/** Longer than the limits of the product, so that its own error is in the transcript. */
+const MAX_COMMAND_MS = 300_000;
 /** These lines of progress would be most of a transcript. */
 const STEP_OF_HOST = /^[\d:]{8}Z h\d .*\n/gm;
 
