@@ -52,6 +52,8 @@ const memberData = z.object({
   auth: authState.optional(),
   /** The last entry that can have changed them, if only the log has it. */
   authIndex: z.int().nonnegative().optional(),
+  /** The alarms in the database. Missing if there are none. */
+  alarms: z.array(alarm).max(64).exactOptional(),
   /** The members of the last configuration in the log. */
   members: z.array(z.object({ id: etcdId, isLearner: z.boolean().optional() })).max(64),
 });

@@ -140,11 +140,12 @@ async function saveFirst(
   if (command.startsWith(PLAN)) return command;
   const typed = await type(run, hostOf(run.site, advice), command);
   if (typed.exitCode !== 0) notAccepted(run, command, typed);
-  return /; then (lifeboat .*)$/.exec(command)?.[1] ?? lastPlan;
+  return /then `?(lifeboat [^`]*)/.exec(`${advice.what} ${command}`)?.[1] ?? lastPlan;
 }
 
 /** Returns the host that the advice names first. */
 function hostOf({ lab }: Site, { command = '', what, hosts }: Proposal): LabHost {
+  if (hosts.length === 1) return lab.hosts.find(({ name }) => name === hosts[0]) ?? lab.host(0);
   const number = /\bh(\d)\b/.exec(
     `${command.replaceAll(/--without h\d/g, '')} ${what} ${String(hosts)}`,
   )?.[1];

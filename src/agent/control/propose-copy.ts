@@ -1,4 +1,4 @@
-import { isVerified } from '../../backup/catalog/grade.ts';
+import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { isTrusted, listCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
@@ -42,7 +42,7 @@ async function findNewest(context: OffsiteContext, signal: AbortSignal): Promise
     const limited = AbortSignal.any([signal, AbortSignal.timeout(LOOK_TIMEOUT_MS)]);
     const usable = (await listCopies(context, limited)).copies.filter(
       (copy) =>
-        isTrusted(copy) && isVerified(copy.manifest) && context.lineage(copy.manifest) !== 'discarded',
+        isTrusted(copy) && canBeLatest(copy.manifest) && context.lineage(copy.manifest) !== 'discarded',
     );
     return { newest: usable.toSorted((a, b) => b.manifest.revision - a.manifest.revision)[0]?.manifest };
   } catch (error) {

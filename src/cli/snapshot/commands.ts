@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SaveResult } from '../../formats/snapshot-results.ts';
 import { exitStatusOfError } from '../exit-status.ts';
@@ -129,6 +130,7 @@ function manifestFields(
     ['keys', keyCount === undefined ? undefined : formatCount(keyCount)],
     ['size', formatBytes(sizeBytes)],
     ['grade', grade],
+    ['disputed', disputeOf(manifest)],
     ['method', METHODS[method]],
     ['log', walEntriesNewer === undefined ? undefined : newerEntriesText(walEntriesNewer)],
     ['note', manifest.note],

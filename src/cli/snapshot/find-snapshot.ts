@@ -8,10 +8,12 @@ import { SnapshotDirectoryReader } from '../../backup/catalog/snapshot-directory
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { parseManifest, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import { HistoryStore } from '../../health/history/history-store.ts';
 import { looksLikeSnapshotId } from '../ids/match-id.ts';
 import { requireEnoughCharacters, wholeId } from '../ids/whole-id.ts';
 import type { Session } from '../session.ts';
+import { warningPrinter } from '../terminal/warning.ts';
 
 /** A snapshot file that exists and is readable. Its content is not verified. */
 export interface FoundSnapshot {
@@ -36,6 +38,9 @@ export async function findSnapshot(session: Session, which: string): Promise<Fou
     : await stored(session, which);
   await requireReadable(found.path);
   await requireUnpacked(found.path);
+  const dispute = found.manifest && disputeOf(found.manifest);
+  if (dispute !== undefined)
+    warningPrinter(session.surroundings.terminal)(`${found.name} can have wrong keys: ${dispute}`);
   return found;
 }
 

@@ -7,6 +7,7 @@ import { keyText } from '../../etcd/mvcc/key-text.ts';
 import { largestPrefixes } from '../../etcd/mvcc/largest-prefixes.ts';
 import { readMembership } from '../../etcd/mvcc/membership.ts';
 import type { PrefixSize } from '../../etcd/mvcc/prefix-sizes.ts';
+import type { AuthState } from '../../formats/auth-state.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -143,10 +144,10 @@ function keyFields(shown: Inspection): Fields {
 }
 
 function clusterFields(shown: Inspection): Fields {
-  const { leaseCount, authEnabled, alarms, clusterVersion, storageVersion, downgrade, manifest } = shown;
+  const { leaseCount, auth, alarms, clusterVersion, storageVersion, downgrade, manifest } = shown;
   return [
     ['leases', leaseCount === undefined ? undefined : leasesText(leaseCount)],
-    ['auth', authEnabled === undefined ? undefined : authEnabled ? 'on' : 'off'],
+    ['auth', auth && authText(auth)],
     [
       'alarms',
       alarms && (alarms.map(({ alarm, memberId }) => `${alarm} on ${memberId}`).join(', ') || 'none'),
@@ -157,6 +158,12 @@ function clusterFields(shown: Inspection): Fields {
     ['downgrade', downgrade?.enabled === true ? `to ${plainText(downgrade.targetVersion)}` : undefined],
     ['applied', appliedText(shown)],
   ];
+}
+
+function authText({ enabled, users, roles, revision }: AuthState): string {
+  const state = enabled ? 'on' : 'off';
+  if (users + roles === 0) return state;
+  return `${state}, ${formatCount(users)} user(s), ${formatCount(roles)} role(s), auth revision ${formatCount(revision)}`;
 }
 
 function leasesText(count: number): string {

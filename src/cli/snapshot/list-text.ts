@@ -1,5 +1,6 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -59,6 +60,7 @@ export function snapshotListText(
     : COLUMNS;
   return [
     ...(rows.length === 0 ? [`no snapshots in ${directory}`] : table(columns, rows)),
+    ...disputeLines(snapshots, shownId, paint),
     ...damaged.flatMap(({ id, message }) =>
       // The path contains the whole ID.
       problemLines(`damaged: ${shownId(id)}`, message.replace(`${directory}/${id}/`, ''), paint),
@@ -78,9 +80,11 @@ export function snapshotListText(
   ];
 }
 
-function noteOf({ pin, receivedFrom }: SnapshotManifest): string {
+function noteOf(manifest: SnapshotManifest): string {
+  const { pin, receivedFrom } = manifest;
+  const disputed = disputeOf(manifest) === undefined ? [] : ['disputed'];
   const copied = receivedFrom === undefined ? [] : [`copy from ${receivedFrom}`];
-  return [...copied, ...(pin === undefined ? [] : [`pinned: ${pin.reason}`])].join(', ');
+  return [...disputed, ...copied, ...(pin === undefined ? [] : [`pinned: ${pin.reason}`])].join(', ');
 }
 
 const COPY_COLUMNS = [
@@ -113,6 +117,7 @@ export function offsiteListText(
   );
   return [
     ...(rows.length === 0 ? ['no copies'] : table(COPY_COLUMNS, rows)),
+    ...disputeLines(copies, shownId, paint),
     ...copies.flatMap(({ id, signatureProblem }) =>
       signatureProblem === undefined
         ? []
@@ -127,6 +132,17 @@ export function offsiteListText(
 function copyNoteOf({ pinReason, expiredAt }: ListedCopies['copies'][number]): string {
   if (pinReason !== undefined) return `pinned: ${pinReason}`;
   return expiredAt === undefined ? '' : 'expired';
+}
+
+function disputeLines(
+  listed: readonly SnapshotManifest[],
+  shownId: (id: string) => string,
+  paint: Paint,
+): string[] {
+  return listed.flatMap((manifest) => {
+    const dispute = disputeOf(manifest);
+    return dispute === undefined ? [] : problemLines(`disputed: ${shownId(manifest.id)}`, dispute, paint);
+  });
 }
 
 function problemLines(what: string, problem: string, paint: Paint): string[] {

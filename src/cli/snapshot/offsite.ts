@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { readIdentities } from '../../backup/sealing/read-identities.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
@@ -52,6 +53,7 @@ function fetchText({ manifest, path, higherId, unusableId }: ControlResult<'snap
         ['revision', formatCount(revision)],
         ['size', formatBytes(sizeBytes)],
         ['grade', grade],
+        ['disputed', disputeOf(manifest)],
         ['path', path],
       ]),
     ),

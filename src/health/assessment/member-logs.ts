@@ -9,10 +9,17 @@ type Position = Pick<MemberLog, 'lastTerm' | 'lastIndex'>;
 
 /**
  * Sorts logs as raft does in an election: the highest term and index first. The first one contains every committed entry
- * that any of them contains. Others can have more entries that were never committed.
+ * that any of them contains. Others can have more entries that were never committed. Of equal logs, that of a
+ * member with the alarm CORRUPT is last.
  */
 export function newestFirst(logs: readonly MemberLog[]): MemberLog[] {
-  return logs.toSorted((a, b) => Number(isAhead(b, a)) - Number(isAhead(a, b)));
+  return logs.toSorted(
+    (a, b) => Number(isAhead(b, a)) - Number(isAhead(a, b)) || Number(isCorrupt(a)) - Number(isCorrupt(b)),
+  );
+}
+
+export function isCorrupt({ alarms = [], memberId }: NonNullable<HostFacts['data']>): boolean {
+  return alarms.some((one) => one.alarm === 'CORRUPT' && one.memberId === memberId);
 }
 
 function isAhead(a: Position, b: Position): boolean {

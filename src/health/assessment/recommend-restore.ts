@@ -7,6 +7,7 @@ import { planCommandWithout } from './commands.ts';
 import type { ClusterEvidence, HostEvidence } from './evidence.ts';
 import { lossOfPlan, lossText } from './loss-text.ts';
 import { measuredLoss } from './measured-loss.ts';
+import { isCorrupt } from './member-logs.ts';
 
 /**
  * Returns the way to a restore while there is no plan. Returns nothing if the plan would be refused, because the cluster
@@ -92,7 +93,8 @@ function hasNewestData(snapshot: SnapshotPosition, assessment: ClusterAssessment
  */
 function canStreamAll({ etcd, data }: HostEvidence): boolean {
   if (etcd === undefined || data?.auth?.enabled === true || data?.authIndex !== undefined) return false;
-  return (data?.revisionAtMost ?? 0) <= etcd.revision;
+  // The next plan would not choose the snapshot of such a member.
+  return data === undefined || (!isCorrupt(data) && data.revisionAtMost <= etcd.revision);
 }
 
 /** Returns the command for another plan. Without the options of this plan, the next one would be refused. */

@@ -70,7 +70,7 @@ async function readRunning(
   // etcd's API does not show passwords. The revision counts even if a write disturbs this read.
   const stored = await verifier.readFactsAndMembers(databaseIn(member), signal).catch(() => undefined);
   signal.throwIfAborted();
-  return dataOf({ log, tail, revision, auth: stored?.facts.auth, members });
+  return dataOf({ log, tail, revision, database: stored?.facts, members });
 }
 
 interface StoppedMember {
@@ -111,8 +111,8 @@ export async function readStoppedMember(
 }
 
 export function dataOfStoppedMember({ log, database, tail, members }: StoppedMember): MemberData {
-  const { revision, auth } = database;
-  return dataOf({ log, tail, revision, auth, members: members.map(toMemberId) });
+  const { revision } = database;
+  return dataOf({ log, tail, revision, database, members: members.map(toMemberId) });
 }
 
 async function readTail(
@@ -138,11 +138,12 @@ function toMemberId({ id, isLearner }: MemberRecord): MemberData['members'][numb
 interface Counted extends Pick<StoppedMember, 'log' | 'tail'> {
   /** The revision before the tail. */
   readonly revision: number;
-  readonly auth: MemberData['auth'];
+  readonly database: KeyspaceFacts | undefined;
   readonly members: MemberData['members'];
 }
 
-function dataOf({ log, tail, revision, auth, members }: Counted): MemberData {
+function dataOf({ log, tail, revision, database, members }: Counted): MemberData {
+  const { auth, alarms = [] } = database ?? {};
   const { clusterId, memberId, lastTerm, lastIndex, firstIndex, origin } = log;
   const { writes, committedPuts, authIndex } = tail;
   return {
@@ -152,6 +153,7 @@ function dataOf({ log, tail, revision, auth, members }: Counted): MemberData {
     revisionAtMost: revision + writes.puts + writes.maybe,
     committedRevision: revision + committedPuts,
     ...(auth === undefined ? {} : { auth }),
+    ...(alarms.length === 0 ? {} : { alarms: alarms.slice(0, 64) }),
     ...(authIndex === undefined ? {} : { authIndex }),
     members: [...members],
   };

@@ -133,7 +133,14 @@ function readAll({ bytes: { sha256, revision, trailerFits }, manifest }: Copy): 
       ? {
           ...{ findings: [], findingCount: 0, sizeBytes, pageSizeBytes: 4096, pages: 1, pagesInUse: 1 },
           ...{ keyCount, hashKv: { hash: 7, revision, compactRevision: 1 } },
-          facts: { revision, lastEntryRevision: revision, compactRevision: 1, alarms, authEnabled: false },
+          facts: {
+            revision,
+            lastEntryRevision: revision,
+            compactRevision: 1,
+            alarms,
+            authEnabled: false,
+            auth: { enabled: false, revision: 1, users: 0, roles: 0, digest: '0'.repeat(64) },
+          },
         }
       : new AgentError('SNAPSHOT_DAMAGED', 'the file is damaged'),
   };

@@ -6,7 +6,7 @@ import {
   isInFuture,
   undatedKind,
 } from '../../../backup/catalog/dates.ts';
-import { isVerified } from '../../../backup/catalog/grade.ts';
+import { canBeLatest } from '../../../backup/catalog/grade.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import { fail, ok, skipped, warn, worstOf, type Check } from './check.ts';
@@ -45,7 +45,7 @@ export function checkFreshness(facts: FreshnessFacts): Check {
   const [example] = wrong;
   if (example === undefined) return checkAge(facts);
   const found = futureDatesText(wrong.length, example.id);
-  const newest = facts.snapshots.find(isVerified);
+  const newest = facts.snapshots.find(canBeLatest);
   return newest !== undefined && isInFuture(newest, facts.nowMs)
     ? fail(id, `${found}. The age of the newest verified snapshot is unknown`, FUTURE_DATES_HINT)
     : worstOf(id, [checkAge(facts), warn(id, found, FUTURE_DATES_HINT)]);
@@ -55,7 +55,7 @@ function checkAge({ snapshots, staleAfterMs, memberRevision, nowMs }: FreshnessF
   const id = 'snapshots.fresh';
   const hint =
     'Take a snapshot now: `lifeboat snapshot save`. See how the last scheduled run ended: `lifeboat status`.';
-  const verified = snapshots.filter(isVerified);
+  const verified = snapshots.filter(canBeLatest);
   const newest = verified.find((manifest) => undatedKind(manifest) === undefined);
   if (newest === undefined) {
     const found =

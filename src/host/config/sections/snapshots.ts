@@ -24,7 +24,7 @@ const keep = keepPolicy.describe(
 const postSnapshot = z
   .strictObject({
     command: command().describe(
-      'The program and its arguments. Its environment contains LIFEBOAT_SNAPSHOT_ID, _PATH, _SHA256, _REVISION, _SIZE_BYTES and _KIND.',
+      'The program and its arguments. Its environment contains LIFEBOAT_SNAPSHOT_ID, _PATH, _SHA256, _REVISION, _SIZE_BYTES and _KIND, and for a disputed snapshot _DISPUTED.',
     ),
     timeoutSeconds: seconds()
       .default(60)
