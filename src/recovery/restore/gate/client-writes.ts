@@ -2,12 +2,10 @@ import type { MemberStatus } from '../../../etcd/client/maintenance.ts';
 import type { LogFollower } from '../../../etcd/wal/log-summary.ts';
 import { followWal } from '../../../etcd/wal/read-wal.ts';
 import type { RaftEntry } from '../../../etcd/wal/record-data.ts';
-import { requestTypeOf } from '../../../etcd/wal/write-kind.ts';
+import { changesAuth, requestTypeOf } from '../../../etcd/wal/write-kind.ts';
 
 /** Put, deletion and transaction (etcd: api/etcdserverpb/raft_internal.proto, InternalRaftRequest). */
 const KEY_CHANGES: readonly number[] = [4, 5, 6];
-/** `auth enable` and `auth disable`, and the changes of users and roles. */
-const ACCESS_CHANGES: readonly number[] = [1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204];
 
 interface StartedMember {
   readonly walDir: string;
@@ -54,8 +52,12 @@ class ClientChanges implements LogFollower {
     this.#lastIndex = index;
     const type = changesMembers ? 0 : (requestTypeOf(payload) ?? 0);
     // Entries that the log no longer has can have been anything.
-    if (hasGap || ACCESS_CHANGES.includes(type)) this.changesAccess = true;
+    if (hasGap || (!changesMembers && changesAuth(payload))) this.changesAccess = true;
     if (KEY_CHANGES.includes(type)) this.lastKeyChange = index;
+  }
+
+  discardFrom(): void {
+    // A client has tried to write, so the operator decides.
   }
 
   commit(): void {

@@ -39,7 +39,7 @@ test('a process that does not answer and exits is restarting', async () => {
   await using directory = await temporaryDirectory();
   await using supervisor = new IdleSupervisor(join(directory.path, 'member', 'snap', 'db'));
   await supervisor.startWithNothingOpen();
-  const clock = { ...systemClock, sleep: () => supervisor.stop(NEVER) };
+  const clock = { ...systemClock, sleep: () => supervisor.stop() };
   const found = { supervisor, dataDir: directory.path, answers: false, clock };
   expect(await foundState(found, NEVER)).toBe('restarting');
 });
