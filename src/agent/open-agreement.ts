@@ -19,7 +19,7 @@ export function openAgreement(
 ): void {
   const closing = new AbortController();
   const running = agreement.run({
-    peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.callAgreement },
+    peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.call },
     unlessRestoring: (work, signal) => unlessRestoring(operations, work, signal),
     signal: closing.signal,
   });

@@ -1,11 +1,6 @@
 import { AgentError } from '../base/agent-error.ts';
-import {
-  AGREEMENT_METHODS,
-  type AgreementHandlers,
-  type CallAgreement,
-} from '../formats/member-agreement.ts';
 import { parseMessage } from '../formats/parse-message.ts';
-import { isPeerMethod, PEER_METHODS, type PeerHandlers } from '../formats/peer-methods.ts';
+import { isPeerMethod, PEER_METHODS, type PeerHandlers, type PeerResult } from '../formats/peer-methods.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { PeerProtocols } from '../mesh/peer-protocols.ts';
@@ -13,17 +8,13 @@ import type { PeerCallAudit } from './peer-call-audit.ts';
 
 const PROBE_TIMEOUT_MS = 5000;
 
-const METHODS = { ...PEER_METHODS, ...AGREEMENT_METHODS };
-type Method = keyof typeof METHODS;
-type Handlers = Partial<PeerHandlers & AgreementHandlers>;
-
 type Handler = (peer: string, params: unknown, signal: AbortSignal) => Promise<unknown>;
 
 /** The methods that this agent serves. `call` reaches the peers and this agent in the same way. */
 export class PeerMethods {
   readonly #self: string;
   readonly #audit: Pick<PeerCallAudit, 'recordCall'>;
-  #handlers: Handlers = {};
+  #handlers: Partial<PeerHandlers> = {};
   #mesh: Mesh | undefined;
   #protocols: PeerProtocols | undefined;
 
@@ -32,28 +23,19 @@ export class PeerMethods {
     this.#audit = audit;
   }
 
-  readonly call: CallAgent = (agent, method, params, limits) => this.#call(agent, method, params, limits);
-
-  readonly callAgreement: CallAgreement = (agent, method, params, limits) =>
-    this.#call(agent, method, params, limits);
-
-  async #call<T>(
-    agent: string,
-    method: Method,
-    params: unknown,
-    { timeoutMs, signal }: Parameters<CallAgent>[3],
-  ): Promise<T> {
-    await this.#protocols?.require(agent, METHODS[method].since, { timeoutMs, signal });
+  readonly call: CallAgent = async (agent, method, params, { timeoutMs, signal }) => {
+    await this.#protocols?.require(agent, PEER_METHODS[method].since, { timeoutMs, signal });
     const result =
       agent === this.#self
         ? await this.answer(agent, method, params, AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]))
         : await this.requireMesh().request(agent, method, params, { timeoutMs, signal });
+    const checked = parseMessage(PEER_METHODS[method].result, result, `result of ${method} from ${agent}`);
     // TypeScript does not connect the method with its schema.
-    return parseMessage(METHODS[method].result, result, `result of ${method} from ${agent}`) as T;
-  }
+    return checked as PeerResult<typeof method>;
+  };
 
   /** Adds methods. Parts that open later add theirs. */
-  serve(handlers: Handlers): void {
+  serve(handlers: Partial<PeerHandlers>): void {
     this.#handlers = { ...this.#handlers, ...handlers };
   }
 
@@ -74,16 +56,12 @@ export class PeerMethods {
    *   method.
    */
   async answer(peer: string, method: string, params: unknown, signal: AbortSignal): Promise<unknown> {
-    const handler = isMethod(method) ? (this.#handlers[method] as Handler | undefined) : undefined;
-    if (!isMethod(method) || handler === undefined)
+    const handler = isPeerMethod(method) ? (this.#handlers[method] as Handler | undefined) : undefined;
+    if (!isPeerMethod(method) || handler === undefined)
       throw new AgentError('METHOD_UNKNOWN', `unknown method ${method}`);
-    await this.#protocols?.require(peer, METHODS[method].since, { timeoutMs: PROBE_TIMEOUT_MS, signal });
-    const checked = parseMessage(METHODS[method].params, params, `parameters of ${method}`);
-    if (peer !== this.#self && isPeerMethod(method)) await this.#audit.recordCall(peer, method);
+    await this.#protocols?.require(peer, PEER_METHODS[method].since, { timeoutMs: PROBE_TIMEOUT_MS, signal });
+    const checked = parseMessage(PEER_METHODS[method].params, params, `parameters of ${method}`);
+    if (peer !== this.#self) await this.#audit.recordCall(peer, method);
     return await handler(peer, checked, signal);
   }
-}
-
-function isMethod(method: string): method is Method {
-  return Object.hasOwn(METHODS, method);
 }

@@ -4,7 +4,7 @@ import { agentName, etcdId, isoTime, revision } from './identifiers.ts';
 const MAX_AGENTS = 64;
 
 /** HashKV values can only be compared if all of these are equal. */
-const hashScope = z.object({
+export const hashScope = z.object({
   clusterId: etcdId,
   revision,
   /** -1 before the first compaction. */
@@ -29,34 +29,10 @@ export const disagreement = hashScope.extend({
 });
 export type Disagreement = z.infer<typeof disagreement>;
 
-const hashAnswer = z.object({
+export const hashAnswer = z.object({
   /** Missing if the member has no hash for this scope. */
   hashed: memberHash.exactOptional(),
   /** The revision of a member that has not reached the requested one. */
   behindAt: revision.exactOptional(),
 });
 export type HashAnswer = z.infer<typeof hashAnswer>;
-
-/** The peer methods that compare members. See `PEER_METHODS`. */
-export const AGREEMENT_METHODS = {
-  /** Asks the agent to compare the members itself, soon. */
-  'member.compare': { since: 2, params: z.object({}), result: z.object({}) },
-  'member.hash': { since: 2, params: hashScope, result: hashAnswer },
-} as const;
-
-export type AgreementMethod = keyof typeof AGREEMENT_METHODS;
-
-export type CallAgreement = <M extends AgreementMethod>(
-  agent: string,
-  method: M,
-  params: z.output<(typeof AGREEMENT_METHODS)[M]['params']>,
-  options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-) => Promise<z.output<(typeof AGREEMENT_METHODS)[M]['result']>>;
-
-export type AgreementHandlers = {
-  readonly [M in AgreementMethod]: (
-    peer: string,
-    params: z.output<(typeof AGREEMENT_METHODS)[M]['params']>,
-    signal: AbortSignal,
-  ) => Promise<z.output<(typeof AGREEMENT_METHODS)[M]['result']>>;
-};

@@ -12,6 +12,7 @@ import {
   setAsideRequest,
 } from './host-facts.ts';
 import { changesRequest, lostKeys } from './lost-keys.ts';
+import { hashAnswer, hashScope } from './member-agreement.ts';
 import {
   knownMemberAnswer,
   knownMemberRequest,
@@ -66,8 +67,11 @@ export const PEER_METHODS = {
   /** Whether the host would accept `lifeboat member rejoin` now. */
   'member.check': { since: 1, params: nothing, result: nothing },
   /** Copies the database of the member into the catalog of its host. */
+  /** Asks the agent to compare the members itself, soon. */
+  'member.compare': { since: 2, params: nothing, result: nothing },
   'member.copy': { since: 1, params: nothing, result: snapshotManifest },
   'member.facts': { since: 0, params: nothing, result: memberFacts },
+  'member.hash': { since: 2, params: hashScope, result: hashAnswer },
   'member.known': { since: 1, params: knownMemberRequest, result: knownMemberAnswer },
   'member.links': { since: 2, params: nothing, result: memberLinks },
   'member.promote': { since: 0, params: memberChangeRequest, result: nothing },

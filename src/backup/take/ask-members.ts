@@ -1,11 +1,12 @@
-import type { CallAgreement, HashAnswer } from '../../formats/member-agreement.ts';
+import type { HashAnswer } from '../../formats/member-agreement.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Comparison, ScopedHash } from './compare-hashes.ts';
 import { hashMember, type HashContext } from './hash-member.ts';
 
 /** The other agents. */
 export interface Peers {
   readonly names: readonly string[];
-  readonly call: CallAgreement;
+  readonly call: CallAgent;
 }
 
 interface Question {

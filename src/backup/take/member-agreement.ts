@@ -1,6 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { AgreementHandlers, Disagreement } from '../../formats/member-agreement.ts';
+import type { Disagreement } from '../../formats/member-agreement.ts';
+import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest } from '../catalog/grade.ts';
@@ -66,7 +67,7 @@ export class MemberAgreement implements SnapshotJudge {
     this.#context = context;
   }
 
-  readonly handlers: AgreementHandlers = {
+  readonly handlers: Pick<PeerHandlers, 'member.compare' | 'member.hash'> = {
     'member.compare': () => {
       this.compareSoon();
       return Promise.resolve({});

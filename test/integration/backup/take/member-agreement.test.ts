@@ -2,9 +2,10 @@ import { expect, test } from 'vitest';
 import { MemberAgreement } from '../../../../src/backup/take/member-agreement.ts';
 import { createBackup, type Backup } from '../../../../src/backup/take/take-snapshot.ts';
 import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
-import type { CallAgreement } from '../../../../src/formats/member-agreement.ts';
+import type { HashScope } from '../../../../src/formats/member-agreement.ts';
 import { contradictionOf } from '../../../../src/formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
 import { damageValue } from '../../../support/etcd/damage.ts';
 import { startMembers, type EtcdMembers } from '../../../support/etcd/etcd-members.ts';
 import { backupOf, type TestBackup } from './backup-of.ts';
@@ -24,7 +25,9 @@ async function hostsOf(
 ): Promise<[Host, Host, Host]> {
   const hosts = new Map<string, Host>();
   const call = ((agent, method, params, { signal }) =>
-    hosts.get(agent)?.agreement.handlers[method]('peer', params, signal)) as CallAgreement;
+    hosts
+      .get(agent)
+      ?.agreement.handlers[method as 'member.hash']('peer', params as HashScope, signal)) as CallAgent;
   const hostOf = async (index: number): Promise<Host> => {
     const agent = `h${index + 1}`;
     const made = await backupOf(cluster.member(index), { settings: { agent, compareHashUpToBytes } });
