@@ -87,7 +87,7 @@ function snapshotFreshness({ status, nowMs, staleAfterSeconds }: ReadinessFacts)
   );
   const found = `the newest verified snapshot is ${formatDuration(ageMs)} old`;
   if (state === 'fresh') return found;
-  if (state === 'unchanged') return `${found}; nothing was written since`;
+  if (state === 'unchanged') return `${found}; no key was written since`;
   throw new Error(`${found}, expected at most ${formatDuration(staleAfterMs)}`);
 }
 

@@ -67,7 +67,7 @@ function checkAge({ snapshots, staleAfterMs, memberRevision, nowMs }: FreshnessF
   const { state, ageMs } = freshnessOf(newest, { nowMs, staleAfterMs, memberRevision });
   const found = `the newest verified snapshot, ${newest.id}, is ${formatDuration(ageMs)} old`;
   if (staleAfterMs === undefined || state === 'fresh') return ok(id, found);
-  if (state === 'unchanged') return ok(id, `${found}; nothing was written since`);
+  if (state === 'unchanged') return ok(id, `${found}; no key was written since`);
   return fail(
     id,
     `${found}. With this schedule, it should be at most ${formatDuration(staleAfterMs)} old`,

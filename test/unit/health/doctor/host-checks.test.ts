@@ -113,7 +113,7 @@ describe('snapshots', () => {
     expect(statusWith({ snapshots: [newest, ahead], staleAfterMs: 1 })).toBe('fail');
   });
 
-  test('are not stale if nothing was written since', () => {
+  test('are not stale if no key was written since', () => {
     expect(statusWith({ staleAfterMs: 1, memberRevision: newest.revision })).toBe('ok');
   });
 
