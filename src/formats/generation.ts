@@ -31,10 +31,9 @@ export const generation = z.object({
    * member.
    */
   revokedBy: operationId.optional(),
-  /**
-   * The last revision that the new cluster shares with its parent. The restore discarded all later
-   * revisions.
-   */
+  /** The cluster of the snapshot, or `unknown` for an imported file. Missing in records of release 0.1.0. */
+  source: z.union([etcdId, z.literal('unknown')]).optional(),
+  /** The revision of the snapshot. The restore discarded all later revisions. */
   restoredRevision: revision,
   /** How far the restore raised the revision. No data belongs to these revisions. */
   revisionBump: z.int().positive().optional(),
@@ -86,6 +85,8 @@ export const lineageRecord = z.object({
    * cluster.
    */
   members: z.array(knownMember).max(64).optional(),
+  /** The beginning of the log with which the local member last ran: see `LogBeginning`. `removed` after etcd removed it. */
+  log: memberIdentity.extend({ origin: z.string().max(64) }).optional(),
   /** The last known member on the host of each other agent. */
   peers: z.record(agentName, memberIdentity).optional(),
   generations: z.array(generation),

@@ -43,14 +43,17 @@ export async function restore(run: Run, planned: Planned): Promise<RestoreResult
   return 'finished';
 }
 
-interface Comparison {
+interface TransactionCondition {
   readonly truth: TrueLoss;
   readonly isAccessLost: boolean;
   readonly now: number;
 }
 
 /** Reads the cluster, and compares it with what the client had recorded. */
-export async function compareWithLedger({ site: { client }, note }: Run, seen: number): Promise<Comparison> {
+export async function compareWithLedger(
+  { site: { client }, note }: Run,
+  seen: number,
+): Promise<TransactionCondition> {
   const { access } = client;
   const { keys, revision: now } = await client.readKeys();
   const truth = client.ledger.continueWith(keys);

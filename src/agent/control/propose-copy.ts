@@ -2,6 +2,7 @@ import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { isTrusted, listCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
 import { fetchProposal, recommendCopy, type NewestCopy } from '../../health/assessment/recommend-copy.ts';
 import { proposalText } from '../../recovery/restore/plan-operation.ts';
@@ -10,6 +11,11 @@ import type { Offsite } from '../agent-parts.ts';
 /** A store that does not respond must not hold up a restore. */
 const LOOK_TIMEOUT_MS = 10_000;
 
+interface Sources {
+  readonly offsite: Pick<Offsite, 'context'> | undefined;
+  readonly history: { readonly record: Pick<LineageRecord, 'generations'> };
+}
+
 /**
  * Makes a restore plan, and looks for newer off-site data meanwhile. Adds the command that fetches it to
  * the plan, or to the error if no host has a snapshot.
@@ -17,14 +23,20 @@ const LOOK_TIMEOUT_MS = 10_000;
  * @throws {AgentError} The error of `makePlan`.
  */
 export async function withNewerCopy(
-  { offsite }: { readonly offsite: Pick<Offsite, 'context'> | undefined },
-  makePlan: () => Promise<RestorePlan>,
+  { offsite, history }: Sources,
+  makePlan: (offsiteRevision?: number) => Promise<RestorePlan>,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
   if (offsite === undefined) return await makePlan();
   const looking = findNewest(offsite.context, signal);
   try {
-    return recommendCopy(await makePlan(), await looking);
+    const first = await makePlan();
+    const found = await looking;
+    const { revisions } = first.decided;
+    // Only the store knows of a restore whose hosts are all gone.
+    const isPassed = revisions?.action !== 'bump' || revisions.to > found.highestRevision;
+    const plan = isPassed ? first : await makePlan(found.highestRevision);
+    return recommendCopy(plan, found, history.record.generations);
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     if (code !== 'NO_SNAPSHOT') throw cause;
@@ -37,16 +49,22 @@ export async function withNewerCopy(
 }
 
 /** Returns the trusted copy with the highest revision. After the loss of all hosts, its cluster is not the present one. */
-async function findNewest(context: OffsiteContext, signal: AbortSignal): Promise<NewestCopy> {
+async function findNewest(
+  context: OffsiteContext,
+  signal: AbortSignal,
+): Promise<NewestCopy & { readonly highestRevision: number }> {
   try {
     const limited = AbortSignal.any([signal, AbortSignal.timeout(LOOK_TIMEOUT_MS)]);
-    const usable = (await listCopies(context, limited)).copies.filter(
-      (copy) =>
-        isTrusted(copy) && canBeLatest(copy.manifest) && context.lineage(copy.manifest) !== 'discarded',
+    const trusted = (await listCopies(context, limited)).copies
+      .filter(isTrusted)
+      .map(({ manifest }) => manifest)
+      .sort((a, b) => b.revision - a.revision);
+    const newest = trusted.find(
+      (manifest) => canBeLatest(manifest) && context.lineage(manifest) !== 'discarded',
     );
-    return { newest: usable.toSorted((a, b) => b.manifest.revision - a.manifest.revision)[0]?.manifest };
+    return { newest, highestRevision: trusted[0]?.revision ?? 0 };
   } catch (error) {
     const { code, message } = asAgentError(error);
-    return { problem: `${code}: ${message}` };
+    return { problem: `${code}: ${message}`, highestRevision: 0 };
   }
 }

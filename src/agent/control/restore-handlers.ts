@@ -4,6 +4,7 @@ import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { TakeoverOrder } from '../../formats/restore-journal.ts';
+import type { RestorePlan } from '../../formats/restore-plan.ts';
 import type { Planner } from '../../health/survey/collect-facts.ts';
 import { outcomesOf } from '../../recovery/restore/ask-for-outcome.ts';
 import { findNewestMember } from '../../recovery/restore/find-newest-member.ts';
@@ -35,7 +36,9 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
       const snapshot = await snapshotOf(parts, request, context);
       onProgress({ phase: 'collecting facts from all hosts' });
       const input = { ...inputOf(request), snapshot };
-      const plan = await withNewerCopy(parts, () => planOperation(planner(parts), input, signal), signal);
+      const makePlan = (offsiteRevision = 0): Promise<RestorePlan> =>
+        planOperation(planner(parts), { ...input, offsiteRevision }, signal);
+      const plan = await withNewerCopy(parts, makePlan, signal);
       await plans.keep(plan);
       return plan;
     },

@@ -1,7 +1,7 @@
 import { shownHash } from '../../base/shown-hash.ts';
 import { formatCount } from '../../base/units.ts';
 import type { UndoHost, UndoPlan } from '../../formats/restore-plan.ts';
-import { lossOfPlan } from '../../health/assessment/loss-text.ts';
+import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { servingHosts } from '../../recovery/restore/expected-cluster.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -58,13 +58,17 @@ function lossLines(plan: UndoPlan): string[] {
     ];
   const at = `${newest.agent} is at revision ${formatCount(newest.revision)}`;
   const { lostAuth } = lossOfPlan(measured);
-  if (lostRevisions === 0 && lostAuth !== undefined) return [`No keys, but ${lostAuth}.`];
-  if (lostRevisions === 0)
-    return [`Nothing: no readable member has writes since ${undoes.operation} finished (${at}).`];
-  const count = lostRevisions === 1 ? '1 revision' : `${formatCount(lostRevisions)} revisions`;
+  const { lossUnknown, lostAtMost = 0 } = measured;
+  const more = lossUnknown === undefined ? [] : [`More can be lost: ${lossUnknown}.`];
+  if (lostRevisions + lostAtMost === 0) {
+    const nothing = `Nothing${lossUnknown === undefined ? '' : ' so far'}: no readable member has writes since ${undoes.operation} finished (${at}).`;
+    return [lostAuth === undefined ? nothing : `No keys, but ${lostAuth}.`, ...more];
+  }
+  const count = lossNumber(measured);
   return [
-    `${count}: everything written since ${undoes.operation} finished (${at}). ${kept}`,
+    `${count.charAt(0).toUpperCase()}${count.slice(1)}: everything written since ${undoes.operation} finished (${at}). ${kept}`,
     ...lostKeysLines(plan),
+    ...more,
   ];
 }
 

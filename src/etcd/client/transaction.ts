@@ -26,7 +26,7 @@ import { exactNumber } from './wire-numbers.ts';
  * A condition on one key. A missing key has version 0 and revision 0. A comparison with its value
  * is always false.
  */
-export type Comparison = {
+export type TransactionCondition = {
   readonly key: Bytes;
   readonly is: 'equal' | 'greater' | 'less' | 'not-equal';
 } & (
@@ -41,7 +41,7 @@ export type Operation =
 
 export interface Transaction {
   /** All conditions must be true. An empty list is true. */
-  readonly compare: readonly Comparison[];
+  readonly compare: readonly TransactionCondition[];
   readonly success: readonly Operation[];
   readonly failure?: readonly Operation[];
 }
@@ -81,7 +81,7 @@ export function transactionResult(answer: TxnResponse): TransactionResult {
   };
 }
 
-function compareOf(condition: Comparison): Compare {
+function compareOf(condition: TransactionCondition): Compare {
   const common = { key: bytesOf(condition.key), result: RESULTS[condition.is] };
   switch (condition.target) {
     case 'version':

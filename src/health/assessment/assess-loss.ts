@@ -36,19 +36,17 @@ export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): 
   const { atMost } = newest;
   const isReplaced = isLogReplaced(snapshot, clusterId, newest);
   const common = isReplaced ? committedRevisionOf(snapshot) : snapshot.revision;
-  return {
-    known: lostSince(snapshot.revision, newest.atLeast),
-    isInLog: isReplaced || (!hasLog(snapshot, newest) && lostSince(common, highestInLog(newest)) > 0),
-    atMost:
-      relation === 'unknown'
-        ? { unknown: 'the snapshot does not show which cluster it is from' }
-        : 'unknown' in atMost
-          ? atMost
-          : {
-              ...atMost,
-              value: !isReplaced && hasLog(snapshot, newest) ? 0 : lostSince(common, atMost.value),
-            },
-  };
+  const known = lostSince(snapshot.revision, newest.atLeast);
+  const hasAll = !isReplaced && known === 0 && hasLog(snapshot, newest);
+  const isInLog = isReplaced || (!hasAll && lostSince(common, highestInLog(newest)) > 0);
+  if (relation === 'unknown')
+    return {
+      known,
+      isInLog,
+      atMost: { unknown: 'it is unknown whether the snapshot is from the history of this cluster' },
+    };
+  if ('unknown' in atMost) return { known, isInLog, atMost };
+  return { known, isInLog, atMost: { ...atMost, value: hasAll ? 0 : lostSince(common, atMost.value) } };
 }
 
 function highestInLog({ revision, logEnd, atMost }: NewestData): number {
@@ -59,7 +57,7 @@ function highestInLog({ revision, logEnd, atMost }: NewestData): number {
  * Whether the snapshot has the end of a member's log that a later leader can have replaced. With the same last term, one
  * log is the beginning of the other.
  */
-function isLogReplaced(
+export function isLogReplaced(
   { clusterId, logEnd }: SnapshotPosition,
   current: string | undefined,
   { logEnd: newest }: NewestData,

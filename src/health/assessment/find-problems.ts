@@ -78,17 +78,17 @@ function operationsOf(hosts: readonly ReportingHost[]): string {
 function auditProblems({ agent, audit }: ReportingHost): KnownProblem[] {
   if (audit === undefined) return [];
   const { path, problem, damage } = audit;
-  const directory = shellWord(path.slice(0, path.lastIndexOf('/')));
+  const quoted = shellWord(path.slice(0, path.lastIndexOf('/')));
   const common = { severity: 'warning' as const, hosts: [agent] };
   const step = (what: string, command: string): RepairStep => ({ what, host: agent, command });
   if (problem !== undefined) {
     const title = `The audit log on ${agent} cannot be written`;
     const found = `${problem}. Restores still run, and the missing entries are in the log of the agent`;
     const steps = [
-      step('Check the free space', `df -h ${directory}`),
+      step('Check the free space', `df -h ${quoted}`),
       step(
         "Check that the log is a file of the agent's user. The agent continues as soon as it can write",
-        `ls -la ${directory}`,
+        `ls -la ${quoted}`,
       ),
     ];
     return [{ id: 'audit-unwritable', title, found, steps, ...common }];
@@ -99,7 +99,7 @@ function auditProblems({ agent, audit }: ReportingHost): KnownProblem[] {
     step('Find the changed lines, and find out who changed them', 'lifeboat audit verify'),
     step(
       'Set the log aside as evidence. The agent starts a new one',
-      `mv ${directory}/audit* "$(mktemp -d ${directory}/damaged-audit.XXXXXX)"`,
+      `mv ${quoted}/audit* "$(mktemp -d ${quoted}/damaged-audit.XXXXXX)"`,
     ),
   ];
   return [

@@ -1,6 +1,6 @@
 import type { AuthState } from '../../formats/auth-state.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
-import { hasLog } from './assess-loss.ts';
+import { hasLog, isLogReplaced } from './assess-loss.ts';
 import type { HostEvidence } from './evidence.ts';
 import type { NewestData } from './newest-data.ts';
 
@@ -26,7 +26,9 @@ interface AuthPoint {
  * revisions do not show them. Returns `undefined` if none is known.
  */
 export function findLostAuth({ snapshot, clusterId, newest, hosts }: Compared): string | undefined {
-  const isOwn = snapshot.clusterId === clusterId;
+  // Indexes can be compared only within one log.
+  const isReplaced = newest !== undefined && isLogReplaced(snapshot, clusterId, newest);
+  const isOwn = snapshot.clusterId === clusterId && !isReplaced;
   if (isOwn && newest !== undefined && hasLog(snapshot, newest)) return undefined;
   const restored = pointOf(snapshot, hosts);
   const present = presentPoint(clusterId, newest, hosts);
@@ -62,6 +64,7 @@ function presentPoint(
       (manifest) =>
         clusterId !== undefined && manifest.clusterId === clusterId && manifest.grade !== 'failed',
     )
+    .filter((manifest) => newest === undefined || !isLogReplaced(manifest, clusterId, newest))
     .map((manifest) => pointOf(manifest, hosts));
   return [...ofLog, ...ofSnapshots].sort((a, b) => b.index - a.index)[0];
 }

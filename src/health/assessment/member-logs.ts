@@ -2,8 +2,9 @@ import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 
+type Data = NonNullable<HostFacts['data']>;
 /** The data of a member, with the agent that read it. */
-export type MemberLog = NonNullable<HostFacts['data']> & { readonly agent: string };
+export type MemberLog = Data & { readonly agent: string };
 export type SnapshotSeen = SnapshotPosition & { readonly memberId?: string; readonly grade?: string };
 type Position = Pick<MemberLog, 'lastTerm' | 'lastIndex'>;
 
@@ -18,7 +19,7 @@ export function newestFirst(logs: readonly MemberLog[]): MemberLog[] {
   );
 }
 
-export function isCorrupt({ alarms = [], memberId }: NonNullable<HostFacts['data']>): boolean {
+export function isCorrupt({ alarms = [], memberId }: Data): boolean {
   return alarms.some((one) => one.alarm === 'CORRUPT' && one.memberId === memberId);
 }
 
@@ -27,7 +28,7 @@ function isAhead(a: Position, b: Position): boolean {
 }
 
 /** Whether etcd created this data at a start on an empty disk, and never had a leader. The first election begins term 2. */
-export function isBlank({ lastTerm, revisionAtMost }: NonNullable<HostFacts['data']>): boolean {
+export function isBlank({ lastTerm, revisionAtMost }: Data): boolean {
   return lastTerm <= 1 && revisionAtMost <= 1;
 }
 
@@ -38,17 +39,38 @@ export function isBlank({ lastTerm, revisionAtMost }: NonNullable<HostFacts['dat
  * @param snapshots - Of the same cluster. A member is never behind its own snapshot.
  */
 export function findWiped(logs: readonly MemberLog[], snapshots: readonly SnapshotSeen[]): MemberLog[] {
-  const [real] = logs.toSorted((a, b) => (b.committedRevision ?? 0) - (a.committedRevision ?? 0));
+  const [real] = logs
+    .filter(({ isNewLog }) => isNewLog !== true)
+    .sort((a, b) => (b.committedRevision ?? 0) - (a.committedRevision ?? 0));
   const wentBack = ({ memberId, revisionAtMost }: MemberLog): boolean =>
     snapshots.some(
       (snapshot) => snapshot.memberId === memberId && committedRevisionOf(snapshot) > revisionAtMost,
     );
-  return logs.filter((log) => isBlank(log) || wentBack(log) || (real !== undefined && beganAgain(log, real)));
+  return logs.filter(
+    (log) =>
+      isBlank(log) || log.isNewLog === true || wentBack(log) || (real !== undefined && beganAgain(log, real)),
+  );
 }
 
 function beganAgain(log: MemberLog, real: MemberLog): boolean {
   if (log.origin !== undefined && real.origin !== undefined) return log.origin !== real.origin;
-  // The whole log is older than the oldest segment of the real one, so nothing shows that they belong together.
-  if (log.origin !== undefined && log.lastIndex < (real.firstIndex ?? 0)) return true;
   return log.lastTerm > real.lastTerm && log.revisionAtMost < (real.committedRevision ?? 0);
+}
+
+/** Whether two logs are from different foundings of a cluster with the same IDs, and the first has writes of its own. */
+export function isRival(log: Data | undefined, other: Data | undefined): boolean {
+  if (log?.origin === undefined || other?.origin === undefined) return false;
+  return log.origin !== other.origin && hasWrites(log);
+}
+
+export function hasWrites({ revisionAtMost, auth, authIndex }: Data): boolean {
+  return revisionAtMost > 1 || authIndex !== undefined || (auth !== undefined && auth.users + auth.roles > 0);
+}
+
+/**
+ * Whether a log ends before the oldest segment of the newest one. Its member has lagged for long, or was wiped: nothing
+ * shows which.
+ */
+export function isUnconnected({ origin, lastIndex }: Data, newest: Data): boolean {
+  return origin !== undefined && newest.origin === undefined && lastIndex < (newest.firstIndex ?? 0);
 }

@@ -3,7 +3,14 @@ import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { Generation } from '../../formats/generation.ts';
 import type { Answer, HostEvidence } from './evidence.ts';
 import { homeOf, type Home } from './member-homes.ts';
-import { findWiped, newestFirst, type MemberLog, type SnapshotSeen } from './member-logs.ts';
+import {
+  findWiped,
+  isRival,
+  isUnconnected,
+  newestFirst,
+  type MemberLog,
+  type SnapshotSeen,
+} from './member-logs.ts';
 
 type Evidence = Home &
   Pick<HostEvidence, 'agent' | 'data' | 'dataProblem' | 'skipsFsync' | 'knownMembers'> & {
@@ -28,6 +35,8 @@ export interface NewestData {
   readonly decisiveLog?: MemberLog;
   /** The agents whose members have the IDs of the cluster, but not its data. */
   readonly wiped: readonly string[];
+  /** One sentence for each log that may lack acknowledged writes. */
+  readonly doubts: readonly string[];
 }
 
 interface Knowledge {
@@ -52,14 +61,19 @@ export function findNewestData(known: Knowledge): NewestData | undefined {
   const logs = last === undefined ? [] : [findingOf(last.agent, last.revision)];
   const newest = highestOf([...logs, ...committed]);
   if (newest === undefined) return undefined;
-  const witnesses = withoutCopies(all, known);
+  const own = withoutCopies(all, known);
+  const doubts = findDoubts(found, { wiped, last, hosts });
+  const witnesses =
+    own[0] === undefined ? [] : logsOfVoters(own[0], own).filter(({ agent }) => !doubts.has(agent));
   const certain = highestOf(committed);
-  const atMost = highestPossible(known, { witnesses, wiped, certain });
-  const decisiveLog = completeLogs(witnesses, hosts).at(-1);
+  const rival = found.find((log) => isRival(log, last));
+  const reasons = [...doubts].map(([agent, why]) => `${agent}: ${why}`);
+  const atMost = highestPossible(known, { last: own[0], witnesses, rival, certain, reasons });
+  const decisiveLog = completeLogs(own[0], witnesses).at(-1);
   const limit = 'value' in atMost ? atMost.value : Infinity;
   return {
-    ...{ ...newest, revision: Math.min(newest.revision, limit), atMost, wiped },
-    atLeast: Math.min(Math.max(certain?.revision ?? 0, revisionOfMajority(witnesses)), limit),
+    ...{ ...newest, revision: Math.min(newest.revision, limit), atMost, wiped, doubts: reasons },
+    atLeast: Math.min(Math.max(certain?.revision ?? 0, revisionOfMajority(own)), limit),
     ...(last === undefined ? {} : { logEnd: last }),
     ...(decisiveLog === undefined ? {} : { decisiveLog }),
   };
@@ -107,9 +121,13 @@ function revisionOfMajority(logs: readonly MemberLog[]): number {
 }
 
 interface Logs {
-  /** The newest first. */
+  readonly last: MemberLog | undefined;
+  /** The logs of the voters that are complete, the newest first. */
   readonly witnesses: readonly MemberLog[];
-  readonly wiped: readonly string[];
+  /** A log of another cluster with the same IDs. */
+  readonly rival: MemberLog | undefined;
+  /** Why other logs are no witnesses. */
+  readonly reasons: readonly string[];
   /** The highest revision that is known to be committed. */
   readonly certain: Finding | undefined;
 }
@@ -119,19 +137,21 @@ interface Logs {
  * of the members, so the data of a majority contains all of them. The newest log decides who the members are: the true
  * member list is at most one change ahead of it, and majorities of two such lists have a member in common.
  */
-function highestPossible({ hosts, quorum }: Knowledge, { witnesses, wiped, certain }: Logs): Answer<number> {
+function highestPossible({ hosts, quorum }: Knowledge, logs: Logs): Answer<number> {
+  const { last, witnesses, rival, certain, reasons } = logs;
   if ('unknown' in quorum) return { unknown: `the cluster may still accept writes: ${quorum.unknown}` };
   if (quorum.value) return { unknown: 'the cluster accepts writes' };
-  const unknown = (text: string): Answer<number> => ({ unknown: withProblems(text, hosts, wiped) });
-  const [last] = witnesses;
+  const unknown = (text: string): Answer<number> => ({
+    unknown: [text, ...reasons, ...dataProblems(hosts)].join('; '),
+  });
   if (last === undefined) return unknown('no data of a member could be read');
   const voters = votersOf(last).length;
   if (voters === 0) return unknown(`the log of ${last.agent} has no member list`);
-  const complete = completeLogs(witnesses, hosts);
-  if (complete.length === 0) {
-    const found = syncedLogs(witnesses, hosts).length;
-    return unknown(`the complete data of only ${found} of ${voters} members could be read`);
-  }
+  const complete = completeLogs(last, witnesses);
+  if (complete.length === 0)
+    return unknown(`the complete data of only ${witnesses.length} of ${voters} members could be read`);
+  if (rival !== undefined)
+    return unknown(`${rival.agent} has other data with the same IDs, up to revision ${rival.revision}`);
   const value = Math.min(...complete.map(({ revisionAtMost }) => revisionAtMost));
   if (certain === undefined || certain.revision <= value)
     return { value, source: `the log of ${last.agent}` };
@@ -144,19 +164,40 @@ function highestPossible({ hosts, quorum }: Knowledge, { witnesses, wiped, certa
  * Returns the logs that have all committed entries. With more logs than a majority, there are several, and what one of
  * them lacks was never committed.
  */
-function completeLogs(witnesses: readonly MemberLog[], hosts: readonly Evidence[]): MemberLog[] {
-  const synced = syncedLogs(witnesses, hosts);
-  const voters = witnesses[0] === undefined ? 0 : votersOf(witnesses[0]).length;
-  const found = synced.length;
-  return found < majorityOf(voters) ? [] : synced.slice(0, Math.ceil(voters / 2) - (voters - found));
+function completeLogs(last: MemberLog | undefined, witnesses: readonly MemberLog[]): MemberLog[] {
+  const voters = last === undefined ? 0 : votersOf(last).length;
+  const found = witnesses.length;
+  return found < majorityOf(voters) ? [] : witnesses.slice(0, Math.ceil(voters / 2) - (voters - found));
 }
 
-function syncedLogs(witnesses: readonly MemberLog[], hosts: readonly Evidence[]): MemberLog[] {
-  const unsafe = hosts.filter(({ skipsFsync }) => skipsFsync === true).map(({ agent }) => agent);
-  const [last] = witnesses;
-  return last === undefined
-    ? []
-    : logsOfVoters(last, witnesses).filter(({ agent }) => !unsafe.includes(agent));
+interface Doubted {
+  readonly wiped: readonly string[];
+  readonly last: MemberLog | undefined;
+  readonly hosts: readonly Evidence[];
+}
+
+/** Returns why a log may lack acknowledged writes, by agent. */
+function findDoubts(logs: readonly MemberLog[], { wiped, last, hosts }: Doubted): Map<string, string> {
+  const doubts = new Map<string, string>();
+  for (const log of logs) {
+    const { agent } = log;
+    if (hosts.some((host) => host.agent === agent && host.skipsFsync === true))
+      doubts.set(agent, 'with --unsafe-no-fsync, its log can lack acknowledged writes');
+    if (last !== undefined && isUnconnected(log, last))
+      doubts.set(agent, 'its log is far behind, or began again on an empty disk');
+    if (wiped.includes(agent))
+      doubts.set(
+        agent,
+        'its log does not have the history of the cluster, as after a start on an empty disk',
+      );
+  }
+  return doubts;
+}
+
+function dataProblems(hosts: readonly Evidence[]): string[] {
+  return hosts.flatMap(({ agent, dataProblem }) =>
+    dataProblem === undefined ? [] : [`${agent}: ${dataProblem}`],
+  );
 }
 
 function votersOf({ members }: MemberLog): string[] {
@@ -182,15 +223,4 @@ function withoutCopies(all: readonly MemberLog[], { hosts, generations }: Knowle
     const entries = named.length > 0 ? named : known;
     return known.length === 0 || entries.some((member) => homeOf(member, hosts)?.agent === agent);
   });
-}
-
-function withProblems(text: string, hosts: readonly Evidence[], wiped: readonly string[]): string {
-  const problems = hosts.flatMap(({ agent, data, dataProblem, skipsFsync: isUnsafe }) => {
-    if (wiped.includes(agent))
-      return [`${agent}: its log has lost its earlier entries, as after a start on an empty disk`];
-    if (dataProblem !== undefined) return [`${agent}: ${dataProblem}`];
-    const isVoid = isUnsafe === true && data !== undefined;
-    return isVoid ? [`${agent}: with --unsafe-no-fsync, its log can lack acknowledged writes`] : [];
-  });
-  return [text, ...problems].join('; ');
 }

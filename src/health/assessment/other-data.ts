@@ -2,6 +2,7 @@ import { majorityOf } from '../../base/majority.ts';
 import type { Generation } from '../../formats/generation.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import type { HostEvidence } from './evidence.ts';
+import { hasWrites } from './member-logs.ts';
 import { findNewestData, type NewestData } from './newest-data.ts';
 
 /** The data of a cluster that is not the current one. A restore replaces it too. */
@@ -25,8 +26,9 @@ export function findOtherData({ others, hosts, generations }: OtherClusters): Ot
       .map((host) => ({ ...host, snapshots: [] }));
     const quorum = { unknown: 'it is not the current cluster' };
     const newest = findNewestData({ clusterId, hosts: holders, quorum, generations });
-    const hasWrites = newest !== undefined && newest.revision > 1;
-    return hasWrites && mayHaveContinued(other, newest, generations) ? [{ clusterId, newest }] : [];
+    if (newest === undefined) return [];
+    const isUsed = newest.revision > 1 || (newest.logEnd !== undefined && hasWrites(newest.logEnd));
+    return isUsed && mayHaveContinued(other, newest, generations) ? [{ clusterId, newest }] : [];
   });
 }
 

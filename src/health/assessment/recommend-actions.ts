@@ -65,10 +65,12 @@ function chooseCluster(
 }
 
 /** A cluster with quorum needs no restore, unless it lost data. Its failed members can be repaired one by one. */
-function repairMembers({ hosts, silent }: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
+function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
+  const { hosts, silent } = evidence;
   const serving = servingHosts(hosts);
-  const lostData = restoreLostData(serving, hosts);
-  if (lostData !== undefined) return [lostData];
+  const lostData = restoreLostData(serving, evidence);
+  // The host that does not answer can have the real data.
+  if (lostData !== undefined) return [...silent.map(recoverHost), lostData];
   const repairs = hosts
     .filter((host) => !serving.includes(host) && host.etcd?.isLearner !== true)
     .map((host) => repairMember(host, assessment));
@@ -112,7 +114,7 @@ function recoverCluster(
   const proposals = hosts.filter((host) => hasDoubt(host) && !isExpected(host)).map(checkHost);
   if (holders.length >= needed && down.length > 0) {
     const why = `${holders.length} of ${members} members still have their data, and a quorum needs ${needed}`;
-    proposals.push(startMembers(down, why));
+    proposals.push({ ...startMembers(down, why), loss: lossOfStart(assessment) });
   } else if (holders.length >= needed && 'value' in quorum) {
     proposals.push(checkConnections(holders, members));
   } else if (holders.length + lost.length >= needed) {
@@ -123,6 +125,13 @@ function recoverCluster(
   const repairs = proposals.length > 0 ? proposals : lost.map(recoverHost);
   const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
   return [...checks, ...recommendPlan(evidence, assessment)];
+}
+
+/** The logs of a majority have all acknowledged writes, unless some of them are in doubt. */
+function lossOfStart({ newest }: ClusterAssessment): string {
+  const { doubts = [], decisiveLog, revision = 0 } = newest ?? {};
+  const isSafe = doubts.length === 0 || decisiveLog !== undefined || revision <= 1;
+  return isSafe ? 'nothing' : `an unknown number of revisions (${doubts.join('; ')})`;
 }
 
 function startMembers(hosts: readonly HostEvidence[], why: string): Proposal {
@@ -195,7 +204,7 @@ function recoverHost({ agent, message }: SilentHost): Proposal {
 function holdsData(host: HostEvidence, { clusterId, newest }: ClusterAssessment): boolean {
   // In a new cluster, an empty log is all that there is.
   const isWiped = newest !== undefined && newest.revision > 1 && newest.wiped.includes(host.agent);
-  return clusterId !== undefined && hasDataOf(host, clusterId) && !isWiped;
+  return clusterId !== undefined && hasDataOf(host, clusterId) && !isWiped && host.data?.isNewLog !== true;
 }
 
 /**

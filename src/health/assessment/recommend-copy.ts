@@ -1,20 +1,29 @@
+import { shownHash } from '../../base/shown-hash.ts';
+import type { Generation } from '../../formats/generation.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { revisionsRaisedSince } from '../history/raised-revisions.ts';
 
 /** The off-site copy with the newest data, or why the copies could not be listed. */
 export type NewestCopy = { readonly newest: SnapshotManifest | undefined } | { readonly problem: string };
 
 /** Adds the advice to fetch an off-site copy, if it has newer data than the snapshot of the plan. */
-export function recommendCopy(plan: RestorePlan, found: NewestCopy): RestorePlan {
+export function recommendCopy(
+  plan: RestorePlan,
+  found: NewestCopy,
+  generations: readonly Generation[],
+): RestorePlan {
   const { decided, measured, hash } = plan;
   if ('problem' in found) {
     const warning = `The off-site copies could not be listed. One of them can be newer than this snapshot. ${found.problem}`;
     return { ...plan, measured: { ...measured, warnings: [...measured.warnings, warning] } };
   }
   const { newest } = found;
-  if (newest === undefined || newest.revision <= decided.snapshot.revision) return plan;
+  if (newest === undefined) return plan;
+  const raised = revisionsRaisedSince(decided.snapshot, newest.clusterId, generations);
+  if (newest.revision - raised <= decided.snapshot.revision) return plan;
   const { proposals = [] } = measured;
-  const isThisPlan = ({ command }: Proposal): boolean => command?.includes(hash) === true;
+  const isThisPlan = ({ command }: Proposal): boolean => command?.includes(shownHash(hash)) === true;
   const gentler = proposals.filter((proposal) => !isThisPlan(proposal));
   const ordered = [...gentler, fetchProposal(newest), ...proposals.filter(isThisPlan)];
   return { ...plan, measured: { ...measured, proposals: ordered } };

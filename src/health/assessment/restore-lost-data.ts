@@ -1,12 +1,8 @@
 import type { Proposal } from '../../formats/restore-plan.ts';
-import { PLAN_COMMAND } from './commands.ts';
-import type { HostEvidence } from './evidence.ts';
-import {
-  findSnapshotAhead,
-  SNAPSHOT_AHEAD_COMMAND,
-  snapshotAheadText,
-  type CurrentMember,
-} from './find-snapshot-ahead.ts';
+import { planCommandWithout, REJOIN_COMMAND } from './commands.ts';
+import type { ClusterEvidence, HostEvidence } from './evidence.ts';
+import { findSnapshotAhead, snapshotAheadText, type CurrentMember } from './find-snapshot-ahead.ts';
+import { isRival } from './member-logs.ts';
 
 /**
  * Returns a restore if a snapshot or a stopped member has newer data than the running cluster. The cluster has then lost
@@ -14,15 +10,19 @@ import {
  */
 export function restoreLostData(
   serving: readonly HostEvidence[],
-  hosts: readonly HostEvidence[],
+  { hosts, silent }: Pick<ClusterEvidence, 'hosts' | 'silent'>,
 ): Proposal | undefined {
-  const [{ etcd } = {}] = serving.toSorted((a, b) => (b.etcd?.revision ?? 0) - (a.etcd?.revision ?? 0));
+  const [{ etcd, data } = {}] = serving.toSorted((a, b) => (b.etcd?.revision ?? 0) - (a.etcd?.revision ?? 0));
   if (etcd === undefined) return undefined;
   const proposal: Omit<Proposal, 'what'> = {
     action: 'restore',
     hosts: hosts.map(({ agent }) => agent),
     loss: 'the writes since the cluster lost its data',
   };
+  const plan = `${planCommandWithout(silent.map(({ agent }) => agent))} --discard-current`;
+  const rival = hosts.find((host) => host.data?.clusterId === etcd.clusterId && isRival(host.data, data));
+  const keep = (agent: string): string =>
+    `${plan} --from-member ${agent} --skip-hash-check --reason 'lost data'`;
   const snapshots = hosts.flatMap((host) => host.snapshots);
   const snapshot = findSnapshotAhead(etcd, snapshots);
   const member = findMemberAhead(etcd, hosts);
@@ -31,14 +31,18 @@ export function restoreLostData(
     return {
       ...proposal,
       what: `the cluster has lost data: it is at revision ${etcd.revision}, but the stopped member of ${agent} has revision ${revision} of the same cluster. Keep its data`,
-      command: `${PLAN_COMMAND} --discard-current --from-member ${agent} --skip-hash-check --reason 'lost data'`,
+      command: keep(agent),
     };
+  }
+  if (snapshot === undefined && rival !== undefined) {
+    const what = `the cluster has lost data: it began again on empty disks, and ${rival.agent} has its earlier data. To keep the present data instead, run \`${REJOIN_COMMAND}\` on ${rival.agent}`;
+    return { ...proposal, what, command: keep(rival.agent) };
   }
   return (
     snapshot && {
       ...proposal,
       what: snapshotAheadText(snapshot, etcd.revision),
-      command: SNAPSHOT_AHEAD_COMMAND,
+      command: plan,
     }
   );
 }

@@ -13,9 +13,9 @@ export interface SnapshotPosition {
 }
 
 /**
- * Returns how a snapshot relates to the cluster `clusterId`. The cluster's own history includes
- * each parent cluster up to the restored revision. Later revisions of a parent were discarded by
- * the restore. All revisions of a cluster whose restore was undone are discarded too.
+ * Returns how a snapshot relates to the cluster `clusterId`. The cluster's own history includes the cluster of each restored
+ * snapshot, up to its revision. Restores discarded all other data of the clusters that they replaced, and undos that of the
+ * clusters that they ended.
  */
 export function snapshotRelation(
   manifest: SnapshotPosition,
@@ -23,26 +23,60 @@ export function snapshotRelation(
   generations: readonly Generation[],
 ): Lineage {
   if (clusterId === undefined || manifest.clusterId === undefined) return 'unknown';
-  const line = ancestorsOf(clusterId, generations);
-  const upTo = line.get(manifest.clusterId);
-  if (upTo !== undefined) return manifest.revision <= upTo ? 'own' : 'discarded';
-  return wasUndone(manifest.clusterId, line, generations) ? 'discarded' : 'foreign';
+  const shared = ancestorsOf(clusterId, generations).get(manifest.clusterId);
+  if (shared !== undefined && manifest.revision <= shared.upTo) return shared.isGuess ? 'unknown' : 'own';
+  const replaced = replacedBy(clusterId, generations);
+  const isKnown = replaced.has(manifest.clusterId) || wasUndone(manifest.clusterId, replaced, generations);
+  return isKnown ? 'discarded' : 'foreign';
+}
+
+interface SharedData {
+  /** The last revision that two clusters have in common. */
+  readonly upTo: number;
+  /** True behind the restore of an imported file, which can be from any cluster. */
+  readonly isGuess: boolean;
+}
+
+/** Returns a cluster and the clusters that its data came from. */
+export function ancestorsOf(clusterId: string, generations: readonly Generation[]): Map<string, SharedData> {
+  const line = new Map<string, SharedData>();
+  const seen = new Set<string>();
+  let shared: SharedData = { upTo: Infinity, isGuess: false };
+  for (let current: string | undefined = clusterId; current !== undefined && !seen.has(current);) {
+    seen.add(current);
+    const made: Generation | undefined = generations.find((each) => each.clusterId === current);
+    const next = made && sourceOf(made, shared);
+    if (next?.isPassedOver !== true) line.set(current, shared);
+    shared = next?.shared ?? shared;
+    current = next?.clusterId;
+  }
+  return line;
 }
 
 /**
- * Returns a cluster and the clusters that it replaced, each with the last revision that they have in common. That is 0 for
- * a cluster whose data a later restore passed over, by a snapshot of an earlier cluster.
+ * Returns where the data of a restore came from. Without a record, that is the parent cluster. But a snapshot below the first
+ * revision of a cluster is from an earlier one.
  */
-export function ancestorsOf(clusterId: string, generations: readonly Generation[]): Map<string, number> {
-  const line = new Map<string, number>();
-  let upTo = Infinity;
-  for (let current: string | undefined = clusterId; current !== undefined && !line.has(current);) {
-    const made: Generation | undefined = generations.find((each) => each.clusterId === current);
-    const { restoredRevision = 0, revisionBump = 0 } = made ?? {};
-    const isPassedOver = revisionBump > 0 && upTo < restoredRevision + revisionBump;
-    line.set(current, isPassedOver ? 0 : upTo);
-    if (!isPassedOver) upTo = Math.min(upTo, restoredRevision);
-    current = made?.parentClusterId;
+function sourceOf(
+  { source, parentClusterId, restoredRevision, revisionBump = 0 }: Generation,
+  shared: SharedData,
+): { readonly clusterId: string | undefined; readonly shared: SharedData; readonly isPassedOver: boolean } {
+  if (revisionBump > 0 && shared.upTo < restoredRevision + revisionBump)
+    return { clusterId: parentClusterId, shared, isPassedOver: true };
+  const isImported = source === 'unknown';
+  return {
+    clusterId: isImported ? parentClusterId : (source ?? parentClusterId),
+    shared: { upTo: Math.min(shared.upTo, restoredRevision), isGuess: shared.isGuess || isImported },
+    isPassedOver: false,
+  };
+}
+
+/** Returns a cluster and all clusters that it replaced. */
+function replacedBy(clusterId: string, generations: readonly Generation[]): Set<string> {
+  const line = new Set([clusterId]);
+  for (const current of line) {
+    const parent = generations.find((each) => each.clusterId === current)?.parentClusterId;
+    if (parent !== undefined) line.add(parent);
   }
   return line;
 }
@@ -52,7 +86,7 @@ export function ancestorsOf(clusterId: string, generations: readonly Generation[
  */
 function wasUndone(
   clusterId: string,
-  line: ReadonlyMap<string, number>,
+  line: ReadonlySet<string>,
   generations: readonly Generation[],
 ): boolean {
   let isUndone = false;

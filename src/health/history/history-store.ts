@@ -65,6 +65,13 @@ export class HistoryStore {
     });
   }
 
+  /** Stores the beginning of the running member's log, to tell it from a new log with the same IDs. */
+  async recordLog(log: NonNullable<LineageRecord['log']>): Promise<void> {
+    await this.#change((record) =>
+      JSON.stringify(record.log) === JSON.stringify(log) ? record : { ...record, log },
+    );
+  }
+
   /** Stores the member on the host of another agent, for use when that agent is unreachable. */
   async recordPeer(agent: string, identity: MemberIdentity): Promise<void> {
     await this.#change((record) => {

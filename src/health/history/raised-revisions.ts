@@ -14,7 +14,7 @@ export function revisionsRaisedSince(
   const line = ancestorsOf(clusterId, generations);
   let raised = 0;
   for (const { clusterId: made, restoredRevision, revisionBump = 0 } of generations) {
-    if ((line.get(made) ?? 0) === 0) continue;
+    if (!line.has(made)) continue;
     raised += Math.max(0, restoredRevision + revisionBump - Math.max(restoredRevision, revision));
   }
   return raised;

@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { isBlank } from '../../health/assessment/member-logs.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
 import { participantsOf } from './plan/guards.ts';
 import { assessSeen } from './plan/plan-restore.ts';
@@ -19,10 +20,15 @@ export async function findNewestMember(
 ): Promise<string> {
   const seen = await collectFacts(planner, planner.agents, signal);
   participantsOf({ without }, { ...seen, agents: planner.agents });
-  const { newest } = assessSeen(seen, without);
-  if (newest?.logEnd !== undefined) return newest.logEnd.agent;
-  const problems = seen.facts.flatMap(({ agent, dataProblem }) =>
-    dataProblem === undefined ? [] : [`${agent}: ${dataProblem}`],
+  const { newest, clusterId } = assessSeen(seen, without);
+  // A cluster that began again on empty disks can have writes of its own.
+  const agent =
+    newest?.logEnd?.agent ??
+    seen.facts.find(({ data }) => data !== undefined && data.clusterId === clusterId && !isBlank(data))
+      ?.agent;
+  if (agent !== undefined) return agent;
+  const problems = seen.facts.flatMap((host) =>
+    host.dataProblem === undefined ? [] : [`${host.agent}: ${host.dataProblem}`],
   );
   throw new AgentError('NO_SNAPSHOT', ['no host has the readable data of a member', ...problems].join('; '));
 }

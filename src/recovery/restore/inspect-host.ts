@@ -147,7 +147,7 @@ async function clusterOf(
 
 /** Reads the data files of the member. A member that responds also reports what it has applied. */
 async function readData(
-  { host, verifier, etcd }: Inspection,
+  { host, verifier, etcd, history }: Inspection,
   {
     status,
     members,
@@ -156,7 +156,13 @@ async function readData(
 ): ReturnType<typeof readMemberData> {
   const files = memberPathsOf(host);
   const running = status && members && { etcd, status, members: members.map(toMemberId) };
-  return await readMemberData({ files, verifier, running }, signal);
+  const found = await readMemberData({ files, verifier, running }, signal);
+  const { data } = found;
+  const { log } = history.record;
+  if (data?.origin === undefined || log === undefined) return found;
+  const isNewLog =
+    log.clusterId === data.clusterId && log.memberId === data.memberId && log.origin !== data.origin;
+  return isNewLog ? { data: { ...data, isNewLog } } : found;
 }
 
 function toMemberId({ id, isLearner }: MemberSeen): Pick<MemberSeen, 'id' | 'isLearner'> {

@@ -41,11 +41,8 @@ export async function planOperation(
   input: PlanInput,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
-  const found = await collectCircumstances(planner, signal);
-  const assessment = assessSeen(found, input.without);
   const seen: PlanCircumstances = {
-    ...found,
-    facts: await settleLoss(planner.call, { facts: found.facts, assessment }, signal),
+    ...(await collectCircumstances(planner, input.without, signal)),
     clusterToken: `lifeboat-${randomBytes(12).toString('hex')}`,
   };
   const plan = await addLostKeys(
@@ -64,7 +61,7 @@ export async function planOperation(
 
 /** Makes a plan that undoes a finished operation. Read-only. @throws {AgentError} a guard's code. */
 export async function planUndo(planner: Planner, input: UndoInput, signal: AbortSignal): Promise<UndoPlan> {
-  const seen = await collectCircumstances(planner, signal);
+  const seen = await collectCircumstances(planner, input.without, signal);
   const agents = seen.facts.map(({ agent }) => agent);
   const setAside = await Promise.all(
     agents.map((agent) => askSetAside(planner.call, agent, input.operation, signal)),
@@ -79,12 +76,15 @@ export async function planUndo(planner: Planner, input: UndoInput, signal: Abort
 
 async function collectCircumstances(
   planner: Planner,
+  without: readonly string[],
   signal: AbortSignal,
 ): Promise<Omit<PlanCircumstances, 'clusterToken'>> {
   const { coordinator, agents, clock } = planner;
   const nowMs = clock.now();
   const operation = `${compactTime(nowMs)}-${randomBytes(3).toString('hex')}`;
-  return { coordinator, operation, nowMs, agents, ...(await collectFacts(planner, agents, signal)) };
+  const found = await collectFacts(planner, agents, signal);
+  const facts = await settleLoss(planner.call, { ...found, assessment: assessSeen(found, without) }, signal);
+  return { coordinator, operation, nowMs, agents, ...found, facts };
 }
 
 /**

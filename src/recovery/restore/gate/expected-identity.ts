@@ -58,6 +58,7 @@ export function generationOf({ decided }: Pick<RestorePlan, 'decided'>, finished
       name: memberName,
       peerUrls,
     })),
+    source: snapshot.clusterId ?? 'unknown',
     restoredRevision: snapshot.revision,
     ...(revisions?.action === 'bump' ? { revisionBump: revisions.by } : {}),
     snapshotId: snapshot.id,

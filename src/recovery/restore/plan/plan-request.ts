@@ -16,6 +16,8 @@ export interface PlanInput {
   readonly disarmAlarms: boolean;
   /** By how much to raise the revision, or `false` for not at all. */
   readonly bumpRevision?: number | false;
+  /** The highest revision of an off-site copy. Clients have seen it, even if no host knows it. */
+  readonly offsiteRevision?: number;
   /** `false` skips the test restore before the old data is stopped. */
   readonly testRestore?: boolean;
   readonly without: readonly string[];

@@ -62,8 +62,9 @@ function requireNewest(operation: string, facts: readonly HostFacts[]): Undone {
   const place = successorOf(operation, generationsOf(facts));
   switch (place.kind) {
     case 'newest': {
-      const { parentClusterId } = place.generation;
-      if (parentClusterId !== undefined) return { ...place.generation, parentClusterId };
+      // The previous release would drop `source`, and compute another hash of the plan.
+      const { parentClusterId, source: _, ...generation } = place.generation;
+      if (parentClusterId !== undefined) return { ...generation, parentClusterId };
       throw new AgentError(
         'UNDO_REFUSED',
         `no host knows which cluster ${operation} replaced, so its data cannot be identified`,

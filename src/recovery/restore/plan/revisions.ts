@@ -1,4 +1,5 @@
 import { AgentError } from '../../../base/agent-error.ts';
+import { majorityOf } from '../../../base/majority.ts';
 import { formatCount } from '../../../base/units.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanRevisions } from '../../../formats/restore-plan.ts';
@@ -7,6 +8,7 @@ import type { PlanInput } from './plan-request.ts';
 
 /** The facts of a host that this decision needs. */
 type Seen = Pick<HostFacts, 'etcd' | 'data' | 'snapshots' | 'generations' | 'startedRevision'>;
+type Recording = Seen & Pick<HostFacts, 'agent' | 'clusterId' | 'knownMembers'>;
 
 /**
  * The distance to the highest known revision, because an unreadable member may have had a higher one. One week with 1,500
@@ -24,12 +26,14 @@ const STEP = 1_000_000_000;
  * @throws {AgentError} `USAGE` if the new revision is too large.
  */
 export function decideRevisions(
-  { bumpRevision }: Pick<PlanInput, 'bumpRevision'>,
+  { bumpRevision, offsiteRevision = 0 }: Pick<PlanInput, 'bumpRevision' | 'offsiteRevision'>,
   facts: readonly Seen[],
   snapshotRevision: number,
 ): PlanRevisions {
   if (bumpRevision === false) return { action: 'keep' };
-  const by = bumpRevision ?? STEP + Math.max(0, highestRevision(facts) - snapshotRevision);
+  const by =
+    bumpRevision ??
+    STEP + Math.max(highestRevision(facts), offsiteRevision, snapshotRevision) - snapshotRevision;
   const to = snapshotRevision + by;
   if (Number.isSafeInteger(to)) return { action: 'bump', by, to };
   throw new AgentError(
@@ -53,13 +57,11 @@ function highestRevision(facts: readonly Seen[]): number {
 }
 
 /** Returns a warning if clients can confuse old and new revisions after the restore. */
-export function revisionWarnings(
-  { revisions, snapshot }: PlanDecision,
-  facts: readonly (Seen & Pick<HostFacts, 'clusterId'>)[],
-): string[] {
+export function revisionWarnings(decided: PlanDecision, facts: readonly Recording[]): string[] {
+  const { revisions, snapshot } = decided;
   const highest = highestRevision(facts);
   if (revisions?.action === 'bump') {
-    if (revisions.to > highest) return facts.some((host) => knowsRestores(host, snapshot)) ? [] : [NO_RECORD];
+    if (revisions.to > highest) return missingRecords(facts, decided);
     return [
       `The restore raises the revision by ${formatCount(revisions.by)} to ${formatCount(revisions.to)}, but the old cluster had already reached ${formatCount(highest)}. Clients with watches and caches may use outdated values. Restart them after the restore.`,
     ];
@@ -69,16 +71,24 @@ export function revisionWarnings(
   ];
 }
 
-const NO_RECORD =
-  'No host has a record of the revisions after this snapshot. If the cluster was restored since then, clients have already seen the new revisions. Restart clients with watches and caches after the restore, or use a larger --bump-revision.';
+/** A restore needs no majority of the old hosts, so a majority of them must know that there was none. */
+function missingRecords(facts: readonly Recording[], { snapshot }: PlanDecision): string[] {
+  const unaware = facts.filter((host) => !knowsRestores(host, snapshot)).map(({ agent }) => agent);
+  if (facts.length - unaware.length >= majorityOf(facts.length)) return [];
+  return [
+    `There is no record of earlier restores on ${unaware.join(', ')}. If the cluster was restored there after this snapshot, clients have already seen the new revisions. Then restart clients with watches and caches after the restore, or use a larger --bump-revision.`,
+  ];
+}
 
 /** Whether a host would know of an earlier restore. It does not if it lost both its state directory and its data. */
 function knowsRestores(
-  { clusterId, data, generations }: Seen & Pick<HostFacts, 'clusterId'>,
+  { clusterId, data, generations, knownMembers }: Recording,
   snapshot: PlanDecision['snapshot'],
 ): boolean {
+  // Generations also come from peers, but the cluster only from the member of this host.
+  if (clusterId === undefined || (data === undefined && knownMembers.length === 0)) return false;
   if (generations.length > 0) return true;
   // The data of a wiped member can have the old cluster ID.
   if (data !== undefined && data.revisionAtMost <= 1 && snapshot.revision > 1) return false;
-  return clusterId !== undefined && clusterId === (snapshot.clusterId ?? clusterId);
+  return clusterId === (snapshot.clusterId ?? clusterId);
 }

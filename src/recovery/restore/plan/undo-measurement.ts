@@ -34,7 +34,9 @@ export function measureUndo({
   return {
     at: new Date(nowMs).toISOString(),
     quorum: quorumText(assessment.quorum, facts),
-    ...(newest === undefined ? {} : { newest, lostRevisions: lossOfUndo(undoes, newest.revision) }),
+    ...(newest === undefined || assessment.newest === undefined
+      ? {}
+      : { newest, ...lossOfUndo(undoes, assessment.newest) }),
     faultTolerance,
     warnings: [
       ...(lostAuth === undefined ? [] : [lostAuthWarning(lostAuth)]),

@@ -207,8 +207,13 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   const planWith = async (revision: number) => {
     const { decided, ...plan } = samplePlan();
     const made = { ...plan, decided: { ...decided, snapshot: { ...decided.snapshot, revision } } };
-    return (await withNewerCopy({ offsite: { context } }, () => Promise.resolve(made), options.signal))
-      .measured;
+    return (
+      await withNewerCopy(
+        { offsite: { context }, history: { record: { generations: [] } } },
+        () => Promise.resolve(made),
+        options.signal,
+      )
+    ).measured;
   };
   const command = `lifeboat snapshot fetch ${copy.id} --identity-file PATH`;
   const proposed = expect.objectContaining({ command }) as object;

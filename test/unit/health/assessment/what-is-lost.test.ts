@@ -79,13 +79,14 @@ test.each<[string, number, Partial<Data>]>([
   ['it has a later term, but fewer writes', 3, { origin: undefined, lastTerm: 9 }],
 ])('the log of a wiped member is no witness, and no reason to start it: %s', (_case, revision, changes) => {
   const facts = [stopped(1, 105), stopped(2, revision, changes), stopped(3, revision, changes)];
-  expect(lossOf(facts)).toMatch(/^At least 5 revisions.*h2: its log has lost its earlier entries/);
+  expect(lossOf(facts)).toMatch(/^At least 5 revisions.*h2: its log does not have the history/);
   expect(actionsOf(facts)).toEqual(['restore']);
 });
 
 test('a young log is no witness for a cluster that has long removed its first segment', () => {
   const old = stopped(1, 100, { origin: undefined, firstIndex: 90, lastTerm: 7 });
   expect(lossOf([old, stopped(2, 3), stopped(3, 3)])).toMatch(/^Unknown/);
+  expect(actionsOf([old, stopped(2, 3), wiped(3)])[0]).toBe('start');
   expect(lossOf([old, stopped(2, 95), wiped(3)])).toMatch(/^Nothing/);
 });
 
@@ -118,6 +119,9 @@ test('a survivor is saved first, even if its last write is not known to be commi
 test('a log that was written without fsync proves nothing', () => {
   const facts = [stopped(1, 100), { ...stopped(2, 100), skipsFsync: true }, wiped(3)];
   expect(lossOf(facts)).toMatch(/^Unknown.*h2: with --unsafe-no-fsync/);
+  const evidence = { hosts: facts, silent: [], openUrls: [], declaredDead: [] };
+  const [start] = recommendActions(evidence, assessCluster(evidence), undefined);
+  expect(start?.loss).toContain('--unsafe-no-fsync');
 });
 
 test.each<[string, Partial<Data>, string]>([
@@ -179,4 +183,31 @@ test('a member that is behind its own snapshot was wiped, and the finished resto
   expect(actionsOf([alone])).toEqual(['restore']);
   const old = { clusterId: CLUSTER, hosts: [alone], generations: [] };
   expect(lossOfStoppedCluster(old, planOf([alone]))).toHaveProperty('lossUnknown');
+});
+
+test('the survivor keeps its data after the cluster that wiped hosts founded has overtaken it', () => {
+  const refounded = [2, 3].map((number) => stopped(number, 160, { origin: 'second' }));
+  expect(lossOf([stopped(1, 140), ...refounded])).toContain('h1 has other data with the same IDs');
+  const serving = refounded.map((host) => ({
+    ...{ ...host, found: 'running' as const },
+    etcd: {
+      clusterId: CLUSTER,
+      memberId: host.memberId ?? '',
+      revision: 160,
+      version: '3.6.16',
+      members,
+      hasQuorum: true,
+    },
+  }));
+  expect(actionsOf([stopped(1, 140), ...serving])).toEqual(['restore']);
+});
+
+test('a copy of a replaced log lacks the users that the next leader committed', () => {
+  const copy = { ...SNAPSHOT, logEnd: { term: 2, index: 138, committedRevision: 100 } };
+  const auth = { ...AUTH, enabled: true, digest: 'b' };
+  const facts = [2, 3].map((number) => ({
+    ...stopped(number, 100, { lastTerm: 3, lastIndex: 123, auth }),
+    snapshots: [copy],
+  }));
+  expect(lossOf([{ ...wiped(1), snapshots: [] }, ...facts])).toContain('authentication');
 });

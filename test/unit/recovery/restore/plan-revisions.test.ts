@@ -48,11 +48,15 @@ test.each([
 test('the plan warns if no host would know of an earlier restore', () => {
   const snapshot = { revision: 51, clusterId: 'aa' };
   const decided = { snapshot, revisions: { action: 'bump', by: STEP, to: STEP + 51 } } as PlanDecision;
-  const warnings = (facts: Seen & { clusterId?: string }) => revisionWarnings(decided, [facts]);
-  const warning = [expect.stringContaining('No host has a record')];
+  const warnings = (facts: Seen & { clusterId?: string }) =>
+    revisionWarnings(decided, [
+      { ...facts, agent: 'h1', knownMembers: [{ name: 'm1', peerUrls: [], clientUrls: [] }] },
+    ]);
+  const warning = [expect.stringContaining('no record of earlier restores on h1')];
   expect(warnings(host())).toEqual(warning);
   expect(warnings({ ...stoppedAt(1), clusterId: 'aa' })).toEqual(warning);
   expect(warnings({ ...stoppedAt(70), clusterId: 'cc' })).toEqual(warning);
+  expect(warnings(host(undefined, [], { generations: [generation(1, 'aa', 51)] }))).toEqual(warning);
   expect(warnings({ ...host(), clusterId: 'aa' })).toEqual([]);
   expect(warnings({ ...stoppedAt(70), clusterId: 'aa' })).toEqual([]);
 });
@@ -112,4 +116,33 @@ test('a restore of data that an earlier restore discarded makes that data the hi
   expect(relation('00000000000000aa', 81)).toBe('discarded');
   expect(relation('00000000000001aa', STEP + 51)).toBe('discarded');
   expect(revisionsRaisedSince({ revision: 51 }, '00000000000002aa', chain)).toBe(2 * STEP);
+});
+
+test('the data of an undone restore is the history again after it was restored', () => {
+  const [a, b, c] = ['00000000000000aa', '00000000000001aa', '00000000000002aa'];
+  const chain = [
+    { ...generation(1, a, 51, STEP), source: a, revokedBy: 'undo' },
+    { ...generation(2, a, STEP + 60, STEP), source: b },
+  ];
+  expect(snapshotRelation({ clusterId: b, revision: STEP + 60 }, c, chain)).toBe('own');
+  expect(snapshotRelation({ clusterId: a, revision: 51 }, c, chain)).toBe('own');
+  expect(snapshotRelation({ clusterId: a, revision: 52 }, c, chain)).toBe('discarded');
+  expect(revisionsRaisedSince({ revision: 51 }, c, chain)).toBe(2 * STEP);
+});
+
+test.each([
+  ['00000000000000ff', 'discarded'],
+  ['unknown', 'unknown'],
+])(
+  'after the restore of data from cluster %s, a snapshot of the replaced cluster is %s',
+  (source, relation) => {
+    const chain = [{ ...generation(1, '00000000000000aa', 51, STEP), source }];
+    expect(snapshotRelation({ clusterId: '00000000000000aa', revision: 51 }, '00000000000001aa', chain)).toBe(
+      relation,
+    );
+  },
+);
+
+test('the revision passes that of an off-site copy', () => {
+  expect(decideRevisions({ offsiteRevision: STEP + 70 }, [host()], 51)).toMatchObject({ to: 2 * STEP + 70 });
 });
