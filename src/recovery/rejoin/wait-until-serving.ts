@@ -63,7 +63,12 @@ async function whatIsMissing(
     if (!(error instanceof AgentError) || error.code === 'JOIN_FAILED') throw error;
     // From 3.6 on, the status needs a login, which a learner refuses. It responds only after it has joined.
     if (error.code === 'ETCD_LEARNER') return asVoter === true ? 'the member is still a learner' : undefined;
-    if (error.details['grpcStatus'] === 'PERMISSION_DENIED') return undefined;
+    // etcd checks a password or a permission only after a linearizable read. `lifeboat doctor` reports the login.
+    if (
+      error.details['grpcStatus'] === 'PERMISSION_DENIED' ||
+      error.message.includes('authentication failed')
+    )
+      return undefined;
     return `the member is not reachable yet: ${messageOf(error)}`;
   }
 }
