@@ -1,5 +1,6 @@
 import type { EtcdClient } from '../etcd/client/client.ts';
 import { memberBuilder } from '../etcd/data-directory/member-builder.ts';
+import { hasPassedGate } from '../formats/gate-rehearsal.ts';
 import { findEtcdToStart, smallestLimits } from '../host/discovery/next-settings.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 import { askNextStarts } from '../recovery/restore/ask-next-starts.ts';
@@ -62,8 +63,7 @@ export function testRestoreFactory(
     let hasPassed = false;
     return {
       // The grade does not show which etcd release started from the snapshot.
-      isDone: async () =>
-        allowUntestedEtcd ? hasPassed : (await catalog.get(snapshot.id)).grade === 'booted',
+      isDone: async () => hasPassed || (!allowUntestedEtcd && hasPassedGate(await catalog.get(snapshot.id))),
       run: async (signal, onBytes) => {
         const starts = [...(await askNextStarts(call, decided, signal)).values()];
         const request = {

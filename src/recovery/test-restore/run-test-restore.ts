@@ -2,6 +2,7 @@ import { requireSound } from '../../backup/catalog/check-structure.ts';
 import { findLoginProblem } from '../../backup/catalog/find-login-problem.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
+import { PASSED_GATE } from '../../formats/gate-rehearsal.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isUntested } from '../../host/discovery/etcd-release.ts';
 import { type EtcdPrograms, findPrograms } from '../../host/temporary-etcd/find-programs.ts';
@@ -82,7 +83,7 @@ export async function runTestRestore(
 }
 
 const COMPARED = {
-  etcd: 'revision, key count and HashKV match',
+  etcd: `revision, key count and HashKV match${PASSED_GATE}`,
   file: 'revision, key count and HashKV match in the database file',
 } as const;
 

@@ -52,7 +52,8 @@ test('a restore and an undo stop no etcd if the password has changed since, and 
     warnings: [expect.stringContaining('password of user root') as string],
   });
   const made = await plan(scene, h1, '--discard-current');
-  expect(made.decided.testRestore).toEqual({ action: 'skip', because: 'booted' });
+  // Without a login, the test restore could not run the checks of the gate.
+  expect(made.decided.testRestore).toMatchObject({ action: 'run' });
   await expectRejected(scene, made, 'password of user root');
   expect(await clusterIdAt(scene, h1)).toBe(oldId);
 

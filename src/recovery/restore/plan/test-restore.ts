@@ -1,5 +1,6 @@
 import { formatBytes } from '../../../base/units.ts';
 import { WAL_BYTES } from '../../../etcd/wal/segments.ts';
+import { hasPassedGate } from '../../../formats/gate-rehearsal.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanTestRestore } from '../../../formats/restore-plan.ts';
 import { runsUntestedEtcd } from '../plan-versions.ts';
@@ -15,14 +16,15 @@ type Chosen = Pick<Candidate, 'manifest' | 'holders'>;
  * host needs an etcd binary and enough free space. Hosts that have the file come first, then hosts
  * whose own etcd is not running.
  *
- * An untested etcd release must run the test itself, even if the snapshot has passed one before.
+ * An earlier test restore counts only if it ran the checks of the gate. An untested etcd release must
+ * always run the test itself.
  */
 export function decideTestRestore(
   { testRestore = true }: Pick<PlanInput, 'testRestore'>,
   facts: readonly Seen[],
   chosen: Chosen,
 ): PlanTestRestore {
-  if (chosen.manifest.grade === 'booted' && !facts.some(runsUntestedEtcd))
+  if (hasPassedGate(chosen.manifest) && !facts.some(runsUntestedEtcd))
     return { action: 'skip', because: 'booted' };
   if (!testRestore) return { action: 'skip', because: 'declined' };
   const cost = (host: Seen): number =>

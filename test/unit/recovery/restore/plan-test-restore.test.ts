@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { PASSED_GATE } from '../../../../src/formats/gate-rehearsal.ts';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
 import {
   decideTestRestore,
@@ -42,9 +43,22 @@ test('a host without an etcd binary or without enough free space runs no test re
   ]);
 });
 
+function bootedBy(by: string) {
+  const verifications = [{ grade: 'booted' as const, at: '2026-11-24T00:00:00.000Z', by }];
+  return sampleManifest({ grade: 'booted', sizeBytes: GIB, verifications });
+}
+
+test('a test restore without the checks of the gate is repeated', () => {
+  const manifest = bootedBy('test restore on etcd 3.5.21: revision, key count and HashKV match');
+  expect(decideTestRestore({}, [host('h1')], { manifest, holders: ['h1'] })).toEqual({
+    action: 'run',
+    agent: 'h1',
+  });
+});
+
 test('the test restore is skipped after an earlier one or on request, and only the request causes a warning', () => {
   const hosts = [host('h1')];
-  const manifest = sampleManifest({ grade: 'booted' });
+  const manifest = bootedBy(`test restore${PASSED_GATE}`);
   const booted = decideTestRestore({ testRestore: false }, hosts, { manifest, holders: ['h1'] });
   expect(booted).toEqual({ action: 'skip', because: 'booted' });
   expect(testRestoreWarnings({ testRestore: booted }, hosts, { manifest, holders: ['h1'] })).toEqual([]);
@@ -58,7 +72,7 @@ test('the test restore is skipped after an earlier one or on request, and only t
 });
 
 test('an untested etcd runs the test restore itself, even if the snapshot has passed one', () => {
-  const booted = { manifest: sampleManifest({ grade: 'booted', sizeBytes: GIB }), holders: ['h1'] };
+  const booted = { manifest: bootedBy(`test restore${PASSED_GATE}`), holders: ['h1'] };
   const [tested, untested] = [host('h1', { etcdVersion: '3.6.1' }), host('h2', { etcdVersion: '3.8.0' })];
   expect(decideTestRestore({}, [tested, untested], booted)).toEqual({ action: 'run', agent: 'h2' });
   const hosts = [tested, { ...untested, snapshotFreeBytes: 0 }];
