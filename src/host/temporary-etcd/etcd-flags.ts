@@ -11,6 +11,12 @@ export const CLIENT_SOCKET = 'client:1';
 const PEER_SOCKET = 'peer:1';
 
 /**
+ * etcd maps its whole quota into memory, and does not start if that fails (etcd:
+ * server/storage/backend.go). No database reaches a larger quota, so it counts as none.
+ */
+const MAX_QUOTA_BYTES = 256 * 1024 ** 3;
+
+/**
  * Returns the flags for a temporary etcd that listens only on Unix sockets. Elections are short,
  * because a single member needs no other votes.
  */
@@ -29,7 +35,7 @@ export function etcdFlags(
     `--initial-cluster=${name}=${peerUrl}`,
     '--initial-cluster-state=new',
     // No quota by default: with one, etcd could store an alarm in the database.
-    `--quota-backend-bytes=${quotaBytes}`,
+    `--quota-backend-bytes=${quotaBytes > MAX_QUOTA_BYTES ? -1 : quotaBytes}`,
     ...(maxRequestBytes === undefined ? [] : [`--max-request-bytes=${maxRequestBytes}`]),
     ...(maxTxnOps === undefined ? [] : [`--max-txn-ops=${maxTxnOps}`]),
     '--heartbeat-interval=50',

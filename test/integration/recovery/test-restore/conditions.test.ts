@@ -5,6 +5,8 @@ import { openPageFile } from '../../../../src/etcd/bbolt/page-file.ts';
 import { writeChanges } from '../../../../src/etcd/bbolt/write-changes.ts';
 import { memberBuilder, readDowngradeOf } from '../../../../src/etcd/data-directory/member-builder.ts';
 import { databaseOf, snapDirOf } from '../../../../src/etcd/data-directory/paths.ts';
+import { hasPassedGate } from '../../../../src/formats/gate-rehearsal.ts';
+import { limitsOf } from '../../../../src/host/discovery/next-settings.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -27,6 +29,19 @@ test('a test restore fails where the gate would, and does not blame the snapshot
   await expect(testRestore(context, { id, conditions })).rejects.toThrow(/acceptance gate.*corrupt cluster/);
   expect((await taken.catalog.get(id)).grade).toBe('hashed');
   expect((await testRestore(context, { id })).report.manifest.grade).toBe('booted');
+});
+
+test('a test restore runs with a quota that is off or too large to map, and records the checks of the gate', async () => {
+  await using member = await startEtcd();
+  await using taken = await backupOf(member);
+  await member.ctl('put', 'a', 'b');
+  const { id } = (await taken.backup.copy({ trigger: 'manual' }, NEVER)).manifest;
+  for (const quota of [-1, 2 ** 50]) {
+    const argv = ['etcd', `--quota-backend-bytes=${quota}`];
+    const limits = () => Promise.resolve(limitsOf({ argv, environment: {}, workingDirectory: '/' }));
+    const { report } = await testRestore(testRestoreContext(taken.catalog, { limits }), { id });
+    expect(hasPassedGate(report.manifest)).toBe(true);
+  }
 });
 
 test('a restored member starts without the downgrade of its snapshot', async () => {
