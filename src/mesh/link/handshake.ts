@@ -2,7 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { commonProtocol, PROTOCOL, type HelloFrame, type MeshFrame } from '../../formats/mesh-frame.ts';
 import { CLOSE, type FrameSocket } from './frame-socket.ts';
 import { errorFromPeer, failureFrame } from './peer-failure.ts';
-import { computeProof, isSameProof, newNonce, type Transcript } from './shared-secret.ts';
+import { computeProof, isSameProof, keysOf, newNonce, type Transcript } from './shared-secret.ts';
 
 /** The agent at the other end of a link. */
 export interface LinkParty {
@@ -41,8 +41,8 @@ export async function greetAsDialler(
     const theirs = await expectFrame(socket, 'hello', signal);
     const party = checkHello(theirs, greeting);
     const transcript = transcriptOf(ours, theirs);
-    checkProof(greeting.secret, 'acceptor', transcript, theirs.proof);
-    socket.send({ kind: 'proof', ...proofOf(greeting.secret, 'dialler', transcript) });
+    const key = checkProof(greeting.secret, 'acceptor', transcript, theirs.proof);
+    socket.send({ kind: 'proof', ...proofOf(key, 'dialler', transcript) });
     await expectFrame(socket, 'welcome', signal);
     return party;
   });
@@ -124,14 +124,16 @@ function proofOf(
   return secret === undefined ? {} : { proof: computeProof(secret, role, transcript) };
 }
 
+/** Returns the key that the other side has used. */
 function checkProof(
   secret: Buffer | undefined,
   role: 'dialler' | 'acceptor',
   transcript: Transcript,
   proof: string | undefined,
-): void {
-  if (secret === undefined) return;
-  if (isSameProof(proof, computeProof(secret, role, transcript))) return;
+): Buffer | undefined {
+  if (secret === undefined) return undefined;
+  const key = keysOf(secret).find((one) => isSameProof(proof, computeProof(one, role, transcript)));
+  if (key !== undefined) return key;
   const problem = proof === undefined ? 'did not use the shared secret' : 'has a different secret';
   throw new AgentError('PEER_REFUSED', `the agent with the name ${transcript[role]} ${problem}`);
 }

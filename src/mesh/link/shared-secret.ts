@@ -1,7 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { withoutByteOrderMark } from '../../base/files/input-file.ts';
+import { UTF8_MARK, withoutByteOrderMark } from '../../base/files/input-file.ts';
 
 /** The input of a proof. A proof is valid for one greeting between these two agents only. */
 export interface Transcript {
@@ -61,7 +61,16 @@ export async function readSecret(path: string): Promise<Buffer> {
       `${path} contains ${found} bytes. A secret needs ${MIN_BYTES} to ${MAX_BYTES} bytes`,
     );
   }
-  return withoutByteOrderMark(bytes.subarray(0, end));
+  return bytes.subarray(0, end);
+}
+
+/**
+ * Returns the keys that another agent can have for the same secret: its file can start with a byte
+ * order mark or not. Each agent signs with the bytes of its file, because release 0.1.0 accepts no others.
+ */
+export function keysOf(secret: Buffer): Buffer[] {
+  const bare = withoutByteOrderMark(secret);
+  return [bare, Buffer.concat([UTF8_MARK, bare])];
 }
 
 async function readWithMode(path: string): Promise<{ bytes: Buffer; mode: number }> {

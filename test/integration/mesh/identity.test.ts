@@ -9,7 +9,7 @@ import { fingerprintOf } from '../../../src/host/identity/known-agents.ts';
 import { openMesh } from '../../../src/mesh/mesh.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';
 import { expectState, lastErrorOf, makeFleet, NEVER, stateOf, type Fleet } from './meshes.ts';
-import { connectRaw } from './raw-peer.ts';
+import { connectRaw, RAW_NONCE, rawHello, rawProof } from './raw-peer.ts';
 
 test('agents with certificates from one CA authenticate each other', async () => {
   await using fleet = await makeFleet(['a', 'b', 'c'], true);
@@ -186,6 +186,29 @@ test('agents with different secrets reject each other and connect after the file
 
   await copyFile(fleet.secretFile, otherSecret);
   await expectState(a, 'b', 'connected');
+});
+
+test('a byte order mark in the secret of one agent does not keep two agents apart', async () => {
+  await using fleet = await makeFleet(['a', 'b', 'c']);
+  const secretFile = join(fleet.directory, 'marked');
+  await writeFile(secretFile, `\uFEFF${await readFile(fleet.secretFile, 'utf8')}`, { mode: 0o600 });
+  const [, b] = await Promise.all([fleet.open('a'), fleet.open('b', { secretFile }), fleet.open('c')]);
+  await expectState(b, 'a', 'connected');
+  await expectState(b, 'c', 'connected');
+});
+
+test('an agent proves its secret with the byte order mark, as release 0.1.0 expects', async () => {
+  await using fleet = await makeFleet(['a', 'b']);
+  const secret = '\uFEFFa secret of 16 bytes or more';
+  await writeFile(fleet.secretFile, secret);
+  await fleet.open('a');
+  await using peer = await connectRaw(fleet.urlOf('a'));
+  peer.send(rawHello('b'));
+  const { nonce, proof } = await peer.next();
+  const transcript = ['b', 'a', RAW_NONCE, String(nonce)];
+  expect(proof).toBe(rawProof(secret, ['acceptor', ...transcript]));
+  peer.send({ kind: 'proof', proof: rawProof(secret, ['dialler', ...transcript]) });
+  expect(await peer.next()).toEqual({ kind: 'welcome' });
 });
 
 test('rejects a secret that is too short or readable by every user', async () => {

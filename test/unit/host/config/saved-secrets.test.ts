@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readLogin } from '../../../../src/etcd/client/read-login.ts';
-import { readSecret } from '../../../../src/mesh/link/shared-secret.ts';
+import { keysOf, readSecret } from '../../../../src/mesh/link/shared-secret.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const SECRET = ' a secret of 16 bytes ';
@@ -17,7 +17,7 @@ test.each([SECRET, `${SECRET}\n`, `\uFEFF${SECRET}`, `\uFEFF${SECRET}\r\n`])(
       user: 'root',
       password: SECRET,
     });
-    expect(String(await readSecret(passwordFile))).toBe(SECRET);
+    expect(keysOf(await readSecret(passwordFile)).map(String)).toEqual([SECRET, `\uFEFF${SECRET}`]);
   },
 );
 
