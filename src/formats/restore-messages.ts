@@ -183,6 +183,8 @@ export const nextStartFacts = z.object({
   limits: etcdLimits,
   /** The requested URLs whose host name does not resolve. */
   unresolvedUrls: z.array(z.string().max(512)).max(1024),
+  /** etcd runs in a container, or it is unknown how it starts. It can resolve names that the host cannot. */
+  mayUseOtherResolver: z.boolean().optional(),
   /** Why the agent or the other members could not connect to etcd. */
   credentialProblems: z.array(z.string().max(8192)).max(16),
   /** The release to which the cluster of the snapshot was being downgraded. */

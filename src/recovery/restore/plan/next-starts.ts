@@ -23,9 +23,9 @@ export function refuseFailingStarts(decided: OperationDecision, starts: NextStar
   refuse('GUARD_CREDENTIALS', (agent, { credentialProblems }) =>
     credentialProblems.map((problem) => `${agent}: ${problem}`),
   );
-  refuse('GUARD_PEERS_UNREACHABLE', (agent, { unresolvedUrls }) =>
+  refuse('GUARD_PEERS_UNREACHABLE', (agent, { unresolvedUrls, mayUseOtherResolver = false }) =>
     servingHosts(decided)
-      .filter(({ peerUrls }) => peerUrls.every((url) => unresolvedUrls.includes(url)))
+      .filter(({ peerUrls }) => !mayUseOtherResolver && peerUrls.every((url) => unresolvedUrls.includes(url)))
       .map((host) => `${agent} cannot resolve the name in ${host.peerUrls.join(', ')} of ${host.agent}`),
   );
   refuse('GUARD_SETTINGS', (agent, { limits: { maxRequestBytes = Infinity } }) =>

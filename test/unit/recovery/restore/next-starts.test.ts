@@ -26,6 +26,7 @@ test.each<[Partial<NextStartFacts>, RegExp]>([
   [{ limits: { quotaBytes: 100 * MIB } }, /quota of etcd on h2 is 100.*will serve reads but refuse writes/],
   [{ limits: { quotaBytes: 105 * MIB } }, /quota of etcd on h2 is 105.*can soon refuse writes/],
   [{ limits: {} }, /quota of etcd on h2 is unknown/],
+  [{ unresolvedUrls: decided.hosts[0]?.peerUrls ?? [], mayUseOtherResolver: true }, /h2 cannot resolve/],
   [{ downgradeTo: '3.5.0' }, /downgrade to etcd 3.5.0/],
 ])('a plan with %j is accepted, and warns %s', (h2, warning) => {
   refuseFailingStarts(decided, starts(h2));
