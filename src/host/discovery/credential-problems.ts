@@ -1,12 +1,15 @@
-import { X509Certificate } from 'node:crypto';
-import { messageOf } from '../../base/agent-error.ts';
+import { createPrivateKey } from 'node:crypto';
+import { stat } from 'node:fs/promises';
+import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readPemFile } from '../../base/files/input-file.ts';
 import { readPassword } from '../../etcd/client/auth-token.ts';
 import { openChannel } from '../../etcd/client/channel.ts';
 import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
 import { parseEndpoint } from '../../etcd/client/endpoint.ts';
 import { expectServer } from '../../etcd/client/server-identity.ts';
-import { peerFileOf, type NextEtcd } from './next-settings.ts';
+import { chainProblem, hasChain, noneValidProblem, readCertificates } from './chain-problems.ts';
+import { pathOf } from './etcd-settings.ts';
+import { isFullyKnown, type NextEtcd } from './next-settings.ts';
 
 interface Connections {
   /** How the agent connects to etcd. */
@@ -20,8 +23,8 @@ interface Connections {
 
 /**
  * Returns why the agent or the other members could not connect to etcd after its next start. Open
- * connections outlast a certificate, so a running etcd does not show this. Ignores files of etcd that
- * the agent cannot read.
+ * connections outlast a certificate, so a running etcd does not show this. Reports only what
+ * certainly fails, because nothing overrides the refusal. So it ignores files that the agent cannot read.
  */
 export async function findCredentialProblems(connections: Connections): Promise<string[]> {
   const { agent, etcd, hasTlsPeers, nowMs } = connections;
@@ -33,12 +36,12 @@ export async function findCredentialProblems(connections: Connections): Promise<
   }
   // In a container, the paths are those of other files.
   const visible = etcd?.contained === false ? etcd : undefined;
-  const problems = [
-    ...(parseEndpoint(agent.endpoint).secure
-      ? [await agentProblem(agent, visible, nowMs), await serverProblem(agent, visible, nowMs)]
-      : []),
-    hasTlsPeers && visible !== undefined ? await peerProblem(visible, nowMs) : undefined,
-  ];
+  const isSecure = parseEndpoint(agent.endpoint).secure;
+  const problems = isSecure ? [await agentProblem(agent, visible, nowMs)] : [];
+  if (isSecure && visible !== undefined)
+    problems.push((await loadProblem(visible, '')) ?? (await serverProblem(agent, visible, nowMs)));
+  if (hasTlsPeers && visible !== undefined)
+    problems.push((await loadProblem(visible, 'peer-')) ?? (await peerProblem(visible, nowMs)));
   return problems.filter((problem) => problem !== undefined);
 }
 
@@ -48,79 +51,69 @@ async function agentProblem(
   nowMs: number,
 ): Promise<string | undefined> {
   const own = await readCertificates(tls?.certFile);
-  if (etcd === undefined) return dateProblem(own, nowMs);
+  if (etcd === undefined) return chainProblem({ own }, nowMs);
   const { trustedCaFile, clientCertAuth } = etcd.settings;
   // etcd: client/pkg/transport/listener.go, ServerConfig.
   if (trustedCaFile === undefined && !clientCertAuth) return undefined;
   if (tls?.certFile === undefined)
     return 'etcd requires a client certificate, but `etcd.tls.certFile` is not set';
-  return chainProblem(own, await readCertificates(trustedCaFile), nowMs);
+  // Node.js completes the chain of a single certificate from its own CA file.
+  const added = own?.length === 1 ? await readCertificates(tls.caFile) : undefined;
+  return chainProblem({ own, added, trusted: await readCertificates(trustedCaFile) }, nowMs);
 }
 
 async function serverProblem(
   { tls, endpoint }: EtcdConnectionOptions,
-  etcd: NextEtcd | undefined,
+  etcd: NextEtcd,
   nowMs: number,
 ): Promise<string | undefined> {
-  const server = await readCertificates(etcd?.settings.certFile);
-  if (server === undefined) return undefined;
+  const own = await readCertificates(etcd.settings.certFile);
+  if (own === undefined) return undefined;
+  const [{ path, x509 }] = own;
   const name = tls?.serverName ?? parseEndpoint(endpoint).host;
-  const mismatch = expectServer(name)(name, server.all[0].toLegacyObject());
-  if (mismatch !== undefined) return `${server.path}: ${mismatch.message}`;
-  return chainProblem(server, await readCertificates(tls?.caFile), nowMs);
+  const mismatch = expectServer(name)(name, x509.toLegacyObject());
+  if (mismatch !== undefined) return `${path}: ${mismatch.message}`;
+  return chainProblem({ own, trusted: await readCertificates(tls?.caFile) }, nowMs);
 }
 
 async function peerProblem({ launch }: NextEtcd, nowMs: number): Promise<string | undefined> {
-  const own = await readCertificates(peerFileOf(launch, 'cert-file'));
-  const trusted = await readCertificates(peerFileOf(launch, 'trusted-ca-file'));
+  const own = await readCertificates(pathOf(launch, 'peer-cert-file'));
+  const trusted = await readCertificates(pathOf(launch, 'peer-trusted-ca-file'));
   // The CA file of this host need not accept its own certificate: only those of the others must.
-  return dateProblem(own, nowMs) ?? dateProblem(trusted, nowMs, trusted?.all);
+  const isOwnCa = hasChain({ own, trusted });
+  return chainProblem(isOwnCa ? { own, trusted } : { own }, nowMs) ?? noneValidProblem(trusted, nowMs);
 }
 
-interface CertificateFile {
-  readonly path: string;
-  readonly all: readonly [X509Certificate, ...X509Certificate[]];
-}
-
-function chainProblem(
-  own: CertificateFile | undefined,
-  trusted: CertificateFile | undefined,
-  nowMs: number,
-): string | undefined {
-  if (own === undefined || trusted === undefined) return dateProblem(own, nowMs);
-  const issuers = trusted.all.filter((issuer) =>
-    own.all.some((one) => one.raw.equals(issuer.raw) || one.verify(issuer.publicKey)),
-  );
-  if (issuers.length === 0) return `no CA in ${trusted.path} has signed the certificate ${own.path}`;
-  return dateProblem(own, nowMs) ?? dateProblem(trusted, nowMs, issuers);
-}
-
-/** @param candidates - One of them must be valid. Default: the first certificate of the file. */
-function dateProblem(
-  file: CertificateFile | undefined,
-  nowMs: number,
-  candidates: readonly X509Certificate[] = file?.all.slice(0, 1) ?? [],
-): string | undefined {
-  const dates = candidates.map(({ validFrom, validTo }) => [new Date(validFrom), new Date(validTo)] as const);
-  const [first] = dates;
-  if (file === undefined || first === undefined) return undefined;
-  if (dates.some(([from, to]) => from.getTime() <= nowMs && nowMs <= to.getTime())) return undefined;
-  const [from, to] = first;
-  return nowMs < from.getTime()
-    ? `the certificate ${file.path} is not valid before ${from.toISOString()}`
-    : `the certificate ${file.path} expired at ${to.toISOString()}`;
-}
-
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-
-/** Returns `undefined` for a file that is not set, cannot be read or has no certificates. */
-async function readCertificates(path: string | undefined): Promise<CertificateFile | undefined> {
-  if (path === undefined) return undefined;
-  try {
-    const blocks = (await readPemFile(path)).toString().match(PEM_CERTIFICATE) ?? [];
-    const [first, ...others] = blocks.map((block) => new X509Certificate(block));
-    return first === undefined ? undefined : { path, all: [first, ...others] };
-  } catch {
-    return undefined;
+/** Finds what keeps etcd from loading the TLS files for its clients, or for its peers. */
+async function loadProblem({ launch }: NextEtcd, prefix: '' | 'peer-'): Promise<string | undefined> {
+  // A path can contain a variable.
+  if (!isFullyKnown(launch)) return undefined;
+  for (const name of ['cert-file', 'key-file', 'trusted-ca-file']) {
+    const path = pathOf(launch, prefix + name);
+    if (path !== undefined && (await isMissing(path)))
+      return `${path} does not exist, and etcd needs it for --${prefix}${name}`;
   }
+  const [leaf] = (await readCertificates(pathOf(launch, `${prefix}cert-file`))) ?? [];
+  const keyFile = pathOf(launch, `${prefix}key-file`);
+  if (leaf === undefined || keyFile === undefined) return undefined;
+  const key = await readPemFile(keyFile)
+    .then(createPrivateKey)
+    .catch(() => undefined);
+  return key === undefined || leaf.x509.checkPrivateKey(key)
+    ? undefined
+    : `the key ${keyFile} does not belong to the certificate ${leaf.path}`;
+}
+
+/** Files here can appear with the start of etcd, as the credentials of a unit do. */
+const MADE_AT_START = /^(\/var)?\/run\//;
+/** The unit of the agent can hide these directories (`ProtectHome=`, `PrivateTmp=`). */
+const CAN_BE_HIDDEN = /^\/(home|root|tmp|var\/tmp)\/[^/]+/;
+
+async function isMissing(path: string): Promise<boolean> {
+  if (MADE_AT_START.test(path) || (await errorOf(path)) !== 'ENOENT') return false;
+  return (await errorOf(CAN_BE_HIDDEN.exec(path)?.[0] ?? '/')) === undefined;
+}
+
+async function errorOf(path: string): Promise<string | undefined> {
+  return await stat(path).then(() => undefined, systemCodeOf);
 }

@@ -34,25 +34,14 @@ export interface EtcdSettings {
 type Lookup = (name: string) => { readonly value: string; readonly source: SettingSource } | undefined;
 
 /**
- * The settings below `client-transport-security` in a configuration file (etcd: embed/config.go,
- * `securityConfig`).
+ * The flags that a configuration file has below `client-transport-security`, or without their prefix
+ * below `peer-transport-security` (etcd: embed/config.go, `securityConfig`).
  */
-const CLIENT_SECURITY: ReadonlySet<string> = new Set([
-  'cert-file',
-  'key-file',
-  'client-cert-auth',
-  'trusted-ca-file',
-  'auto-tls',
-]);
+const SECURITY_FLAG = /^(peer-)?(cert-file|key-file|client-cert-auth|trusted-ca-file|auto-tls)$/;
 
-/**
- * Returns the settings that etcd uses for a given command line and environment. With a
- * configuration file, etcd uses only that file. Otherwise a flag takes precedence over its
- * variable, and an empty variable counts as unset. (etcd: server/etcdmain/config.go,
- * server/embed/config.go)
- */
+/** Returns the settings that etcd uses for a given command line and environment. */
 export function settingsOf(launch: EtcdLaunch): EtcdSettings {
-  const look = configFileOf(launch) === undefined ? fromCommand(launch) : fromFile(launch.configFile);
+  const look = lookupOf(launch);
   const sources: Record<string, SettingSource> = {};
   const take = (name: string, fallback: string): string => {
     const found = look(name);
@@ -81,6 +70,26 @@ export function settingsOf(launch: EtcdLaunch): EtcdSettings {
   };
 }
 
+/**
+ * Looks up settings by the names of their flags. With a configuration file, etcd uses only that
+ * file. Otherwise a flag takes precedence over its variable, and an empty variable counts as unset.
+ * (etcd: server/etcdmain/config.go, server/embed/config.go)
+ */
+export function lookupOf(launch: EtcdLaunch): Lookup {
+  return configFileOf(launch) === undefined ? fromCommand(launch) : fromFile(launch.configFile);
+}
+
+/** Returns the absolute path that a flag names, if it is set and its base is known. */
+export function pathOf(launch: EtcdLaunch, flag: string): string | undefined {
+  return absolute(lookupOf(launch)(flag)?.value, launch.workingDirectory);
+}
+
+/** Whether etcd refuses changes of the member list while voters are down. */
+export function checksReconfiguration(launch: EtcdLaunch): boolean {
+  const setting = lookupOf(launch)('strict-reconfig-check');
+  return setting === undefined || isOn(setting);
+}
+
 function fromCommand({ argv, environment }: EtcdLaunch): Lookup {
   const flags = readFlags(argv);
   return (name) => {
@@ -93,9 +102,9 @@ function fromCommand({ argv, environment }: EtcdLaunch): Lookup {
 
 function fromFile(content: unknown): Lookup {
   const top = groupOf(content);
-  const security = groupOf(top['client-transport-security']);
   return (name) => {
-    const value = (CLIENT_SECURITY.has(name) ? security : top)[name];
+    const [, side = 'client-', key] = SECURITY_FLAG.exec(name) ?? [];
+    const value = key === undefined ? top[name] : groupOf(top[`${side}transport-security`])[key];
     const isPlain = typeof value === 'string' || typeof value === 'boolean' || typeof value === 'number';
     return isPlain && value !== '' ? { value: String(value), source: 'config file' } : undefined;
   };

@@ -99,7 +99,9 @@ async function launchOf(
 ): Promise<EtcdLaunch> {
   return {
     argv: seen.argv,
-    environment: seen.environment ?? (await environmentFromUnit(seen, unit, unknown)),
+    ...(seen.environment === undefined
+      ? await environmentFromUnit(seen, unit, unknown)
+      : { environment: seen.environment }),
     workingDirectory: seen.workingDirectory ?? unit?.workingDirectory,
   };
 }
@@ -137,10 +139,10 @@ export async function nextEtcdOfUnit(name: string, options: DiscoveryOptions): P
 
 async function startedBy(name: string, unit: UnitLaunch, options: DiscoveryOptions): Promise<FoundEtcd> {
   const unknown: string[] = [];
-  const environment = await environmentOf(unit, unknown);
+  const variables = await environmentOf(unit, unknown);
   const launch = {
-    argv: expandVariables(unit.argv, environment),
-    environment,
+    argv: expandVariables(unit.argv, variables.environment),
+    ...variables,
     workingDirectory: unit.workingDirectory === '' ? '/' : unit.workingDirectory,
   };
   const [program] = launch.argv;
@@ -212,6 +214,8 @@ async function unitOfProcess(
   return undefined;
 }
 
+type Variables = Pick<EtcdLaunch, 'environment' | 'hasUnreadVariables'>;
+
 /**
  * Reads the environment from the unit, because only root and the process owner can read that of the
  * process.
@@ -220,20 +224,21 @@ async function environmentFromUnit(
   { pid, unread }: EtcdProcess,
   unit: UnitLaunch | undefined,
   unknown: string[],
-): Promise<Readonly<Record<string, string>>> {
+): Promise<Variables> {
   const unreadable = unread.find((entry) => entry.startsWith('environ'));
   const why = `/proc/${pid}/${unreadable ?? 'environ'} cannot be read by this user`;
   if (unit === undefined) {
     unknown.push(`${why}, so settings from the environment of etcd are unknown. Run this command as root`);
-    return {};
+    return { environment: {}, hasUnreadVariables: true };
   }
   unknown.push(`${why}; using the environment from its unit`);
   return await environmentOf(unit, unknown);
 }
 
 /** Merges `Environment=` and `EnvironmentFile=`. The latter takes precedence. */
-async function environmentOf(unit: UnitLaunch, unknown: string[]): Promise<Readonly<Record<string, string>>> {
+async function environmentOf(unit: UnitLaunch, unknown: string[]): Promise<Variables> {
   let variables = unit.environment;
+  let isComplete = true;
   for (const { path, optional } of unit.environmentFiles) {
     try {
       const text = (await readInputFile(path, MAX_SETTINGS_BYTES)).toString();
@@ -243,10 +248,12 @@ async function environmentOf(unit: UnitLaunch, unknown: string[]): Promise<Reado
           `${path} starts with a byte order mark, so systemd ignores its first line. Save it without the mark`,
         );
     } catch (error) {
-      if (!optional || !messageOf(error).includes('ENOENT')) unknown.push(`${path}: ${messageOf(error)}`);
+      if (optional && messageOf(error).includes('ENOENT')) continue;
+      unknown.push(`${path}: ${messageOf(error)}`);
+      isComplete = false;
     }
   }
-  return variables;
+  return { environment: variables, ...(isComplete ? {} : { hasUnreadVariables: true }) };
 }
 
 function programOf({ program, argv, pid }: EtcdProcess, unknown: string[]): string | undefined {

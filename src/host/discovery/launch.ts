@@ -4,6 +4,8 @@ export interface EtcdLaunch {
   readonly argv: readonly string[];
   /** The environment of etcd. Only `ETCD_…` variables are used. */
   readonly environment: Readonly<Record<string, string>>;
+  /** Some variables could not be read, so a setting that is not found can still be set. */
+  readonly hasUnreadVariables?: true;
   /** The base of relative paths; `undefined` when unknown. */
   readonly workingDirectory: string | undefined;
   /** The parsed YAML content of the file that `configFileOf` returns. */

@@ -41,6 +41,7 @@ export async function inspectNextStart(
   return {
     limits,
     unresolvedUrls,
+    ...(next?.contained === false ? {} : { mayUseOtherResolver: true }),
     credentialProblems,
     ...(downgradeTo === undefined ? {} : { downgradeTo }),
   };
@@ -52,9 +53,10 @@ export async function readLimits(
   etcd: Inspection['etcd'],
   signal: AbortSignal,
 ): Promise<EtcdLimits> {
-  if (next !== undefined) return limitsOf(next.launch);
+  const limits = next === undefined ? {} : limitsOf(next.launch);
+  if (limits.quotaBytes !== undefined) return limits;
   const quotaBytes = await etcd.quotaBytes(signal).catch(() => undefined);
-  return quotaBytes === undefined ? {} : { quotaBytes };
+  return quotaBytes === undefined ? limits : { ...limits, quotaBytes };
 }
 
 /** Long enough for the resolver to give up two name servers. */

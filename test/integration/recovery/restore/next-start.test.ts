@@ -1,10 +1,12 @@
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../../src/base/clock.ts';
 import { findCredentialProblems } from '../../../../src/host/discovery/credential-problems.ts';
 import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
 import type { SettingsCheck } from '../../../../src/host/discovery/find-differences.ts';
-import { inspectNextStart } from '../../../../src/recovery/restore/inspect-next-start.ts';
+import { nextEtcdOfUnit } from '../../../../src/host/discovery/find-etcd.ts';
+import { inspectNextStart, readLimits } from '../../../../src/recovery/restore/inspect-next-start.ts';
 import { makeCertificates } from '../../../support/certificates.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundledThread } from '../../../support/thread-programs.ts';
@@ -37,6 +39,27 @@ test('a host reports the limits of its stopped etcd, and the peer names that do 
     unresolvedUrls: [unresolved],
     credentialProblems: [],
   });
+  const byCommands = { ...inspection, check: { ...check, nextStart: () => Promise.resolve(undefined) } };
+  expect(await inspectNextStart(byCommands, { peerUrls }, signal)).toMatchObject({
+    unresolvedUrls: [unresolved],
+    mayUseOtherResolver: true,
+  });
+});
+
+test('a limit that an unreadable EnvironmentFile can set is unknown, unless etcd reports it', async () => {
+  await using directory = await temporaryDirectory();
+  const systemctl = join(directory.path, 'systemctl');
+  const unit = [
+    'ExecStart={ path=/usr/bin/etcd ; argv[]=/usr/bin/etcd --max-txn-ops=9 ; ignore_errors=no }',
+    `EnvironmentFiles=${directory.path} (ignore_errors=yes)`,
+  ];
+  await writeFile(systemctl, `#!/bin/sh\necho '${unit.join('\n')}'\n`, { mode: 0o755 });
+  const signal = new AbortController().signal;
+  const next = await nextEtcdOfUnit('etcd.service', { parseYaml: () => undefined, systemctl, signal });
+  const limitsWith = (quota?: number) =>
+    readLimits(next, { quotaBytes: () => Promise.resolve(quota) }, signal);
+  expect(await limitsWith()).toEqual({ maxTxnOps: 9 });
+  expect(await limitsWith(7)).toEqual({ maxTxnOps: 9, quotaBytes: 7 });
 });
 
 test('expired certificates, a wrong server name and a missing password file are found in the files', async () => {

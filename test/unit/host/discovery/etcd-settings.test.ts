@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
+import { checksReconfiguration, pathOf, settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
 import { configFileOf, readFlags, type EtcdLaunch } from '../../../../src/host/discovery/launch.ts';
 
 function launched(changes: Partial<EtcdLaunch> = {}): EtcdLaunch {
@@ -97,4 +97,21 @@ test.each(['1', 't', 'T', 'true', 'True', 'TRUE'])('%s turns each switch on', (v
     clientCertAuth: true,
     forceNewCluster: true,
   });
+});
+
+test('the check of changes to the member list is on unless it is turned off', () => {
+  expect(checksReconfiguration(launched({ argv: ['etcd'] }))).toBe(true);
+  expect(checksReconfiguration(launched({ argv: ['etcd', '--strict-reconfig-check'] }))).toBe(true);
+  expect(checksReconfiguration(launched({ argv: ['etcd', '--strict-reconfig-check=False'] }))).toBe(false);
+  const configFile = { 'strict-reconfig-check': false };
+  expect(checksReconfiguration(launched({ argv: ['etcd', '--config-file=/e'], configFile }))).toBe(false);
+});
+
+test('a configuration file has the TLS files for clients and for peers in two groups', () => {
+  const configFile = {
+    'client-transport-security': { 'key-file': '/client.key' },
+    'peer-transport-security': { 'key-file': '/peer.key' },
+  };
+  const launch = launched({ argv: ['etcd', '--config-file=/e'], configFile });
+  expect([pathOf(launch, 'key-file'), pathOf(launch, 'peer-key-file')]).toEqual(['/client.key', '/peer.key']);
 });
