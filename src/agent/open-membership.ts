@@ -11,6 +11,8 @@ import type { PeerHandlers } from '../formats/peer-methods.ts';
 import { HistoryExchange } from '../health/history/exchange.ts';
 import { historyStatus } from '../health/history/history-status.ts';
 import { readMemberData } from '../health/member-data/read-member-data.ts';
+import { checksReconfiguration } from '../host/discovery/etcd-settings.ts';
+import { findRunningEtcd } from '../host/discovery/next-settings.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { FenceController } from '../recovery/fence/fence-controller.ts';
@@ -30,7 +32,7 @@ import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import { requireConfiguredEtcd } from './require-configured-etcd.ts';
-import { etcdOptions } from './settings.ts';
+import { etcdOptions, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 const CHECK_INTERVAL_MS = 15_000;
@@ -79,7 +81,7 @@ export function openMembership(
   const wake = openWake(clock);
   const member = { agent: config.agent.name, etcd, identity };
   methods.serve({
-    ...{ ...memberMethods(member), ...joinMethods(joins, config) },
+    ...{ ...memberMethods(member), ...joinMethods(joins, config, supervisor) },
     ...knownMemberMethod(config.etcd, history, (signal) => factsOfMember(member, signal)),
     'generation.exchange': async (peer, params, signal) => {
       const answer = await gossip.serve(peer, params, signal);
@@ -110,11 +112,19 @@ export function openMembership(
   return { fence, joins };
 }
 
-function joinMethods(joins: JoinRunner, config: AgentOptions['config']): Partial<PeerHandlers> {
+function joinMethods(
+  joins: JoinRunner,
+  config: AgentOptions['config'],
+  supervisor: LocalParts['supervisor'],
+): Partial<PeerHandlers> {
   return {
-    'member.links': async (_peer, _params, signal) => ({
-      connectedIds: await readConnectedIds(etcdOptions(config), signal),
-    }),
+    'member.links': async (_peer, _params, signal) => {
+      const running = await findRunningEtcd(settingsCheck(config, supervisor), signal).catch(() => undefined);
+      return {
+        connectedIds: await readConnectedIds(etcdOptions(config), signal).catch(() => undefined),
+        isStrict: running === undefined ? undefined : checksReconfiguration(running.launch),
+      };
+    },
     // A peer asks before it recommends a rejoin of this host.
     'member.check': async (_peer, _params, signal) => {
       await joins.check({ kind: 'rejoin' }, signal);

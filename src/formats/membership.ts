@@ -29,8 +29,13 @@ export const memberFacts = z.object({
 });
 export type MemberFacts = z.infer<typeof memberFacts>;
 
-/** Result of `member.links`: the members to which the member on a host is connected. Missing if unknown. */
-export const memberLinks = z.object({ connectedIds: z.array(etcdId).max(64).optional() });
+/** Result of `member.links`: what decides whether the member on a host adds another. Missing if unknown. */
+export const memberLinks = z.object({
+  /** The members to which it is connected. */
+  connectedIds: z.array(etcdId).max(64).optional(),
+  /** Its `--strict-reconfig-check`. */
+  isStrict: z.boolean().optional(),
+});
 
 /** Parameters of `member.add`. The receiving host must have a member in that cluster. */
 export const memberAddRequest = z.object({ clusterId: etcdId, peerUrls: urls, isLearner: z.boolean() });

@@ -8,6 +8,8 @@ export interface AddingMember {
   readonly version: string;
   /** The members that it reaches, itself included. */
   readonly connectedIds: readonly string[];
+  /** Its `--strict-reconfig-check`. Default: on, as in etcd. */
+  readonly isStrict?: boolean | undefined;
 }
 
 /**
@@ -18,6 +20,7 @@ export interface AddingMember {
  * @throws {AgentError} `MEMBER_VOTER_DOWN`
  */
 export function requireAddingMember(voters: readonly MemberSeen[], members: readonly AddingMember[]): void {
+  if (members.some(({ isStrict }) => isStrict === false)) return;
   const refusals = members.map(({ version, connectedIds }) => {
     const down = voters.filter(({ id }) => !connectedIds.includes(id));
     const needed =

@@ -27,23 +27,23 @@ export async function requireRoom(
   const servingIds = serving.map(({ memberId }) => memberId);
   const others = voters.filter(({ id }) => !servingIds.includes(id));
   if (reuse !== undefined || others.length === 0) return;
-  const members = serving.map(async ({ agent, version }) => ({
-    version,
-    connectedIds: [...servingIds, ...(await connectedFrom(call, agent, others, signal))],
-  }));
+  const members = serving.map(async ({ agent, version }) => {
+    const options = { timeoutMs: CALL_TIMEOUT_MS, signal };
+    const links = await call(agent, 'member.links', {}, options).catch(() => undefined);
+    const connectedIds = links?.connectedIds ?? (await answeringFrom(call, agent, others, signal));
+    return { version, isStrict: links?.isStrict, connectedIds: [...servingIds, ...connectedIds] };
+  });
   requireAddingMember(voters, await Promise.all(members));
 }
 
 /** A member can run without its agent. If etcd does not tell, an open peer port counts. */
-async function connectedFrom(
+async function answeringFrom(
   call: CallAgent,
   agent: string,
   members: readonly MemberSeen[],
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const options = { timeoutMs: CALL_TIMEOUT_MS, signal };
-  const links = await call(agent, 'member.links', {}, options).catch(() => undefined);
-  if (links?.connectedIds !== undefined) return links.connectedIds;
   const urls = members.flatMap(({ peerUrls }) => peerUrls);
   const { answering } = await call(agent, 'host.probe', { urls }, options);
   return members

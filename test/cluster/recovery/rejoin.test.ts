@@ -344,6 +344,21 @@ test('a rejoin is refused while etcd would not add the member, and the advice le
   expect(await members()).toHaveLength(3);
 });
 
+test('a host rejoins while a voter is down if etcd runs without its strict check', async () => {
+  await using scene = await openHealthyScene({ hosts: 4, etcdFlags: ['--strict-reconfig-check=false'] });
+  const { lab } = scene;
+  const [h1, , h3] = threeOf(scene);
+  const h4 = lab.host(3);
+  const members = async (): Promise<string[]> => (await lab.ctl(h1, 'member', 'list')).split('\n');
+  const id = (await members()).find((line) => line.includes(', h4, '))?.split(',')[0] ?? '';
+  await lab.ctl(h1, 'member', 'remove', id);
+  await lab.stopAgent(h3, 'SIGTERM');
+  await untilStopped(scene, h4);
+
+  await expect.poll(() => lab.cli(h4, 'member', 'rejoin', '--yes'), PATIENT).toMatchObject({ exitCode: 0 });
+  expect(await members()).toHaveLength(4);
+});
+
 test('a host without data takes the place of its entry, also if the entry spells the URL differently', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const [h1, , h3] = threeOf(scene);
