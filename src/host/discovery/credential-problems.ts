@@ -9,6 +9,7 @@ import { parseEndpoint } from '../../etcd/client/endpoint.ts';
 import { expectServer } from '../../etcd/client/server-identity.ts';
 import { chainProblem, hasChain, noneValidProblem, readCertificates } from './chain-problems.ts';
 import { pathOf } from './etcd-settings.ts';
+import type { EtcdLaunch } from './launch.ts';
 import { isFullyKnown, type NextEtcd } from './next-settings.ts';
 
 interface Connections {
@@ -38,10 +39,8 @@ export async function findCredentialProblems(connections: Connections): Promise<
   const visible = etcd?.contained === false ? etcd : undefined;
   const isSecure = parseEndpoint(agent.endpoint).secure;
   const problems = isSecure ? [await agentProblem(agent, visible, nowMs)] : [];
-  if (isSecure && visible !== undefined)
-    problems.push((await loadProblem(visible, '')) ?? (await serverProblem(agent, visible, nowMs)));
-  if (hasTlsPeers && visible !== undefined)
-    problems.push((await loadProblem(visible, 'peer-')) ?? (await peerProblem(visible, nowMs)));
+  if (isSecure && visible !== undefined) problems.push(await serverProblem(agent, visible, nowMs));
+  if (hasTlsPeers && visible !== undefined) problems.push(await peerProblem(visible, nowMs));
   return problems.filter((problem) => problem !== undefined);
 }
 
@@ -67,6 +66,8 @@ async function serverProblem(
   etcd: NextEtcd,
   nowMs: number,
 ): Promise<string | undefined> {
+  const unloadable = await loadProblem(etcd.launch, '');
+  if (unloadable !== undefined) return unloadable;
   const own = await readCertificates(etcd.settings.certFile);
   if (own === undefined) return undefined;
   const [{ path, x509 }] = own;
@@ -77,6 +78,8 @@ async function serverProblem(
 }
 
 async function peerProblem({ launch }: NextEtcd, nowMs: number): Promise<string | undefined> {
+  const unloadable = await loadProblem(launch, 'peer-');
+  if (unloadable !== undefined) return unloadable;
   const own = await readCertificates(pathOf(launch, 'peer-cert-file'));
   const trusted = await readCertificates(pathOf(launch, 'peer-trusted-ca-file'));
   // The CA file of this host need not accept its own certificate: only those of the others must.
@@ -85,7 +88,7 @@ async function peerProblem({ launch }: NextEtcd, nowMs: number): Promise<string 
 }
 
 /** Finds what keeps etcd from loading the TLS files for its clients, or for its peers. */
-async function loadProblem({ launch }: NextEtcd, prefix: '' | 'peer-'): Promise<string | undefined> {
+async function loadProblem(launch: EtcdLaunch, prefix: '' | 'peer-'): Promise<string | undefined> {
   // A path can contain a variable.
   if (!isFullyKnown(launch)) return undefined;
   for (const name of ['cert-file', 'key-file', 'trusted-ca-file']) {
