@@ -31,7 +31,7 @@ import { planner } from './control/restore-handlers.ts';
 import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
-import { requireConfiguredEtcd } from './require-configured-etcd.ts';
+import { requireConfiguredEtcd, requireCredentials } from './require-configured-etcd.ts';
 import { etcdOptions, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
@@ -163,6 +163,7 @@ function openJoins(
   const directories = directoriesOf(config.etcd);
   const own = async (signal: AbortSignal) => {
     await requireConfiguredEtcd(config, { supervisor, etcd, history }, signal);
+    await requireCredentials(config, { supervisor, clock }, signal);
     const localEtcd = await observeEtcd({ supervisor, etcd, directories, clock }, signal);
     const identity = await localIdentity(config.etcd, signal);
     const status = identity === undefined ? undefined : historyStatus(identity, history.record.generations);

@@ -8,10 +8,10 @@ import {
   type X509Certificate,
 } from 'node:crypto';
 import { AgentError, messageOf } from '../base/agent-error.ts';
-import { readPemFile, UTF8_MARK } from '../base/files/input-file.ts';
+import { readPemFile } from '../base/files/input-file.ts';
 import type { AgentSignature } from '../formats/offsite/copy-manifest.ts';
 import { certificatesIn, leadsTo } from './certificate-chain.ts';
-import { readSecret } from './link/shared-secret.ts';
+import { keysOf, readSecret } from './link/shared-secret.ts';
 import type { MeshOptions, MeshTls } from './mesh-options.ts';
 import { hasDnsName } from './peer-certificate.ts';
 import { readTlsMaterial } from './tls-material.ts';
@@ -72,8 +72,7 @@ export async function findSignatureProblem(
   if (signature.method !== 'secret') return 'it was made with a certificate, and this host has no `mesh.tls`';
   const secret = await readSecret(secretFile);
   const found = Buffer.from(signature.value, 'base64');
-  // Release 0.1.0 took a byte order mark for a part of the secret.
-  const isValid = [secret, Buffer.concat([UTF8_MARK, secret])]
+  const isValid = keysOf(secret)
     .map((key) => hmac(key, signed.text))
     .some((expected) => found.length === expected.length && timingSafeEqual(found, expected));
   return isValid ? undefined : 'it does not fit the text, or was made with another secret';
