@@ -156,7 +156,7 @@ async function openServices(
     log,
   };
   const watching = new AbortController();
-  const watched = watchCluster(base, watching.signal);
+  const watched = watchCluster({ ...base, config }, watching.signal);
   opened.onClose('cluster watch', async () => {
     watching.abort();
     await watched;
