@@ -1,3 +1,4 @@
+import type { MemberList } from '../../etcd/client/cluster.ts';
 import type { Disagreement, HashScope } from '../../formats/member-agreement.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 
@@ -75,6 +76,30 @@ export function disagreementAfter(
   const answered = new Set(hashes.map(({ agent }) => agent));
   const doubted = known.hashes.filter(({ memberId }) => isDoubted(known, memberId));
   return doubted.every(({ agent }) => answered.has(agent)) ? undefined : known;
+}
+
+/** Returns what remains of a disagreement among the present members. A restore begins another cluster. */
+export function disagreementAmong(
+  known: Disagreement,
+  { clusterId, members }: MemberList,
+): Disagreement | undefined {
+  if (clusterId !== known.clusterId) return undefined;
+  const hashes = known.hashes.filter(({ memberId }) => members.some(({ id }) => id === memberId));
+  if (new Set(hashes.map(({ hash }) => hash)).size < 2) return undefined;
+  const minority = known.minority?.filter((name) => hashes.some(({ agent }) => agent === name));
+  return { ...known, hashes, ...(minority === undefined ? {} : { minority }) };
+}
+
+/** Describes a comparison for a manifest. `isContradictedAmong` reads the IDs at the end: never change their form. */
+export function describeContradiction(comparison: Comparison, ownHash: number | undefined): string {
+  const ids = comparison.hashes.filter(({ hash }) => hash !== ownHash).map(({ memberId }) => memberId);
+  return `${describeHashes(comparison)} (contradicting members: ${ids.join(', ')})`;
+}
+
+/** Whether one of the members that a contradiction names is still a member. True if it names none. */
+export function isContradictedAmong(found: string, { members }: MemberList): boolean {
+  const ids = /\(contradicting members: (.+)\)$/.exec(found)?.[1]?.split(', ');
+  return ids === undefined || members.some(({ id }) => ids.includes(id));
 }
 
 /** For example `HashKV at revision 7 is 11 on h1 and h2, and 12 on h3`. */

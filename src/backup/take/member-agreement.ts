@@ -1,5 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import type { MemberList } from '../../etcd/client/cluster.ts';
 import type { Disagreement } from '../../formats/member-agreement.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
@@ -9,10 +11,13 @@ import { isReceived } from '../catalog/ranking.ts';
 import { askMembers, type Peers } from './ask-members.ts';
 import type { BackupContext, SnapshotJudge } from './backup-context.ts';
 import {
+  describeContradiction,
   describeHashes,
   disagreementAfter,
+  disagreementAmong,
   hashOfSnapshot,
   hasScope,
+  isContradictedAmong,
   isDoubted,
   prevailingHash,
   type Comparison,
@@ -48,6 +53,8 @@ const FIRST_PAUSES_MS = [3000, 7000, 20_000, 60_000, 240_000];
 const REPEAT_MS = 20_000;
 const REPEAT_BYTES_PER_MS = 2000;
 const TELL_TIMEOUT_MS = 5000;
+/** The copy of a member that hangs waits this long. */
+const MEMBERS_TIMEOUT_MS = 3000;
 
 /**
  * Compares the keys of the members: for each snapshot, after the start of the agent, and regularly while
@@ -86,6 +93,7 @@ export class MemberAgreement implements SnapshotJudge {
     const { peers, signal } = connection;
     if (peers.names.length === 0) return;
     this.#connection = connection;
+    const watching = this.#watchMembers(connection);
     for (let look = 0; !signal.aborted; look += 1) {
       const wake = this.#wake.signal;
       const pauseMs = this.#pauseMs(look);
@@ -95,7 +103,7 @@ export class MemberAgreement implements SnapshotJudge {
       if (wake.aborted) this.#wake = new AbortController();
       if (wake.aborted || pauseMs !== undefined) await this.#compare((allowed) => this.#hashNow(allowed));
     }
-    await this.#lateResults;
+    await Promise.all([watching, this.#lateResults]);
   }
 
   compareSoon(): void {
@@ -114,7 +122,7 @@ export class MemberAgreement implements SnapshotJudge {
     const stored = await this.#context.catalog.list();
     const contradiction =
       comparison === undefined || comparison === 'late'
-        ? this.#knownContradiction(taken, stored)
+        ? await this.#inheritedContradiction(taken, stored)
         : this.#contradictionIn(comparison, taken);
     const manifest = withContradiction(taken, contradiction);
     await store(manifest);
@@ -160,9 +168,36 @@ export class MemberAgreement implements SnapshotJudge {
     this.#lateResults = this.#lateResults.then(() => recording);
   }
 
+  /** The member list costs little, and the next comparison of a large database can be an hour away. */
+  async #watchMembers({ unlessRestoring, signal }: Connection): Promise<void> {
+    while (await sleepUnlessAborted(this.#context.clock, REPEAT_MS, signal))
+      await unlessRestoring((allowed) => this.#forgetFormerMembers(allowed), signal);
+  }
+
+  /** No comparison can end a disagreement with a member that has left. */
+  async #forgetFormerMembers(signal: AbortSignal): Promise<void> {
+    const known = this.state.disagreement;
+    if (known === undefined) return;
+    const list = await this.#members(signal);
+    if (list === undefined || this.state.disagreement !== known) return;
+    const remaining = disagreementAmong(known, list);
+    if (remaining !== undefined) {
+      this.state.disagreement = remaining;
+      return;
+    }
+    delete this.state.disagreement;
+    this.#context.log.info({ found: describeHashes(known) }, 'the members that disagreed have left');
+    this.compareSoon();
+  }
+
+  /** Returns `undefined` if the local member does not answer. */
+  async #members(...signals: AbortSignal[]): Promise<MemberList | undefined> {
+    const signal = AbortSignal.any([...signals, AbortSignal.timeout(MEMBERS_TIMEOUT_MS)]);
+    return await this.#context.etcd.members(signal).catch(() => undefined);
+  }
+
   async #hashNow(signal: AbortSignal): Promise<ScopedHash | undefined> {
     const status = await this.#context.etcd.status(signal);
-    if (this.state.disagreement?.clusterId !== status.clusterId) delete this.state.disagreement;
     this.#sizeBytes = status.dbSizeBytes;
     return await hashMember(this.#context, status, { revision: status.revision }, signal);
   }
@@ -176,6 +211,7 @@ export class MemberAgreement implements SnapshotJudge {
     try {
       return await unlessRestoring(async (signal) => {
         const own = await ownHash(signal);
+        if (own !== undefined) await this.#forgetFormerMembers(signal);
         const sizeBytes = this.#sizeBytes;
         const comparison = own && (await askMembers(this.#context, { own, peers, sizeBytes, signal }));
         if (comparison === undefined) return undefined;
@@ -232,7 +268,19 @@ export class MemberAgreement implements SnapshotJudge {
         ? hashed
         : (comparison.hashes.find(({ memberId }) => memberId === manifest.memberId) ?? {});
     if (hash === prevailingHash(comparison, this.state.disagreement)) return undefined;
-    return { found: describeHashes(comparison), at: comparison.at };
+    return { found: describeContradiction(comparison, hash), at: comparison.at };
+  }
+
+  /** A contradiction passes to a new snapshot, until the members that made it have left the cluster. */
+  async #inheritedContradiction(
+    taken: SnapshotManifest,
+    stored: readonly SnapshotManifest[],
+  ): Promise<Contradiction> {
+    const known = this.#knownContradiction(taken, stored);
+    if (known === undefined) return undefined;
+    const list = await this.#members();
+    if (list === undefined || list.clusterId !== taken.clusterId) return known;
+    return isContradictedAmong(known.found, list) ? known : undefined;
   }
 
   /** A member that was contradicted stays so while the other hosts are gone, also after a restart. */
@@ -240,8 +288,10 @@ export class MemberAgreement implements SnapshotJudge {
     const { clusterId, memberId, takenAt } = taken;
     if (memberId === undefined) return undefined;
     const known = this.state.disagreement;
-    if (known !== undefined && known.clusterId === clusterId && isDoubted(known, memberId))
-      return { found: describeHashes(known), at: known.at };
+    if (known !== undefined && known.clusterId === clusterId && isDoubted(known, memberId)) {
+      const own = known.hashes.find((each) => each.memberId === memberId);
+      return { found: describeContradiction(known, own?.hash), at: known.at };
+    }
     const previous = stored.find((each) => each.clusterId === clusterId && each.memberId === memberId);
     const found = previous && contradictionOf(previous);
     return found === undefined ? undefined : { found, at: takenAt };

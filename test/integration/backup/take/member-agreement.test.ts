@@ -107,7 +107,7 @@ test.each([
     contradictionOf(await catalog.get(id));
   await expect
     .poll(() => contradiction(h3, wrong), PATIENT)
-    .toMatch(/^HashKV at revision 8 is \d+ on h1 and h2, and \d+ on h3$/);
+    .toMatch(/^HashKV at revision 8 is \d+ on h1 and h2, and \d+ on h3 \(contradicting members: \w+, \w+\)$/);
   await expect
     .poll(() => h2.agreement.state.disagreement, PATIENT)
     .toMatchObject({ revision, compactRevision: revision, minority: ['h3'] });
@@ -119,6 +119,33 @@ test.each([
   await expect.poll(() => hosts.map(({ agreement }) => agreement.state), PATIENT).toEqual([{}, {}, {}]);
   await expect.poll(() => contradiction(h3, repaired), PATIENT).toBeUndefined();
   expect(await contradiction(h3, wrong)).toBeDefined();
+});
+
+test('a disagreement ends, and no snapshot inherits it, when the other member has left', async () => {
+  await using cluster = await startMembers(3);
+  await using opened = disposables();
+  const hosts = await hostsOf(cluster, opened, 1 << 30);
+  const [h1, h2, h3] = hosts;
+  await h1.etcd.put({ key: 'last', value: 'value' }, NEVER);
+  await untilApplied(hosts);
+  await flipValue(cluster, hosts);
+  const remove = async ({ etcd }: Host): Promise<void> => {
+    const { memberId } = await etcd.status(NEVER);
+    await expect.poll(() => h1.etcd.removeMember(memberId, NEVER), PATIENT).toBeUndefined();
+    await expect.poll(() => etcd.status(NEVER).catch(() => 'ended'), PATIENT).toBe('ended');
+  };
+  await remove(h2);
+  const tied = await save(h1.backup);
+  await expect.poll(async () => contradictionOf(await h1.catalog.get(tied.id)), PATIENT).toBeDefined();
+  // After a restart, and without peers, the agent has only its manifests.
+  const restarted = createBackup({ ...h1.options, judge: new MemberAgreement(h1.options) });
+  expect(contradictionOf(await save(restarted))).toBeDefined();
+
+  await remove(h3);
+
+  expect(contradictionOf(await save(restarted))).toBeUndefined();
+  expect(contradictionOf(await save(h1.backup))).toBeUndefined();
+  await expect.poll(() => h1.agreement.state, PATIENT).toEqual({});
 });
 
 test('writes, deletes of all keys and compactions during the comparisons cause no disagreement', async () => {

@@ -3,9 +3,11 @@ import {
   comparableHash,
   describeHashes,
   disagreementAfter,
+  disagreementAmong,
   hashOfSnapshot,
   type Comparison,
 } from '../../../../src/backup/take/compare-hashes.ts';
+import type { MemberList } from '../../../../src/etcd/client/cluster.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 function compared(hashes: Record<string, number>, changes: Partial<Comparison> = {}): Comparison {
@@ -41,6 +43,28 @@ test('a disagreement ends when the member of the minority agrees, or with its cl
 test('a disagreement stays while its minority is silent, or agrees only about an earlier revision', () => {
   expect(disagreementAfter(compared({ h1: 5, h2: 5 }), H3_DIFFERS)).toBe(H3_DIFFERS);
   expect(disagreementAfter(compared({ h1: 5, h2: 5, h3: 5 }, { revision: 6 }), H3_DIFFERS)).toBe(H3_DIFFERS);
+});
+
+function listOf(...agents: string[]): MemberList {
+  const rest = { peerUrls: [], clientUrls: [], isLearner: false };
+  return {
+    clusterId: H3_DIFFERS.clusterId,
+    members: agents.map((name) => ({ id: `id of ${name}`, name, ...rest })),
+  };
+}
+
+test('a disagreement ends when one side has left the member list, and after a restore', () => {
+  const all = listOf('h1', 'h2', 'h3');
+  expect(disagreementAmong(H3_DIFFERS, all)).toEqual(H3_DIFFERS);
+  expect(disagreementAmong(H3_DIFFERS, listOf('h1', 'h2'))).toBeUndefined();
+  expect(disagreementAmong(H3_DIFFERS, listOf('h3'))).toBeUndefined();
+  expect(disagreementAmong(H3_DIFFERS, { ...all, clusterId: '00000000000000bb' })).toBeUndefined();
+});
+
+test('a member that has left need not answer to end the disagreement of the others', () => {
+  const remaining = disagreementAmong(compared({ h1: 1, h2: 2, h3: 3 }), listOf('h1', 'h2'));
+  expect(remaining).toEqual(compared({ h1: 1, h2: 2 }));
+  expect(disagreementAfter(compared({ h1: 5, h2: 5 }), remaining)).toBeUndefined();
 });
 
 test('members without keys have the same hash after a compaction', () => {
