@@ -22,6 +22,6 @@ export function findLatest(newestFirst: readonly SnapshotManifest[], place: stri
 }
 
 /** Says why `latest` finds nothing. `what`: for example `verified copies`. */
-export function onlyDisputed(newest: SnapshotManifest, what: string): string {
-  return `all ${what} are disputed. The newest is ${newest.id}: ${disputeOf(newest) ?? ''}`;
+export function onlyDisputed(newest: SnapshotManifest, what: string, dispute = disputeOf(newest)): string {
+  return `all ${what} are disputed. The newest is ${newest.id}: ${dispute ?? ''}`;
 }

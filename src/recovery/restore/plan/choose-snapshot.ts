@@ -4,11 +4,11 @@ import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts
 import { AgentError } from '../../../base/agent-error.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
-import { contradictionOf, disputeOf, isDisputed } from '../../../formats/snapshot-dispute.ts';
+import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import { PLAN_COMMAND } from '../../../health/assessment/commands.ts';
 import { snapshotRelation } from '../../../health/history/ancestry.ts';
+import { planCommandFor } from './plan-command.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** A snapshot and the agents that hold it. */
@@ -59,21 +59,14 @@ function chooseLatest(
     if (relation === 'discarded') return false;
     return (relation !== 'foreign' || input.allowForeign) && (isVerified(manifest) || input.skipHashCheck);
   });
-  const undisputed = offered.filter(({ manifest }) => !isDisputed(manifest));
-  const [first] = undisputed;
-  if (first !== undefined) {
-    const isAsGood = ({ manifest }: Candidate): boolean =>
-      manifest.clusterId === first.manifest.clusterId && isVerified(manifest) === isVerified(first.manifest);
-    return undisputed.find((each) => isAsGood(each) && !isNamedNow(facts, each.manifest)) ?? first;
-  }
+  const sound = offered.find(({ manifest }) => doubtOf(facts, manifest) === undefined);
+  if (sound !== undefined) return sound;
   const [disputed] = offered;
   if (disputed !== undefined) {
     const { manifest } = disputed;
-    const wayOut = `To restore it anyway, add its ID to the command: \`${PLAN_COMMAND} --snapshot ${manifest.id}\``;
-    throw new AgentError(
-      'NO_SNAPSHOT',
-      [onlyDisputed(manifest, 'usable snapshots'), wayOut, ...snapshotsProblems(facts)].join('. '),
-    );
+    const problem = onlyDisputed(manifest, 'usable snapshots', doubtOf(facts, manifest));
+    const wayOut = `To restore it anyway, run \`${planCommandFor(input, manifest.id)}\``;
+    throw new AgentError('NO_SNAPSHOT', [problem, wayOut, ...snapshotsProblems(facts)].join('. '));
   }
   const found =
     ranked.length === 0
@@ -90,6 +83,12 @@ function isNamedNow(facts: readonly HostFacts[], { memberId }: SnapshotManifest)
   return facts
     .flatMap(({ data }: { readonly data?: DataWithAlarms | undefined }) => data?.alarms ?? [])
     .some((each) => each.alarm === 'CORRUPT' && each.memberId === memberId);
+}
+
+/** Returns why a snapshot can have wrong keys, as a clause. */
+function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
+  const named = `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`;
+  return disputeOf(manifest) ?? (isNamedNow(facts, manifest) ? named : undefined);
 }
 
 /** Returns a sentence for each host whose snapshots are unknown. A newer one may be among them. */
@@ -156,28 +155,36 @@ function rejectedSnapshots(facts: readonly HostFacts[]): RejectedSnapshot[] {
 }
 
 /** Returns one warning for each rejected snapshot that is newer than the chosen one, and those about disputes. */
-export function rejectedSnapshotWarnings(facts: readonly HostFacts[], { manifest }: Candidate): string[] {
+export function rejectedSnapshotWarnings(
+  facts: readonly HostFacts[],
+  { manifest }: Candidate,
+  { clusterId, generations }: Pick<ClusterAssessment, 'clusterId' | 'generations'>,
+): string[] {
+  const canBeOwn = (each: SnapshotManifest): boolean =>
+    ['own', 'unknown'].includes(snapshotRelation(each, clusterId, generations));
+  // A restore raises the revision, so revisions give an order only within one history.
+  const isNewer = (other: SnapshotManifest): boolean =>
+    other.revision > manifest.revision &&
+    (canBeOwn(manifest) ? canBeOwn(other) : other.clusterId === manifest.clusterId);
   const rejected = rejectedSnapshots(facts)
-    .filter((other) => other.manifest.revision > manifest.revision)
+    .filter((other) => isNewer(other.manifest))
     .map(
       ({ agent, manifest: { id, revision }, reason }) =>
         `Snapshot ${id} is newer (revision ${revision}) but cannot be used. Its verification failed on ${agent}: ${reason.replaceAll('\n', ' ')}.`,
     );
-  return [...rejected, ...disputeWarnings(facts, manifest)];
+  return [...rejected, ...disputeWarnings(facts, manifest, isNewer)];
 }
 
 /** Warns if the chosen snapshot is in doubt, and names the newest one that was passed over for this reason. */
-function disputeWarnings(facts: readonly HostFacts[], chosen: SnapshotManifest): string[] {
-  const doubtOf = (manifest: SnapshotManifest): string | undefined =>
-    disputeOf(manifest) ??
-    (isNamedNow(facts, manifest)
-      ? `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`
-      : undefined);
-  const doubt = doubtOf(chosen);
+function disputeWarnings(
+  facts: readonly HostFacts[],
+  chosen: SnapshotManifest,
+  isNewer: (other: SnapshotManifest) => boolean,
+): string[] {
+  const doubt = doubtOf(facts, chosen);
   const [newer] = rankCandidates(candidatesOf(facts), () => 'own')
     .map(({ manifest }) => manifest)
-    .filter((other) => other.clusterId === chosen.clusterId && other.revision > chosen.revision)
-    .filter((other) => isVerified(other) && doubtOf(other) !== undefined)
+    .filter((other) => isNewer(other) && isVerified(other) && doubtOf(facts, other) !== undefined)
     .sort((a, b) => b.revision - a.revision);
   return [
     ...(doubt === undefined
@@ -186,7 +193,7 @@ function disputeWarnings(facts: readonly HostFacts[], chosen: SnapshotManifest):
     ...(newer === undefined
       ? []
       : [
-          `Snapshot ${newer.id} is newer (revision ${newer.revision}), but can have wrong keys: ${doubtOf(newer) ?? ''}. To restore it anyway, plan with \`--snapshot ${newer.id}\`.`,
+          `Snapshot ${newer.id} is newer (revision ${newer.revision}), but can have wrong keys: ${doubtOf(facts, newer) ?? ''}. To restore it anyway, plan with \`--snapshot ${newer.id}\`.`,
         ]),
   ];
 }

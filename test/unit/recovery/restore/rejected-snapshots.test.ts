@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { Generation } from '../../../../src/formats/generation.ts';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
 import { withContradiction } from '../../../../src/formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
@@ -40,7 +41,7 @@ test('a snapshot whose content failed verification on one host is used from no h
   const facts = hosts([newer, older], [failed(newer, { ofContent: true })], [newer]);
   const chosen = chooseSnapshot(input, facts, cluster);
   expect(chosen.manifest.id).toBe(older.id);
-  expect(rejectedSnapshotWarnings(facts, chosen)).toEqual([
+  expect(rejectedSnapshotWarnings(facts, chosen, cluster)).toEqual([
     `Snapshot ${newer.id} is newer (revision 50) but cannot be used. Its verification failed on h2: etcd did not serve it.`,
   ]);
   const named = chooseSnapshot({ ...input, snapshot: { id: newer.id } }, facts, cluster);
@@ -51,7 +52,7 @@ test('if one copy is damaged, the copies on other hosts are used', () => {
   const facts = hosts([newer, older], [failed(newer, {})], [newer]);
   const chosen = chooseSnapshot(input, facts, cluster);
   expect([chosen.manifest.id, chosen.holders]).toEqual([newer.id, ['h1', 'h3']]);
-  expect(rejectedSnapshotWarnings(facts, chosen)).toEqual([]);
+  expect(rejectedSnapshotWarnings(facts, chosen, cluster)).toEqual([]);
 });
 
 test('the best verification of a snapshot holds for all copies with the same bytes', () => {
@@ -74,10 +75,10 @@ test.each([
   const named = chooseSnapshot({ ...input, snapshot: { id: newer.id } }, facts, cluster);
 
   expect([latest.manifest.id, named.manifest.id]).toEqual([older.id, newer.id]);
-  expect(rejectedSnapshotWarnings(facts, latest)).toEqual([
+  expect(rejectedSnapshotWarnings(facts, latest, cluster)).toEqual([
     expect.stringContaining(`--snapshot ${newer.id}`),
   ]);
-  expect(rejectedSnapshotWarnings(facts, named)).toEqual([expect.stringContaining(reason)]);
+  expect(rejectedSnapshotWarnings(facts, named, cluster)).toEqual([expect.stringContaining(reason)]);
   expect(() => chooseSnapshot(input, hosts([disputed]), cluster)).toThrow(
     `lifeboat restore plan --snapshot ${newer.id}`,
   );
@@ -89,14 +90,35 @@ test('the alarm CORRUPT of another member, or of none, says nothing against a sn
   expect(chooseSnapshot(input, facts, cluster).manifest.id).toBe(newer.id);
 });
 
-test('a snapshot from before the alarm CORRUPT of its member is used only if no other member has one', () => {
+test('a snapshot from before the alarm CORRUPT of its member is used only by its ID', () => {
   const withAlarm = (...held: SnapshotManifest[]): HostFacts[] =>
     hosts(held).map((host) => ({ ...host, data: { alarms: CORRUPT } }) as unknown as HostFacts);
   const before = { ...newer, memberId: MEMBER };
 
   expect(chooseSnapshot(input, withAlarm(before, older), cluster).manifest.id).toBe(older.id);
-  const only = chooseSnapshot(input, withAlarm(before), cluster);
-  expect(rejectedSnapshotWarnings(withAlarm(before), only)).toEqual([
+  const asked = { ...input, discardCurrent: true, without: ['h2'], reason: 'a b' };
+  expect(() => chooseSnapshot(asked, withAlarm(before), cluster)).toThrow(
+    `CORRUPT has named its member ${MEMBER} since. To restore it anyway, run \`lifeboat restore plan --snapshot ${before.id} --discard-current --reason 'a b' --without h2\``,
+  );
+  const only = chooseSnapshot({ ...input, snapshot: { id: before.id } }, withAlarm(before), cluster);
+  expect(rejectedSnapshotWarnings(withAlarm(before), only, cluster)).toEqual([
     expect.stringContaining('can have wrong keys'),
   ]);
+});
+
+test('only a snapshot of the own history is called newer', () => {
+  const child = '00000000000000bb';
+  const made = { clusterId: child, parentClusterId: older.clusterId, restoredRevision: older.revision };
+  const restored = { clusterId: child, generations: [made] as Generation[] };
+  const undone = { ...cluster, generations: [{ ...made, revokedBy: 'undo' }] as unknown as Generation[] };
+  const warnings = (clusterId: string | undefined, present: typeof undone): string[] => {
+    const other = { ...newer, ...(clusterId === undefined ? {} : { clusterId }), revision: 1_000_000_050 };
+    const facts = hosts([older, failed(other, { ofContent: true })]);
+    return rejectedSnapshotWarnings(facts, chooseSnapshot(input, facts, present), present);
+  };
+
+  expect(warnings(child, restored)).toEqual([expect.stringContaining('is newer')]);
+  expect(warnings(child, undone)).toEqual([]);
+  expect(warnings(older.clusterId, restored)).toEqual([]);
+  expect(warnings('00000000000000cc', restored)).toEqual([]);
 });
