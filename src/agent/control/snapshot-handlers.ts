@@ -48,7 +48,7 @@ export function snapshotHandlers(
       return { manifest, path: catalog.pathOf(manifest.id), removed: [] };
     },
     'snapshot.export': async ({ id: wanted }, { signal, onProgress, sendData }) => {
-      const { id, sizeBytes, sha256 } = await catalog.get(wanted);
+      const { id, sizeBytes, sha256 } = await catalog.heldBack.waitFor(() => catalog.get(wanted), signal);
       let bytes = 0;
       await catalog.readFile(id, signal, async (chunk) => {
         await sendData(chunk);

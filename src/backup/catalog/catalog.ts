@@ -27,6 +27,7 @@ import {
 } from './retention.ts';
 import type { SnapshotDirectory } from './snapshot-directory.ts';
 import { takenId, unknownSnapshot } from './storage/catalog-errors.ts';
+import { HeldBack } from './storage/held-back.ts';
 import { ReadLocks } from './storage/read-locks.ts';
 import type { KeptDraft, SnapshotDraft } from './storage/snapshot-draft.ts';
 import { VerifiedFiles } from './storage/verified-files.ts';
@@ -56,6 +57,7 @@ export interface CatalogSettings {
 /** All snapshots of this host. Only the catalog changes stored snapshots and their manifests. */
 export class Catalog {
   readonly verifiedFiles: VerifiedFiles;
+  readonly heldBack = new HeldBack();
   readonly #snapshots: SnapshotDirectory;
   readonly #settings: CatalogSettings;
   readonly #readLocks = new ReadLocks();

@@ -96,7 +96,9 @@ async function uploadIfDue(
   schedule: CopySchedule & { readonly startedAtMs: number },
   run: Run,
 ): Promise<number> {
-  const latest = (await context.catalog.list()).find(canBeLatest);
+  const { catalog } = context;
+  await catalog.heldBack.untilReleased(run.signal);
+  const latest = (await catalog.heldBack.without(() => catalog.list())).find(canBeLatest);
   if (latest === undefined || schedule.isRestoring()) return NOT_READY_MS;
   const waitMs = await uploadUnlessNew(context, { ...schedule, latest }, run);
   // Also those of hosts that were lost.

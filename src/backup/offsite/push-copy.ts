@@ -65,7 +65,7 @@ async function pushNow(
 ): Promise<PushedCopy> {
   const { catalog, store } = context;
   options.onProgress({ phase: 'listing the copies' });
-  const manifest = await catalog.get(which);
+  const manifest = await catalog.heldBack.waitFor(() => catalog.get(which), options.signal);
   if (!isVerified(manifest)) {
     throw new AgentError('SNAPSHOT_UNVERIFIED', `${manifest.id} has the grade ${manifest.grade}`);
   }

@@ -42,7 +42,7 @@ export async function newestSnapshots({
   catalog,
   lineage,
 }: Pick<PeerCopyOptions, 'catalog' | 'lineage'>): Promise<SnapshotManifest[]> {
-  const stored = await catalog.list();
+  const stored = await catalog.heldBack.without(() => catalog.list());
   return stored.filter((manifest) => isWorthCopying(manifest, lineage)).slice(0, MAX_SNAPSHOTS);
 }
 

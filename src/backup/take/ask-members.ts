@@ -21,6 +21,11 @@ const MIN_TIMEOUT_MS = 20_000;
 /** 10 MB each second, for a slow disk. */
 const BYTES_PER_MS = 10_000;
 
+/** How long a peer may take to hash a database of this size. */
+export function answerTimeoutMs(sizeBytes: number): number {
+  return MIN_TIMEOUT_MS + Math.ceil(sizeBytes / BYTES_PER_MS);
+}
+
 /**
  * Compares a hash of this host with those of the other members. If nobody confirms it and members are
  * behind, compares at their revision: a member that applied a write twice is always ahead.
@@ -45,7 +50,7 @@ async function askOnce(
   { settings, clock }: HashContext,
   { own: { memberId, hash, ...scope }, peers, sizeBytes, signal }: Question,
 ): Promise<{ comparison?: Comparison; behindAt?: number }> {
-  const limits = { timeoutMs: MIN_TIMEOUT_MS + Math.ceil(sizeBytes / BYTES_PER_MS), signal };
+  const limits = { timeoutMs: answerTimeoutMs(sizeBytes), signal };
   const answers = await Promise.all(
     peers.names.map(async (agent) => ({
       agent,

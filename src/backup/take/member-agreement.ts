@@ -1,6 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import { withinTime } from '../../base/within-time.ts';
 import type { MemberList } from '../../etcd/client/cluster.ts';
 import type { Disagreement } from '../../formats/member-agreement.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
@@ -8,7 +9,7 @@ import { contradictionOf, withContradiction } from '../../formats/snapshot-dispu
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { isReceived } from '../catalog/ranking.ts';
-import { askMembers, type Peers } from './ask-members.ts';
+import { answerTimeoutMs, askMembers, type Peers } from './ask-members.ts';
 import type { BackupContext, SnapshotJudge } from './backup-context.ts';
 import {
   describeContradiction,
@@ -125,8 +126,18 @@ export class MemberAgreement implements SnapshotJudge {
         ? await this.#inheritedContradiction(taken, stored)
         : this.#contradictionIn(comparison, taken);
     const manifest = withContradiction(taken, contradiction);
-    await store(manifest);
-    if (comparison === 'late') this.#recordLate(comparing, manifest, stored);
+    const storing = store(manifest);
+    // In the same turn, so that nobody finds the snapshot before it is held back.
+    if (comparison === 'late')
+      this.#recordLate(
+        storing.then(
+          () => comparing,
+          () => undefined,
+        ),
+        manifest,
+        stored,
+      );
+    await storing;
     return manifest;
   }
 
@@ -149,13 +160,13 @@ export class MemberAgreement implements SnapshotJudge {
     }
   }
 
-  /** Keeps the newest undisputed snapshot until the result is known, so that retention cannot remove it. */
+  /** Until the result is known, holds the snapshot back, and keeps the newest undisputed one from retention. */
   #recordLate(
     comparing: Promise<Comparison | undefined>,
     taken: SnapshotManifest,
     earlier: readonly SnapshotManifest[],
   ): void {
-    const { catalog, log } = this.#context;
+    const { catalog, clock, log } = this.#context;
     const sound = earlier.find((each) => canBeLatest(each) && !isReceived(each));
     const record = async (): Promise<void> => {
       using _lock = sound === undefined ? undefined : catalog.use(sound.id);
@@ -165,13 +176,24 @@ export class MemberAgreement implements SnapshotJudge {
     const recording = record().catch((error: unknown) => {
       log.warn({ id: taken.id, err: error }, 'cannot record the comparison with the other members');
     });
+    // `askMembers` asks twice at most, and hashes the local member in between.
+    const limit = { clock, timeoutMs: 3 * answerTimeoutMs(taken.sizeBytes), what: 'the comparison' };
+    const ended = withinTime(recording, limit).catch((error: unknown) => {
+      log.warn(
+        { id: taken.id, err: error },
+        'the snapshot is used without the comparison with the other members',
+      );
+    });
+    catalog.heldBack.hold(taken.id, ended);
     this.#lateResults = this.#lateResults.then(() => recording);
   }
 
   /** The member list costs little, and the next comparison of a large database can be an hour away. */
   async #watchMembers({ unlessRestoring, signal }: Connection): Promise<void> {
-    while (await sleepUnlessAborted(this.#context.clock, REPEAT_MS, signal))
+    while (await sleepUnlessAborted(this.#context.clock, REPEAT_MS, signal)) {
+      if (this.state.disagreement === undefined) continue;
       await unlessRestoring((allowed) => this.#forgetFormerMembers(allowed), signal);
+    }
   }
 
   /** No comparison can end a disagreement with a member that has left. */
@@ -191,9 +213,10 @@ export class MemberAgreement implements SnapshotJudge {
   }
 
   /** Returns `undefined` if the local member does not answer. */
-  async #members(...signals: AbortSignal[]): Promise<MemberList | undefined> {
-    const signal = AbortSignal.any([...signals, AbortSignal.timeout(MEMBERS_TIMEOUT_MS)]);
-    return await this.#context.etcd.members(signal).catch(() => undefined);
+  async #members(signal = new AbortController().signal): Promise<MemberList | undefined> {
+    const { etcd, clock } = this.#context;
+    const limit = { clock, timeoutMs: MEMBERS_TIMEOUT_MS, what: 'the member list' };
+    return await withinTime(etcd.members(signal), limit).catch(() => undefined);
   }
 
   async #hashNow(signal: AbortSignal): Promise<ScopedHash | undefined> {

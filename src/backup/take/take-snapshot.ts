@@ -186,11 +186,16 @@ async function applyRetentionAndHook(
   const removed = await catalog.removeExpired({ justTaken: manifest.id });
   if (postSnapshot === undefined) return { manifest, removed };
   using _lock = catalog.use(manifest.id);
-  const environment = environmentOf(manifest, catalog.pathOf(manifest.id));
   // An upload can take hours. A restore or an operator may need a snapshot meanwhile.
   release();
-  const outcome = await hooks.run(() => runHook(postSnapshot, environment, 'POST_SNAPSHOT_FAILED', signal));
-  return { manifest, removed, postSnapshot: outcome };
+  return await hooks.run(async () => {
+    await catalog.heldBack.untilReleased(signal);
+    // The snapshot is stored, so a manifest that cannot be read now does not fail it.
+    const judged = await catalog.get(manifest.id).catch(() => manifest);
+    const environment = environmentOf(judged, catalog.pathOf(manifest.id));
+    const outcome = await runHook(postSnapshot, environment, 'POST_SNAPSHOT_FAILED', signal);
+    return { manifest: judged, removed, postSnapshot: outcome };
+  });
 }
 
 function ignore(): void {

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { expect, test } from 'vitest';
+import { newestSnapshots } from '../../../../src/backup/peers/fetch-copies.ts';
 import { MemberAgreement } from '../../../../src/backup/take/member-agreement.ts';
 import { createBackup, type Backup } from '../../../../src/backup/take/take-snapshot.ts';
 import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
@@ -22,12 +24,15 @@ async function hostsOf(
   cluster: EtcdMembers,
   opened: AsyncDisposable[],
   compareHashUpToBytes: number,
+  beforeAnswer: () => Promise<unknown> = () => Promise.resolve(),
 ): Promise<[Host, Host, Host]> {
   const hosts = new Map<string, Host>();
-  const call = ((agent, method, params, { signal }) =>
-    hosts
+  const call = (async (agent, method, params, { signal }) => {
+    await beforeAnswer();
+    return await hosts
       .get(agent)
-      ?.agreement.handlers[method as 'member.hash']('peer', params as HashScope, signal)) as CallAgent;
+      ?.agreement.handlers[method as 'member.hash']('peer', params as HashScope, signal);
+  }) as CallAgent;
   const hostOf = async (index: number): Promise<Host> => {
     const agent = `h${index + 1}`;
     const made = await backupOf(cluster.member(index), { settings: { agent, compareHashUpToBytes } });
@@ -146,6 +151,36 @@ test('a disagreement ends, and no snapshot inherits it, when the other member ha
   expect(contradictionOf(await save(restarted))).toBeUndefined();
   expect(contradictionOf(await save(h1.backup))).toBeUndefined();
   await expect.poll(() => h1.agreement.state, PATIENT).toEqual({});
+});
+
+test('a snapshot does not leave its host before a late comparison has ended', async () => {
+  await using cluster = await startMembers(3);
+  await using opened = disposables();
+  let answering: Promise<unknown> = Promise.resolve();
+  const hosts = await hostsOf(cluster, opened, 1 << 30, () => answering);
+  const [, , { etcd, catalog, options, agreement }] = hosts;
+  await etcd.put({ key: 'last', value: 'value' }, NEVER);
+  await untilApplied(hosts);
+  const answer = new AbortController();
+  answering = once(answer.signal, 'abort');
+  using _answers = {
+    [Symbol.dispose]: () => {
+      answer.abort();
+    },
+  };
+  await flipValue(cluster, hosts);
+  const command = ['/bin/sh', '-c', 'test -n "$LIFEBOAT_SNAPSHOT_DISPUTED"'];
+  const backup = createBackup({ ...options, judge: agreement, postSnapshot: { command, timeoutMs: 30_000 } });
+
+  const saving = backup.save({ trigger: 'manual' }, NEVER);
+  await expect.poll(() => catalog.list(), PATIENT).toHaveLength(1);
+  const { id } = await catalog.get('latest');
+  const leaving = catalog.heldBack.waitFor(() => catalog.get(id), NEVER);
+  expect(await newestSnapshots({ catalog, lineage: () => 'own' })).toEqual([]);
+  answer.abort();
+
+  expect(await saving).toMatchObject({ postSnapshot: { ok: true } });
+  expect(contradictionOf(await leaving)).toBeDefined();
 });
 
 test('writes, deletes of all keys and compactions during the comparisons cause no disagreement', async () => {
