@@ -9,6 +9,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { AgentParts, Offsite } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 
@@ -29,8 +30,12 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
         ...splitUnusable(unusable),
       };
     },
-    'snapshot.push': async ({ id, fullSpeed }, options) =>
-      await pushCopy(open(), id, { ...options, fullSpeed }),
+    'snapshot.push': async ({ id, fullSpeed }, options) => {
+      const pushed = await pushCopy(open(), id, { ...options, fullSpeed });
+      // The store can have got its copy before the dispute.
+      const disputed = disputeOf(await catalog.get(pushed.manifest.id).catch(() => pushed.manifest));
+      return { ...pushed, ...(disputed === undefined ? {} : { disputed }) };
+    },
     'snapshot.fetch': async ({ id: which, identities }, options) => {
       const fetched = await fetchCopy(open(), { which, identities }, options);
       const { id } = fetched.manifest;

@@ -5,6 +5,7 @@ import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot
 import { asAgentError, AgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { ControlResult, Progress } from '../../formats/control.ts';
+import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SaveResult, TestRestoreResult } from '../../formats/snapshot-results.ts';
 import type { TestRestoreReport } from '../../recovery/test-restore/run-test-restore.ts';
@@ -48,14 +49,16 @@ export function snapshotHandlers(
       return { manifest, path: catalog.pathOf(manifest.id), removed: [] };
     },
     'snapshot.export': async ({ id: wanted }, { signal, onProgress, sendData }) => {
-      const { id, sizeBytes, sha256 } = await catalog.heldBack.waitFor(() => catalog.get(wanted), signal);
+      const manifest = await catalog.heldBack.waitFor(() => catalog.get(wanted), signal);
+      const { id, sizeBytes, sha256 } = manifest;
       let bytes = 0;
       await catalog.readFile(id, signal, async (chunk) => {
         await sendData(chunk);
         bytes += chunk.length;
         onProgress({ phase: 'exporting', bytes, totalBytes: sizeBytes });
       });
-      return { id, sha256, sizeBytes };
+      const disputed = disputeOf(manifest);
+      return { id, sha256, sizeBytes, ...(disputed === undefined ? {} : { disputed }) };
     },
     'snapshot.delete': async ({ id, force, requestedBy }) => {
       const { sizeBytes, sha256 } = await catalog.get(id);

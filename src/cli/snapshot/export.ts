@@ -6,6 +6,7 @@ import type { ControlResult } from '../../formats/control.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
+import { warnIfDisputed } from './warn-disputed.ts';
 
 /** `lifeboat snapshot export` */
 export function addExportCommand(snapshot: Command, run: RunInSession): void {
@@ -18,7 +19,9 @@ export function addExportCommand(snapshot: Command, run: RunInSession): void {
       run(command, async (session) => {
         const absolute = resolve(session.surroundings.workingDirectory, path);
         const whole = await wholeId(session, 'snapshots', id);
-        session.print({ ...(await receive(session, whole, absolute)), path: absolute }, exportText);
+        const exported = await receive(session, whole, absolute);
+        warnIfDisputed(session, exported.id, exported.disputed);
+        session.print({ ...exported, path: absolute }, exportText);
         return 0;
       }),
     );

@@ -13,7 +13,7 @@ import { HistoryStore } from '../../health/history/history-store.ts';
 import { looksLikeSnapshotId } from '../ids/match-id.ts';
 import { requireEnoughCharacters, wholeId } from '../ids/whole-id.ts';
 import type { Session } from '../session.ts';
-import { warningPrinter } from '../terminal/warning.ts';
+import { warnIfDisputed } from './warn-disputed.ts';
 
 /** A snapshot file that exists and is readable. Its content is not verified. */
 export interface FoundSnapshot {
@@ -38,9 +38,7 @@ export async function findSnapshot(session: Session, which: string): Promise<Fou
     : await stored(session, which);
   await requireReadable(found.path);
   await requireUnpacked(found.path);
-  const dispute = found.manifest && disputeOf(found.manifest);
-  if (dispute !== undefined)
-    warningPrinter(session.surroundings.terminal)(`${found.name} can have wrong keys: ${dispute}`);
+  warnIfDisputed(session, found.name, found.manifest && disputeOf(found.manifest));
   return found;
 }
 

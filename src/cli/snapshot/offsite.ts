@@ -7,6 +7,7 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { readSecretFile } from './read-secret-file.ts';
+import { warnIfDisputed } from './warn-disputed.ts';
 
 /** `lifeboat snapshot push` and `fetch` */
 export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
@@ -18,7 +19,9 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .action((id: string, options: { fullSpeed?: true }, command: Command) =>
       run(command, async (session) => {
         const whole = await wholeId(session, 'snapshots', id);
-        session.print(await session.call('snapshot.push', { id: whole, ...options }), pushText);
+        const pushed = await session.call('snapshot.push', { id: whole, ...options });
+        warnIfDisputed(session, pushed.manifest.id, pushed.disputed);
+        session.print(pushed, pushText);
         return 0;
       }),
     );

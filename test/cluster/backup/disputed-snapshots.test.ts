@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import { isDisputed } from '../../../src/formats/snapshot-dispute.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
@@ -11,9 +14,12 @@ async function disputedOn({ lab }: Scene, host: LabHost): Promise<string[]> {
 }
 
 test('a snapshot that the other members contradict is marked, and is never the latest one', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'lifeboat-disputed-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const offsite = { directory, encryptTo: 'none' };
   await using scene = await openHealthyScene({
     hosts: 3,
-    overrides: () => ({ snapshots: { keep: 1, copies: 0 }, supervisor: { onAgentStop: 'stop' } }),
+    overrides: () => ({ snapshots: { keep: 1, copies: 0, offsite }, supervisor: { onAgentStop: 'stop' } }),
   });
   const { lab } = scene;
   const [h1, h2, h3] = threeOf(scene);
@@ -31,6 +37,11 @@ test('a snapshot that the other members contradict is marked, and is never the l
 
   await expect.poll(() => disputedOn(scene, h3), PATIENT).toEqual([wrong.id]);
   expect(wrong.revision).toBeGreaterThan(sound.revision);
+
+  const warning = `${wrong.id} can have wrong keys: other members contradict it`;
+  const path = join(dirname(h3.dataDir), 'exported.db');
+  expect((await lab.cli(h3, 'snapshot', 'export', wrong.id, path)).stderr).toContain(warning);
+  expect((await lab.cli(h3, 'snapshot', 'push', wrong.id)).stderr).toContain(warning);
 
   // The other hosts are gone, and h3 forgets what it has in memory.
   await Promise.all([h1, h2].map((host) => lab.stopAgent(host, 'SIGKILL')));
