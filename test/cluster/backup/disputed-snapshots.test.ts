@@ -1,11 +1,11 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import { isDisputed } from '../../../src/formats/snapshot-dispute.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { openHealthyScene, PATIENT, plan, putKeys, save, threeOf, type Scene } from '../restore-scene.ts';
 
 async function disputedOn({ lab }: Scene, host: LabHost): Promise<string[]> {
@@ -14,9 +14,8 @@ async function disputedOn({ lab }: Scene, host: LabHost): Promise<string[]> {
 }
 
 test('a snapshot that the other members contradict is marked, and is never the latest one', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'lifeboat-disputed-'));
-  onTestFinished(() => rm(directory, { recursive: true }));
-  const offsite = { directory, encryptTo: 'none' };
+  await using directory = await temporaryDirectory(MOUNTED);
+  const offsite = { directory: { path: join(directory.path, 'copies') }, encryptTo: 'none' };
   await using scene = await openHealthyScene({
     hosts: 3,
     overrides: () => ({ snapshots: { keep: 1, copies: 0, offsite }, supervisor: { onAgentStop: 'stop' } }),
@@ -39,7 +38,7 @@ test('a snapshot that the other members contradict is marked, and is never the l
   expect(wrong.revision).toBeGreaterThan(sound.revision);
 
   const warning = `${wrong.id} can have wrong keys: other members contradict it`;
-  const path = join(dirname(h3.dataDir), 'exported.db');
+  const path = join(directory.path, 'exported.db');
   expect((await lab.cli(h3, 'snapshot', 'export', wrong.id, path)).stderr).toContain(warning);
   expect((await lab.cli(h3, 'snapshot', 'push', wrong.id)).stderr).toContain(warning);
 

@@ -80,6 +80,16 @@ async function untilApplied(hosts: readonly Host[]): Promise<void> {
   for (const { etcd } of hosts) await etcd.range({ key: 'any' }, NEVER);
 }
 
+/** etcd writes its file in batches, and writes the open batch before a snapshot stream. */
+async function untilStored(hosts: readonly Host[]): Promise<void> {
+  await untilApplied(hosts);
+  for (const { etcd } of hosts) {
+    const stream = etcd.snapshot(NEVER);
+    await stream[Symbol.asyncIterator]().next();
+    stream.cancel();
+  }
+}
+
 /** Changes a byte of the newest value on the third member. The second call changes it back. */
 async function flipValue(cluster: EtcdMembers, hosts: readonly Host[]): Promise<void> {
   await cluster.kill();
@@ -132,7 +142,7 @@ test('a disagreement ends, and no snapshot inherits it, when the other member ha
   const hosts = await hostsOf(cluster, opened, 1 << 30);
   const [h1, h2, h3] = hosts;
   await h1.etcd.put({ key: 'last', value: 'value' }, NEVER);
-  await untilApplied(hosts);
+  await untilStored(hosts);
   await flipValue(cluster, hosts);
   const remove = async ({ etcd }: Host): Promise<void> => {
     const { memberId } = await etcd.status(NEVER);
@@ -160,7 +170,7 @@ test('a snapshot does not leave its host before a late comparison has ended', as
   const hosts = await hostsOf(cluster, opened, 1 << 30, () => answering);
   const [, , { etcd, catalog, options, agreement }] = hosts;
   await etcd.put({ key: 'last', value: 'value' }, NEVER);
-  await untilApplied(hosts);
+  await untilStored(hosts);
   const answer = new AbortController();
   answering = once(answer.signal, 'abort');
   using _answers = {
