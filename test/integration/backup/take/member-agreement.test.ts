@@ -80,14 +80,15 @@ async function untilApplied(hosts: readonly Host[]): Promise<void> {
   for (const { etcd } of hosts) await etcd.range({ key: 'any' }, NEVER);
 }
 
-/** etcd writes its file in batches, and writes the open batch before a snapshot stream. */
-async function untilStored(hosts: readonly Host[]): Promise<void> {
+/** Writes and compacts, so that the file of each member has the newest value. Returns its revision. */
+async function fill(hosts: readonly [Host, ...Host[]]): Promise<number> {
+  const [{ etcd }] = hosts;
+  for (let key = 0; key < 6; key += 1)
+    await etcd.put({ key: `${key}`, value: Buffer.alloc(1 << 20, key) }, NEVER);
+  const { revision } = await etcd.put({ key: 'last', value: 'value' }, NEVER);
+  await etcd.compact({ revision, physical: true }, NEVER);
   await untilApplied(hosts);
-  for (const { etcd } of hosts) {
-    const stream = etcd.snapshot(NEVER);
-    await stream[Symbol.asyncIterator]().next();
-    stream.cancel();
-  }
+  return revision;
 }
 
 /** Changes a byte of the newest value on the third member. The second call changes it back. */
@@ -107,11 +108,7 @@ test.each([
   await using opened = disposables();
   const hosts = await hostsOf(cluster, opened, upToBytes);
   const [h1, h2, h3] = hosts;
-  for (let key = 0; key < 6; key += 1)
-    await h1.etcd.put({ key: `${key}`, value: Buffer.alloc(1 << 20, key) }, NEVER);
-  const { revision } = await h1.etcd.put({ key: 'last', value: 'value' }, NEVER);
-  await h1.etcd.compact({ revision, physical: true }, NEVER);
-  await untilApplied(hosts);
+  const revision = await fill(hosts);
   const before = await save(h3.backup);
   expect(hosts.map(({ agreement }) => agreement.state)).toEqual([{}, {}, {}]);
 
@@ -141,8 +138,7 @@ test('a disagreement ends, and no snapshot inherits it, when the other member ha
   await using opened = disposables();
   const hosts = await hostsOf(cluster, opened, 1 << 30);
   const [h1, h2, h3] = hosts;
-  await h1.etcd.put({ key: 'last', value: 'value' }, NEVER);
-  await untilStored(hosts);
+  await fill(hosts);
   await flipValue(cluster, hosts);
   const remove = async ({ etcd }: Host): Promise<void> => {
     const { memberId } = await etcd.status(NEVER);
@@ -168,9 +164,8 @@ test('a snapshot does not leave its host before a late comparison has ended', as
   await using opened = disposables();
   let answering: Promise<unknown> = Promise.resolve();
   const hosts = await hostsOf(cluster, opened, 1 << 30, () => answering);
-  const [, , { etcd, catalog, options, agreement }] = hosts;
-  await etcd.put({ key: 'last', value: 'value' }, NEVER);
-  await untilStored(hosts);
+  const [, , { catalog, options, agreement }] = hosts;
+  await fill(hosts);
   const answer = new AbortController();
   answering = once(answer.signal, 'abort');
   using _answers = {
