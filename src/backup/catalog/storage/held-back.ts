@@ -11,7 +11,9 @@ export class HeldBack {
   hold(id: string, ended: Promise<void>): void {
     this.#holds.set(
       id,
-      ended.finally(() => this.#holds.delete(id)),
+      ended.finally(() => {
+        this.#holds.delete(id);
+      }),
     );
   }
 
