@@ -1,8 +1,11 @@
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import { isDisputed } from '../../../src/formats/snapshot-dispute.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { openHealthyScene, PATIENT, plan, putKeys, save, threeOf, type Scene } from '../restore-scene.ts';
 
 async function disputedOn({ lab }: Scene, host: LabHost): Promise<string[]> {
@@ -11,9 +14,11 @@ async function disputedOn({ lab }: Scene, host: LabHost): Promise<string[]> {
 }
 
 test('a snapshot that the other members contradict is marked, and is never the latest one', async () => {
+  await using directory = await temporaryDirectory(MOUNTED);
+  const offsite = { directory: { path: join(directory.path, 'copies') }, encryptTo: 'none' };
   await using scene = await openHealthyScene({
     hosts: 3,
-    overrides: () => ({ snapshots: { keep: 1, copies: 0 }, supervisor: { onAgentStop: 'stop' } }),
+    overrides: () => ({ snapshots: { keep: 1, copies: 0, offsite }, supervisor: { onAgentStop: 'stop' } }),
   });
   const { lab } = scene;
   const [h1, h2, h3] = threeOf(scene);
@@ -31,6 +36,11 @@ test('a snapshot that the other members contradict is marked, and is never the l
 
   await expect.poll(() => disputedOn(scene, h3), PATIENT).toEqual([wrong.id]);
   expect(wrong.revision).toBeGreaterThan(sound.revision);
+
+  const warning = `${wrong.id} can have wrong keys: other members contradict it`;
+  const path = join(directory.path, 'exported.db');
+  expect((await lab.cli(h3, 'snapshot', 'export', wrong.id, path)).stderr).toContain(warning);
+  expect((await lab.cli(h3, 'snapshot', 'push', wrong.id)).stderr).toContain(warning);
 
   // The other hosts are gone, and h3 forgets what it has in memory.
   await Promise.all([h1, h2].map((host) => lab.stopAgent(host, 'SIGKILL')));

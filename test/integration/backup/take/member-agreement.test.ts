@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { expect, test } from 'vitest';
+import { newestSnapshots } from '../../../../src/backup/peers/fetch-copies.ts';
 import { MemberAgreement } from '../../../../src/backup/take/member-agreement.ts';
 import { createBackup, type Backup } from '../../../../src/backup/take/take-snapshot.ts';
 import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
@@ -22,12 +24,15 @@ async function hostsOf(
   cluster: EtcdMembers,
   opened: AsyncDisposable[],
   compareHashUpToBytes: number,
+  beforeAnswer: () => Promise<unknown> = () => Promise.resolve(),
 ): Promise<[Host, Host, Host]> {
   const hosts = new Map<string, Host>();
-  const call = ((agent, method, params, { signal }) =>
-    hosts
+  const call = (async (agent, method, params, { signal }) => {
+    await beforeAnswer();
+    return await hosts
       .get(agent)
-      ?.agreement.handlers[method as 'member.hash']('peer', params as HashScope, signal)) as CallAgent;
+      ?.agreement.handlers[method as 'member.hash']('peer', params as HashScope, signal);
+  }) as CallAgent;
   const hostOf = async (index: number): Promise<Host> => {
     const agent = `h${index + 1}`;
     const made = await backupOf(cluster.member(index), { settings: { agent, compareHashUpToBytes } });
@@ -75,6 +80,17 @@ async function untilApplied(hosts: readonly Host[]): Promise<void> {
   for (const { etcd } of hosts) await etcd.range({ key: 'any' }, NEVER);
 }
 
+/** Writes and compacts, so that the file of each member has the newest value. Returns its revision. */
+async function fill(hosts: readonly [Host, ...Host[]]): Promise<number> {
+  const [{ etcd }] = hosts;
+  for (let key = 0; key < 6; key += 1)
+    await etcd.put({ key: `${key}`, value: Buffer.alloc(1 << 20, key) }, NEVER);
+  const { revision } = await etcd.put({ key: 'last', value: 'value' }, NEVER);
+  await etcd.compact({ revision, physical: true }, NEVER);
+  await untilApplied(hosts);
+  return revision;
+}
+
 /** Changes a byte of the newest value on the third member. The second call changes it back. */
 async function flipValue(cluster: EtcdMembers, hosts: readonly Host[]): Promise<void> {
   await cluster.kill();
@@ -92,11 +108,7 @@ test.each([
   await using opened = disposables();
   const hosts = await hostsOf(cluster, opened, upToBytes);
   const [h1, h2, h3] = hosts;
-  for (let key = 0; key < 6; key += 1)
-    await h1.etcd.put({ key: `${key}`, value: Buffer.alloc(1 << 20, key) }, NEVER);
-  const { revision } = await h1.etcd.put({ key: 'last', value: 'value' }, NEVER);
-  await h1.etcd.compact({ revision, physical: true }, NEVER);
-  await untilApplied(hosts);
+  const revision = await fill(hosts);
   const before = await save(h3.backup);
   expect(hosts.map(({ agreement }) => agreement.state)).toEqual([{}, {}, {}]);
 
@@ -107,7 +119,7 @@ test.each([
     contradictionOf(await catalog.get(id));
   await expect
     .poll(() => contradiction(h3, wrong), PATIENT)
-    .toMatch(/^HashKV at revision 8 is \d+ on h1 and h2, and \d+ on h3$/);
+    .toMatch(/^HashKV at revision 8 is \d+ on h1 and h2, and \d+ on h3 \(contradicting members: \w+, \w+\)$/);
   await expect
     .poll(() => h2.agreement.state.disagreement, PATIENT)
     .toMatchObject({ revision, compactRevision: revision, minority: ['h3'] });
@@ -119,6 +131,61 @@ test.each([
   await expect.poll(() => hosts.map(({ agreement }) => agreement.state), PATIENT).toEqual([{}, {}, {}]);
   await expect.poll(() => contradiction(h3, repaired), PATIENT).toBeUndefined();
   expect(await contradiction(h3, wrong)).toBeDefined();
+});
+
+test('a disagreement ends, and no snapshot inherits it, when the other member has left', async () => {
+  await using cluster = await startMembers(3);
+  await using opened = disposables();
+  const hosts = await hostsOf(cluster, opened, 1 << 30);
+  const [h1, h2, h3] = hosts;
+  await fill(hosts);
+  await flipValue(cluster, hosts);
+  const remove = async ({ etcd }: Host): Promise<void> => {
+    const { memberId } = await etcd.status(NEVER);
+    await expect.poll(() => h1.etcd.removeMember(memberId, NEVER), PATIENT).toBeUndefined();
+    await expect.poll(() => etcd.status(NEVER).catch(() => 'ended'), PATIENT).toBe('ended');
+  };
+  await remove(h2);
+  const tied = await save(h1.backup);
+  await expect.poll(async () => contradictionOf(await h1.catalog.get(tied.id)), PATIENT).toBeDefined();
+  // After a restart, and without peers, the agent has only its manifests.
+  const restarted = createBackup({ ...h1.options, judge: new MemberAgreement(h1.options) });
+  expect(contradictionOf(await save(restarted))).toBeDefined();
+
+  await remove(h3);
+
+  expect(contradictionOf(await save(restarted))).toBeUndefined();
+  expect(contradictionOf(await save(h1.backup))).toBeUndefined();
+  await expect.poll(() => h1.agreement.state, PATIENT).toEqual({});
+});
+
+test('a snapshot does not leave its host before a late comparison has ended', async () => {
+  await using cluster = await startMembers(3);
+  await using opened = disposables();
+  let answering: Promise<unknown> = Promise.resolve();
+  const hosts = await hostsOf(cluster, opened, 1 << 30, () => answering);
+  const [, , { catalog, options, agreement }] = hosts;
+  await fill(hosts);
+  const answer = new AbortController();
+  answering = once(answer.signal, 'abort');
+  using _answers = {
+    [Symbol.dispose]: () => {
+      answer.abort();
+    },
+  };
+  await flipValue(cluster, hosts);
+  const command = ['/bin/sh', '-c', 'test -n "$LIFEBOAT_SNAPSHOT_DISPUTED"'];
+  const backup = createBackup({ ...options, judge: agreement, postSnapshot: { command, timeoutMs: 30_000 } });
+
+  const saving = backup.save({ trigger: 'manual' }, NEVER);
+  await expect.poll(() => catalog.list(), PATIENT).toHaveLength(1);
+  const { id } = await catalog.get('latest');
+  const leaving = catalog.heldBack.waitFor(() => catalog.get(id), NEVER);
+  expect(await newestSnapshots({ catalog, lineage: () => 'own' })).toEqual([]);
+  answer.abort();
+
+  expect(await saving).toMatchObject({ postSnapshot: { ok: true } });
+  expect(contradictionOf(await leaving)).toBeDefined();
 });
 
 test('writes, deletes of all keys and compactions during the comparisons cause no disagreement', async () => {
