@@ -233,7 +233,7 @@ export const CONTROL_METHODS = {
   'snapshot.export': {
     /** Sends the file in `data` lines. The result means that its SHA-256 was right. */
     params: z.strictObject({ id: anyId }),
-    result: z.object({ id: snapshotId, sha256: sha256Hex, sizeBytes }),
+    result: z.object({ id: snapshotId, sha256: sha256Hex, sizeBytes, disputed: z.string().exactOptional() }),
   },
   'snapshot.delete': {
     params: z.strictObject({

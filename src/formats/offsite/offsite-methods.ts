@@ -42,7 +42,7 @@ export const OFFSITE_METHODS = {
   'snapshot.push': {
     params: z.strictObject({ id, fullSpeed: z.boolean().exactOptional() }),
     /** `isNew`: false if the store already had a copy. */
-    result: z.object({ manifest: copyManifest, isNew: z.boolean() }),
+    result: z.object({ manifest: copyManifest, isNew: z.boolean(), disputed: z.string().exactOptional() }),
   },
   'snapshot.fetch': {
     /** `identities`: secret keys of age. The agent only keeps them in memory. */

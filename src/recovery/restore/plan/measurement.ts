@@ -39,7 +39,7 @@ export function measure({ seen, facts, chosen, needs, assessment, decided }: Mea
       ...assessment.contradictions,
       ...warningsOf(facts, decided),
       ...testRestoreWarnings(decided, facts, chosen),
-      ...rejectedSnapshotWarnings(facts, chosen),
+      ...rejectedSnapshotWarnings(facts, chosen, assessment),
     ],
     hosts: needs.map(({ host, needed }) => ({
       agent: host.agent,
