@@ -74,3 +74,13 @@ export function hasWrites({ revisionAtMost, auth, authIndex }: Data): boolean {
 export function isUnconnected({ origin, lastIndex }: Data, newest: Data): boolean {
   return origin !== undefined && newest.origin === undefined && lastIndex < (newest.firstIndex ?? 0);
 }
+
+/** Whether the alarm CORRUPT in the data of any host names this member. Its damage is older than the alarm. */
+export function isNamedCorrupt(
+  hosts: readonly Pick<HostFacts, 'data'>[],
+  memberId: string | undefined,
+): boolean {
+  return hosts.some(
+    ({ data }) => data !== undefined && memberId !== undefined && isCorrupt({ ...data, memberId }),
+  );
+}

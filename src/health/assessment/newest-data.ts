@@ -149,7 +149,9 @@ function highestPossible({ hosts, quorum }: Knowledge, logs: Logs): Answer<numbe
   if (voters === 0) return unknown(`the log of ${last.agent} has no member list`);
   const complete = completeLogs(last, witnesses);
   if (complete.length === 0)
-    return unknown(`the complete data of only ${witnesses.length} of ${voters} members could be read`);
+    return unknown(
+      `the data of only ${witnesses.length} of ${voters} members ${reasons.length === 0 ? 'could be read' : 'counts'}`,
+    );
   if (rival !== undefined)
     return unknown(`${rival.agent} has other data with the same IDs, up to revision ${rival.revision}`);
   const value = Math.min(...complete.map(({ revisionAtMost }) => revisionAtMost));

@@ -7,7 +7,7 @@ import { planCommandWithout } from './commands.ts';
 import type { ClusterEvidence, HostEvidence } from './evidence.ts';
 import { lossOfPlan, lossText } from './loss-text.ts';
 import { measuredLoss } from './measured-loss.ts';
-import { isCorrupt } from './member-logs.ts';
+import { isCorrupt, isNamedCorrupt } from './member-logs.ts';
 
 /**
  * Returns the way to a restore while there is no plan. Returns nothing if the plan would be refused, because the cluster
@@ -76,7 +76,8 @@ function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotPosit
       (snapshot) =>
         snapshot.clusterId === clusterId &&
         ['hashed', 'booted'].includes(snapshot.grade) &&
-        !isDisputed(snapshot),
+        !isDisputed(snapshot) &&
+        !isNamedCorrupt(hosts, snapshot.memberId),
     );
 }
 

@@ -7,6 +7,7 @@ import type { RestorePlan } from '../../../formats/restore-plan.ts';
 import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
+import { isNamedCorrupt } from '../../../health/assessment/member-logs.ts';
 import { snapshotRelation } from '../../../health/history/ancestry.ts';
 import { planCommandFor } from './plan-command.ts';
 import type { PlanInput } from './plan-request.ts';
@@ -75,20 +76,10 @@ function chooseLatest(
   throw new AgentError('NO_SNAPSHOT', [found, ...snapshotsProblems(facts)].join('. '));
 }
 
-/** The data of a host. An agent of protocol 1 does not report its alarms. */
-type DataWithAlarms = NonNullable<HostFacts['data']> & Partial<Pick<SnapshotManifest, 'alarms'>>;
-
-/** Whether the alarm CORRUPT names the member of a snapshot now. The damage is older than the alarm. */
-function isNamedNow(facts: readonly HostFacts[], { memberId }: SnapshotManifest): boolean {
-  return facts
-    .flatMap(({ data }: { readonly data?: DataWithAlarms | undefined }) => data?.alarms ?? [])
-    .some((each) => each.alarm === 'CORRUPT' && each.memberId === memberId);
-}
-
 /** Returns why a snapshot can have wrong keys, as a clause. */
 function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
   const named = `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`;
-  return disputeOf(manifest) ?? (isNamedNow(facts, manifest) ? named : undefined);
+  return disputeOf(manifest) ?? (isNamedCorrupt(facts, manifest.memberId) ? named : undefined);
 }
 
 /** Returns a sentence for each host whose snapshots are unknown. A newer one may be among them. */
