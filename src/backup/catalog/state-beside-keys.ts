@@ -38,7 +38,7 @@ export function describeState(manifest: SnapshotManifest): string {
  * Returns a number that is higher for a later state of one cluster. etcd 3.4 does not store the index
  * of `auth enable`, but it stores that of `auth disable`.
  */
-export function positionInLog({ consistentIndex = 0, authEnabled }: SnapshotManifest): number {
+function positionInLog({ consistentIndex = 0, authEnabled }: SnapshotManifest): number {
   return consistentIndex + (authEnabled === true ? 0.5 : 0);
 }
 

@@ -32,17 +32,21 @@ export async function readLogBeginning(directory: string, signal: AbortSignal): 
   if (oldest?.sequence !== 0) return { firstIndex };
   const file = await openSegment(oldest.path, signal);
   try {
-    const reader = new RecordReader(file, { sum: undefined });
-    const first = new FirstRequest();
-    const summary = new LogSummary(0, first);
-    for (let count = 0; count < MAX_RECORDS && !first.isDecided; count += 1) {
-      const found = reader.nextInMemory() ?? (await reader.next());
-      if (found.kind !== 'record' || summary.add(found.record) !== undefined) break;
-    }
-    return first.origin === undefined ? { firstIndex } : { firstIndex, origin: first.origin };
+    const origin = await readOrigin(new RecordReader(file, { sum: undefined }));
+    return origin === undefined ? { firstIndex } : { firstIndex, origin };
   } finally {
     await file.close();
   }
+}
+
+async function readOrigin(reader: RecordReader): Promise<string | undefined> {
+  const first = new FirstRequest();
+  const summary = new LogSummary(0, first);
+  for (let count = 0; count < MAX_RECORDS && !first.isDecided; count += 1) {
+    const found = reader.nextInMemory() ?? (await reader.next());
+    if (found.kind !== 'record' || summary.add(found.record) !== undefined) break;
+  }
+  return first.origin;
 }
 
 class FirstRequest implements LogFollower {

@@ -30,6 +30,17 @@ export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): 
   if (relation === 'foreign' || relation === 'discarded')
     return { atMost: { unknown: 'the snapshot is not from the history of this cluster' } };
   if (newest === undefined) return { atMost: { unknown: 'no host has data of this cluster' } };
+  const loss = countLoss({ snapshot, clusterId, newest, generations });
+  const unknown = 'it is unknown whether the snapshot is from the history of this cluster';
+  return relation === 'unknown' ? { ...loss, atMost: { unknown } } : loss;
+}
+
+function countLoss({
+  snapshot,
+  clusterId,
+  newest,
+  generations,
+}: Lost & { readonly newest: NewestData }): Loss {
   // Earlier restores skipped these revisions. They contain no writes.
   const raised = revisionsRaisedSince(snapshot, clusterId, generations);
   const lostSince = (from: number, to: number): number => Math.max(0, to - from - raised);
@@ -39,12 +50,6 @@ export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): 
   const known = lostSince(snapshot.revision, newest.atLeast);
   const hasAll = !isReplaced && known === 0 && hasLog(snapshot, newest);
   const isInLog = isReplaced || (!hasAll && lostSince(common, highestInLog(newest)) > 0);
-  if (relation === 'unknown')
-    return {
-      known,
-      isInLog,
-      atMost: { unknown: 'it is unknown whether the snapshot is from the history of this cluster' },
-    };
   if ('unknown' in atMost) return { known, isInLog, atMost };
   return { known, isInLog, atMost: { ...atMost, value: hasAll ? 0 : lostSince(common, atMost.value) } };
 }

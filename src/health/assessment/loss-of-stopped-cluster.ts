@@ -1,6 +1,6 @@
 import type { Generation } from '../../formats/generation.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
-import { assessLoss } from './assess-loss.ts';
+import { assessLoss, type Loss } from './assess-loss.ts';
 import type { HostEvidence } from './evidence.ts';
 import type { MeasuredLoss } from './loss-text.ts';
 import { measuredLoss } from './measured-loss.ts';
@@ -23,21 +23,27 @@ export function lossOfStoppedCluster(
     hosts: hosts.map((host) => ({ ...host, knownMembers: [], snapshots: [snapshot] })),
     quorum: { value: false, source: 'the restore stopped all members' },
   });
-  const { known, atMost } = assessLoss({ snapshot, clusterId, newest, generations });
-  const { lostRevisions: planned = 0, lostAtMost, lossUnknown, quorum } = measured;
+  const found = assessLoss({ snapshot, clusterId, newest, generations });
+  const { lostRevisions: planned = 0, lostAtMost } = measured;
+  const known = Math.max(found.known ?? 0, planned);
   // The plan has replayed the log, and the members had no quorum afterwards.
-  const isSettled = !discardCurrent && lostAtMost === planned && (known ?? 0) <= planned;
-  if (isSettled) return { lostRevisions: planned, lostAtMost };
-  // The stop ends only the doubt about later writes. The plan also saw other snapshots and other clusters.
-  const mayHaveWritten = quorum === 'alive' || quorum === 'unknown';
-  const hasOthers = hosts.some(
-    ({ data }) =>
-      data !== undefined && data.clusterId !== clusterId && lossUnknown?.includes(data.clusterId) === true,
-  );
-  const isBelowPlan = 'value' in atMost && atMost.value < planned;
-  const staysUnknown = lossUnknown !== undefined && (!mayHaveWritten || hasOthers || isBelowPlan);
+  if (!discardCurrent && lostAtMost === known) return { lostRevisions: known, lostAtMost };
+  const otherIds = hosts.flatMap(({ data }) => data?.clusterId ?? []).filter((id) => id !== clusterId);
+  const doubt = remainingDoubt(measured, found, otherIds);
   return measuredLoss({
-    ...(known === undefined && planned === 0 ? {} : { known: Math.max(known ?? 0, planned) }),
-    atMost: staysUnknown ? { unknown: lossUnknown } : atMost,
+    ...(found.known === undefined && planned === 0 ? {} : { known }),
+    atMost: doubt === undefined ? found.atMost : { unknown: doubt },
   });
+}
+
+/** The stop ends only the doubt about later writes. The plan also saw other snapshots and other clusters. */
+function remainingDoubt(
+  { lostRevisions = 0, lossUnknown, quorum }: RestorePlan['measured'],
+  { atMost }: Loss,
+  otherClusterIds: readonly string[],
+): string | undefined {
+  const mayHaveWritten = quorum === 'alive' || quorum === 'unknown';
+  const isBelowPlan = 'value' in atMost && atMost.value < lostRevisions;
+  const namesOthers = otherClusterIds.some((id) => lossUnknown?.includes(id));
+  return mayHaveWritten && !isBelowPlan && !namesOthers ? undefined : lossUnknown;
 }

@@ -25,20 +25,23 @@ interface AuthPoint {
  * Describes which changes of users, roles and authentication a restore loses. They raise no revision, so the lost
  * revisions do not show them. Returns `undefined` if none is known.
  */
-export function findLostAuth({ snapshot, clusterId, newest, hosts }: Compared): string | undefined {
-  // Indexes can be compared only within one log.
-  const isReplaced = newest !== undefined && isLogReplaced(snapshot, clusterId, newest);
-  const isOwn = snapshot.clusterId === clusterId && !isReplaced;
-  if (isOwn && newest !== undefined && hasLog(snapshot, newest)) return undefined;
+export function findLostAuth(compared: Compared): string | undefined {
+  const { snapshot, clusterId, newest, hosts } = compared;
   const restored = pointOf(snapshot, hosts);
   const present = presentPoint(clusterId, newest, hosts);
-  // The member is behind the snapshot.
-  if (present === undefined || (isOwn && present.index < restored.index)) return undefined;
-  const difference = describeDifference(restored, present, 'the snapshot');
-  if (difference !== undefined) return difference;
-  const authIndex = newest?.logEnd?.authIndex;
-  const isInLog = authIndex !== undefined && (!isOwn || authIndex > restored.index);
-  return isInLog ? 'changes of users, roles or authentication at the end of the log' : undefined;
+  const index = indexInLog(compared, restored);
+  if (present === undefined || present.index < index) return undefined;
+  const isInLog = (newest?.logEnd?.authIndex ?? -1) > index;
+  const ofLog = isInLog ? 'changes of users, roles or authentication at the end of the log' : undefined;
+  return describeDifference(restored, present, 'the snapshot') ?? ofLog;
+}
+
+/** Returns how much of the newest log a snapshot has: -1 if it is from another log, and `Infinity` for all of it. */
+function indexInLog({ snapshot, clusterId, newest }: Compared, { index }: AuthPoint): number {
+  if (snapshot.clusterId !== clusterId) return -1;
+  if (newest === undefined) return index;
+  if (isLogReplaced(snapshot, clusterId, newest)) return -1;
+  return hasLog(snapshot, newest) ? Infinity : index;
 }
 
 function pointOf({ id, authEnabled }: SnapshotPosition, hosts: readonly Evidence[]): AuthPoint {
@@ -82,11 +85,18 @@ export function findUndoneAuth(
 type Side = Omit<AuthPoint, 'index'>;
 
 function describeDifference(restored: Side, present: Side, source: string): string | undefined {
-  if (present.isEnabled === true && restored.isEnabled === false)
-    return `authentication: it is off in ${source}, so every client can then read and write all keys`;
-  if (present.isEnabled === false && restored.isEnabled === true)
-    return `access without a login: authentication is on in ${source}`;
+  const ofSwitch = describeSwitch(restored, present, source);
   const [before, now] = [restored.auth, present.auth];
-  if (before === undefined || now === undefined || before.digest === now.digest) return undefined;
-  return `changes of users, roles or passwords (users: ${now.users} now, ${before.users} in ${source}; roles: ${now.roles} now, ${before.roles} in ${source})`;
+  if (before === undefined || now === undefined || before.digest === now.digest) return ofSwitch;
+  // `auth enable` alone changes the digest, but not the auth revision.
+  if (ofSwitch !== undefined && before.revision === now.revision) return ofSwitch;
+  const ofUsers = `changes of users, roles or passwords (users: ${now.users} now, ${before.users} in ${source}; roles: ${now.roles} now, ${before.roles} in ${source})`;
+  return ofSwitch === undefined ? ofUsers : `${ofSwitch}, and ${ofUsers}`;
+}
+
+function describeSwitch(restored: Side, present: Side, source: string): string | undefined {
+  if (present.isEnabled === true && restored.isEnabled === false)
+    return `\`auth enable\` (authentication is off in ${source}, so every client can then read and write all keys)`;
+  const isTurnedOff = present.isEnabled === false && restored.isEnabled === true;
+  return isTurnedOff ? `\`auth disable\` (authentication is on in ${source})` : undefined;
 }

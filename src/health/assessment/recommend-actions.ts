@@ -90,6 +90,11 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
 function repairMember(host: HostEvidence, assessment: ClusterAssessment): Proposal {
   const { agent, found } = host;
   if (hasDoubt(host)) return checkHost(host);
+  const other = assessment.otherData.find(({ clusterId }) => clusterId === host.data?.clusterId);
+  if (other !== undefined) {
+    const loss = `what clients wrote to cluster ${other.clusterId} alone, up to revision ${other.newest.revision}`;
+    return { ...rejoin(host, 'the host has the data of another cluster'), loss };
+  }
   if (!holdsData(host, assessment)) return rejoin(host, 'the host has no data of the cluster');
   if (found === 'restarting')
     return rejoin(host, 'etcd exits again and again. If its log shows damaged data');

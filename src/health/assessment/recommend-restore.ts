@@ -5,9 +5,9 @@ import type { SnapshotPosition } from '../history/ancestry.ts';
 import { assessCluster, lossOf, type ClusterAssessment } from './assess-cluster.ts';
 import { planCommandWithout } from './commands.ts';
 import type { ClusterEvidence, HostEvidence } from './evidence.ts';
-import { lossOfPlan, lossText } from './loss-text.ts';
-import { measuredLoss } from './measured-loss.ts';
+import { lossOfPlan, lossText, type MeasuredLoss } from './loss-text.ts';
 import { isCorrupt, isNamedCorrupt } from './member-logs.ts';
+import type { NewestData } from './newest-data.ts';
 
 /**
  * Returns the way to a restore while there is no plan. Returns nothing if the plan would be refused, because the cluster
@@ -44,13 +44,7 @@ export function saveFirst(
   const snapshots = plan === undefined ? usableSnapshots(assessment) : [plan.decided.snapshot];
   if (snapshots.some((snapshot) => hasNewestData(snapshot, assessment))) return [];
   const { agent } = host;
-  const { atMost } = newest;
-  // The copy has the whole log of the member.
-  const saved = Math.max(newest.revision, host.data?.revisionAtMost ?? 0);
-  const loss = measuredLoss({
-    known: 0,
-    atMost: 'unknown' in atMost ? atMost : { ...atMost, value: Math.max(0, atMost.value - saved) },
-  });
+  const loss = lossOfCopy(host, newest, assessment);
   const isStreamable = canStreamAll(host);
   const planCommand = nextPlanCommand(quorum, evidence);
   return [
@@ -66,6 +60,18 @@ export function saveFirst(
         : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
     },
   ];
+}
+
+/** The copy has the whole log of the member. */
+function lossOfCopy(
+  { data }: HostEvidence,
+  { atMost, revision }: NewestData,
+  { otherData }: ClusterAssessment,
+): MeasuredLoss {
+  if ('unknown' in atMost) return { lossUnknown: atMost.unknown };
+  if (otherData.length > 0) return { lossUnknown: 'the hosts also have data of another cluster' };
+  const saved = Math.max(revision, data?.revisionAtMost ?? 0);
+  return { lostRevisions: 0, lostAtMost: Math.max(0, atMost.value - saved) };
 }
 
 /** Returns the stored snapshots from which a restore needs no special options. */

@@ -27,17 +27,12 @@ export async function readVitals(
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
-  const { endpoint, tls, auth } = config.etcd;
   const isConflict = fence?.state === 'fork' || fence?.state === 'rival';
   // A restore since the comparison has ended it.
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
   return {
-    access: {
-      endpoint,
-      tls,
-      auth: auth && { ...auth, isFromWindows: await isFromWindows(auth.passwordFile) },
-    },
+    access: await accessOf(config.etcd),
     member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
     disagreement,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
@@ -46,6 +41,14 @@ export async function readVitals(
       : undefined,
     hasOffsiteStore: config.snapshots.offsite !== undefined,
   };
+}
+
+async function accessOf({
+  endpoint,
+  tls,
+  auth,
+}: VitalsSources['config']['etcd']): Promise<HostVitals['access']> {
+  return { endpoint, tls, auth: auth && { ...auth, isFromWindows: await isFromWindows(auth.passwordFile) } };
 }
 
 async function isFromWindows(path: string): Promise<boolean> {

@@ -1,6 +1,7 @@
 import type { HostFacts, ReplayedLog } from '../../formats/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { ClusterAssessment } from '../assessment/assess-cluster.ts';
+import type { MemberLog } from '../assessment/member-logs.ts';
 
 /** The plan does not wait longer for an exact number. */
 const TIMEOUT_MS = 20_000;
@@ -14,9 +15,9 @@ export async function settleLoss(
   { facts, assessment }: { readonly facts: readonly HostFacts[]; readonly assessment: ClusterAssessment },
   signal: AbortSignal,
 ): Promise<readonly HostFacts[]> {
-  const { atLeast = 0, atMost, decisiveLog: log, wiped = [] } = assessment.newest ?? {};
-  const isRange = atMost !== undefined && 'value' in atMost && atLeast < atMost.value;
-  if (!isRange || log === undefined || log.revision === log.revisionAtMost) return facts;
+  const log = logToReplay(assessment);
+  if (log === undefined) return facts;
+  const wiped = assessment.newest?.wiped ?? [];
   const options = { timeoutMs: TIMEOUT_MS, signal };
   const { end } = await call(log.agent, 'host.replay', {}, options).catch((): ReplayedLog => ({}));
   signal.throwIfAborted();
@@ -24,6 +25,13 @@ export async function settleLoss(
   return facts.map((host) =>
     host.data?.clusterId === log.clusterId && !wiped.includes(host.agent) ? withEnd(host, end) : host,
   );
+}
+
+function logToReplay({ newest }: ClusterAssessment): MemberLog | undefined {
+  if (newest === undefined || 'unknown' in newest.atMost || newest.atLeast === newest.atMost.value)
+    return undefined;
+  const log = newest.decisiveLog;
+  return log?.revision === log?.revisionAtMost ? undefined : log;
 }
 
 /** With the same last term, a longer log contains the shorter one. */

@@ -61,14 +61,16 @@ async function whatIsMissing(
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof AgentError) || error.code === 'JOIN_FAILED') throw error;
-    // From 3.6 on, the status needs a login, which a learner refuses. It responds only after it has joined.
-    if (error.code === 'ETCD_LEARNER') return asVoter === true ? 'the member is still a learner' : undefined;
-    // etcd checks a password or a permission only after a linearizable read. `lifeboat doctor` reports the login.
-    if (
-      error.details['grpcStatus'] === 'PERMISSION_DENIED' ||
-      error.message.includes('authentication failed')
-    )
-      return undefined;
-    return `the member is not reachable yet: ${messageOf(error)}`;
+    return missingAfter(error, asVoter === true);
   }
+}
+
+/** Some refusals show that the member has joined. */
+function missingAfter(error: AgentError, asVoter: boolean): string | undefined {
+  // From 3.6 on, the status needs a login, which a learner refuses. It responds only after it has joined.
+  if (error.code === 'ETCD_LEARNER') return asVoter ? 'the member is still a learner' : undefined;
+  // etcd checks a password or a permission only after a linearizable read. `lifeboat doctor` reports the login.
+  const isDenied =
+    error.details['grpcStatus'] === 'PERMISSION_DENIED' || error.message.includes('authentication failed');
+  return isDenied ? undefined : `the member is not reachable yet: ${messageOf(error)}`;
 }

@@ -32,12 +32,13 @@ export async function inspectSetAside(
     const { log, database, members } = stopped;
     const { clusterId, memberId } = log;
     const { revision, alarms, consistentIndex, storageVersion, clusterVersion } = database;
-    const listed = members.find(({ id }) => id === memberId)?.peerUrls ?? [];
-    const urls = await withConfiguredUrls(host.peerUrls, listed);
     return {
       ...source,
       data: {
-        isAtOwnUrl: urls.some((url) => host.peerUrls.includes(url)),
+        isAtOwnUrl: await isAtOwnUrl(
+          host,
+          members.find(({ id }) => id === memberId),
+        ),
         ...{ clusterId, memberId, revision, alarms: [...alarms] },
         members: members.map(({ peerUrls, clientUrls, ...named }) => ({
           ...named,
@@ -58,4 +59,12 @@ export async function inspectSetAside(
     const problem = hasPath ? message : `${member}: ${message}`;
     return { ...source, problem: problem.slice(0, 8192) };
   }
+}
+
+async function isAtOwnUrl(
+  { peerUrls }: Inspection['host'],
+  member: { readonly peerUrls: readonly string[] } | undefined,
+): Promise<boolean> {
+  const urls = await withConfiguredUrls(peerUrls, member?.peerUrls ?? []);
+  return urls.some((url) => peerUrls.includes(url));
 }

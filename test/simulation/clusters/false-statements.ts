@@ -57,16 +57,25 @@ function falseLoss(judging: Judging, snapshot: TrueSnapshot): string[] {
   const { cluster, assessment, assessor } = judging;
   const { atMost, known = 0 } = assessor.lossOf(assessment, positionOf(snapshot, cluster));
   const truth = trueLoss(cluster, snapshot);
-  if (truth !== undefined && known > truth && !hasOtherWrites(cluster) && !isAlone(cluster))
+  if (truth === undefined)
+    return 'unknown' in atMost
+      ? []
+      : [`a loss of ${atMost.value} for a snapshot that is not from this history`];
+  if (known > truth && !hasOtherWrites(cluster) && !isAlone(cluster))
     return [`the loss is ${truth}, not at least ${known}`];
-  if ('unknown' in atMost)
-    return truth !== undefined && canKnowLoss(judging) ? [`the loss is unknown: ${atMost.unknown}`] : [];
-  if (truth === undefined) return [`a loss of ${atMost.value} for a snapshot that is not from this history`];
-  if (atMost.value < truth) return [`the loss is ${truth}, not at most ${atMost.value}`];
-  const isExact = hasOnlyCommitted(cluster, snapshot);
-  if (judging.isKnown && snapshot.log === undefined && isAllReadable(cluster) && atMost.value !== truth)
-    return [`all logs show a loss of ${truth}, not of up to ${atMost.value}`];
-  return isExact && known !== truth ? [`the loss is ${truth}, not ${known}`] : [];
+  if ('unknown' in atMost) return canKnowLoss(judging) ? [`the loss is unknown: ${atMost.unknown}`] : [];
+  return falseRange(judging, snapshot, { known, most: atMost.value, truth });
+}
+
+function falseRange(
+  { cluster, isKnown }: Judging,
+  snapshot: TrueSnapshot,
+  { known, most, truth }: Record<'known' | 'most' | 'truth', number>,
+): string[] {
+  if (most < truth) return [`the loss is ${truth}, not at most ${most}`];
+  if (isKnown && snapshot.log === undefined && isAllReadable(cluster) && most !== truth)
+    return [`all logs show a loss of ${truth}, not of up to ${most}`];
+  return hasOnlyCommitted(cluster, snapshot) && known !== truth ? [`the loss is ${truth}, not ${known}`] : [];
 }
 
 /** Whether the snapshot and the newest log on any disk end with a committed entry. */

@@ -211,3 +211,16 @@ test('a copy of a replaced log lacks the users that the next leader committed', 
   }));
   expect(lossOf([{ ...wiped(1), snapshots: [] }, ...facts])).toContain('authentication');
 });
+
+test('the rejoin of a host with the data of another cluster does not claim to lose nothing', () => {
+  const serving = [1, 2].map((number) => {
+    const { memberId = '', ...host } = stopped(number, 100);
+    const etcd = { clusterId: CLUSTER, memberId, revision: 100, version: '3.6.16', members, hasQuorum: true };
+    return { ...host, found: 'running' as const, etcd };
+  });
+  const hosts = [...serving, stopped(3, 500, { clusterId: '00000000000000bb' })];
+  const evidence = { hosts, silent: [], openUrls: [], declaredDead: [] };
+  expect(recommendActions(evidence, assessCluster(evidence), undefined)).toMatchObject([
+    { action: 'rejoin', loss: expect.stringContaining('up to revision 500') as string },
+  ]);
+});
