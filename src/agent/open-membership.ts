@@ -193,8 +193,9 @@ function openJoins(
     }),
     boundBy: () => operations.boundBy,
     joined: async (clusterId) => {
-      const { members } = await etcd.members(new AbortController().signal);
-      await history.recordCluster(clusterId, members.map(seenMember));
+      // The member has joined, also if etcd refuses the login of the agent. `watchCluster` reads the list later.
+      const listed = await etcd.members(new AbortController().signal).catch(() => undefined);
+      await history.recordCluster(clusterId, listed?.members.map(seenMember) ?? history.record.members ?? []);
     },
     call: methods.call,
     audit,

@@ -192,6 +192,11 @@ export class History {
   async #save(host: LabHost, skipUnchanged: boolean): Promise<void> {
     const { lab, client } = this.#site;
     await this.#site.settle();
+    // The agent connects to an etcd that has just started only after a pause.
+    await until(
+      `an answer of etcd on ${host.name}`,
+      async () => (await lab.ask(host, 'status', {})).etcd.revision !== undefined,
+    );
     const known = `${client.ledger.acknowledged} writes, ${client.access}`;
     try {
       const { manifest } = await lab.ask(host, 'snapshot.save', { skipUnchanged });
