@@ -13,6 +13,7 @@ import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import { lastMembers } from './last-members.ts';
+import { readLiveFacts } from './read-live-facts.ts';
 
 type MemberData = NonNullable<HostFacts['data']>;
 
@@ -68,9 +69,9 @@ async function readRunning(
     throw new Error(`${wal} belongs to ${found}, but etcd runs member ${memberId} of cluster ${clusterId}`);
   }
   // etcd's API does not show passwords. The revision counts even if a write disturbs this read.
-  const stored = await verifier.readFactsAndMembers(databaseIn(member), signal).catch(() => undefined);
+  const stored = await readLiveFacts(databaseIn(member), verifier, signal).catch(() => undefined);
   signal.throwIfAborted();
-  return dataOf({ log, tail, revision, database: stored?.facts, members });
+  return dataOf({ log, tail, revision, database: stored, members });
 }
 
 interface StoppedMember {
