@@ -97,7 +97,7 @@ test('the page and `status --all` show the same in each situation, with the next
 
   await loseMembers(scene, [h2, h3]);
   const lost = await expectStatus(scene, h1, 'The cluster has no quorum: 0 of 3 members serve.');
-  expect(lost.proposals.at(-1)).toMatchObject({ action: 'restore', hosts: ['h1', 'h2', 'h3'] });
+  expect(lost.proposals.at(-1)).toMatchObject({ action: 'restore', hosts: ['h1'] });
   const cleaning = await refused(scene, h1, 'restore', 'clean', withoutH3.decided.operation, '--yes');
   expect(cleaning).toMatchObject({ exitCode: 3, code: 'MEMBER_NO_QUORUM' });
 
