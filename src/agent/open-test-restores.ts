@@ -3,7 +3,7 @@ import { memberBuilder } from '../etcd/data-directory/member-builder.ts';
 import { hasPassedGate } from '../formats/gate-rehearsal.ts';
 import { findEtcdToStart, smallestLimits } from '../host/discovery/next-settings.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
-import { askNextStarts } from '../recovery/restore/ask-next-starts.ts';
+import { askLimits } from '../recovery/restore/ask-next-starts.ts';
 import { readLimits } from '../recovery/restore/inspect-next-start.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
 import { TestRestores } from '../recovery/test-restore/test-restores.ts';
@@ -65,9 +65,8 @@ export function testRestoreFactory(
       // The grade does not show which etcd release started from the snapshot.
       isDone: async () => hasPassed || (!allowUntestedEtcd && hasPassedGate(await catalog.get(snapshot.id))),
       run: async (signal, onBytes) => {
-        const starts = [...(await askNextStarts(call, decided, signal)).values()];
         const request = {
-          conditions: { limits: smallestLimits(starts.map((start) => start?.limits ?? {})), alarms },
+          conditions: { limits: smallestLimits(await askLimits(call, decided, signal)), alarms },
           id: snapshot.id,
           isVerified: true,
           allowNewerSnapshot: allowNewerSnapshot === true,

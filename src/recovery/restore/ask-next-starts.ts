@@ -1,5 +1,5 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { NextStartFacts, NextStartRequest } from '../../formats/restore-messages.ts';
+import type { EtcdLimits, NextStartFacts, NextStartRequest } from '../../formats/restore-messages.ts';
 import type { OperationDecision } from '../../formats/restore-plan.ts';
 import { FACTS_TIMEOUT_MS } from '../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
@@ -24,6 +24,25 @@ export async function askNextStarts(
     return [agent, await ask(call, agent, request, signal)] as const;
   });
   return new Map(await Promise.all(answers));
+}
+
+const LIMITS_TIMEOUT_MS = 10_000;
+
+/**
+ * Returns the limits of the hosts that answer now. A restore waits for a host that is away for a moment, and checks its
+ * limits again before the stop.
+ */
+export async function askLimits(
+  call: CallAgent,
+  decided: OperationDecision,
+  signal: AbortSignal,
+): Promise<EtcdLimits[]> {
+  const options = { timeoutMs: LIMITS_TIMEOUT_MS, signal };
+  const answers = await Promise.allSettled(
+    servingHosts(decided).map(({ agent }) => call(agent, 'host.next-start', { peerUrls: [] }, options)),
+  );
+  signal.throwIfAborted();
+  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value.limits] : []));
 }
 
 async function ask(
