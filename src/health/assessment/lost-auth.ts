@@ -33,7 +33,14 @@ export function findLostAuth(compared: Compared): string | undefined {
   if (present === undefined || present.index < index) return undefined;
   const isInLog = (newest?.logEnd?.authIndex ?? -1) > index;
   const ofLog = isInLog ? 'changes of users, roles or authentication at the end of the log' : undefined;
-  return describeDifference(restored, present, 'the snapshot') ?? ofLog;
+  return describeDifference(restored, present, 'the snapshot') ?? ofLog ?? describeUnread(restored, present);
+}
+
+function describeUnread(restored: AuthPoint, { auth }: AuthPoint): string | undefined {
+  const hasUsers = auth !== undefined && auth.users + auth.roles > 0;
+  return hasUsers && restored.auth === undefined
+    ? 'any changes of users or roles: those of the snapshot were not read'
+    : undefined;
 }
 
 /** Returns how much of the newest log a snapshot has: -1 if it is from another log, and `Infinity` for all of it. */

@@ -231,6 +231,8 @@ type SnapshotFacts = Pick<
 
 /** Only the newest snapshots are sent to the coordinator, because the size of a message is limited. */
 const MOST_SNAPSHOTS = 256;
+/** The first read of each snapshot starts a thread. The newest come first, and the next call continues with the others. */
+const READ_AUTH_MS = 2000;
 
 /**
  * Returns the snapshots of this host. If their directory cannot be used, a restore downloads the
@@ -243,7 +245,9 @@ async function inspectSnapshots(
   try {
     const snapshots = (await catalog.list()).slice(0, MOST_SNAPSHOTS);
     const snapshotAuth: NonNullable<HostFacts['snapshotAuth']> = [];
+    const budget = AbortSignal.timeout(READ_AUTH_MS);
     for (const manifest of snapshots) {
+      if (budget.aborted) break;
       const auth = await catalog.authOf(manifest);
       if (auth !== undefined) snapshotAuth.push({ id: manifest.id, auth });
     }

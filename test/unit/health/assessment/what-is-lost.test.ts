@@ -224,3 +224,9 @@ test('the rejoin of a host with the data of another cluster does not claim to lo
     { action: 'rejoin', loss: expect.stringContaining('up to revision 500') as string },
   ]);
 });
+
+test('users that could not be compared are not called unchanged', () => {
+  const auth = { ...AUTH, users: 1 };
+  const facts = [stopped(1, 100, { auth }), stopped(2, 100, { auth }), wiped(3)];
+  expect(lossOf(facts.map((host) => ({ ...host, snapshotAuth: [] })))).toContain('were not read');
+});
