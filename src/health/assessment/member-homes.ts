@@ -7,8 +7,9 @@ type Member = Pick<KnownMember, 'id' | 'name' | 'peerUrls'>;
 /**
  * Returns the host on which a member belongs, with or without its data.
  *
- * The member list can spell a URL differently than the host, for example with a name for an address. Then the ID in the
- * data decides, or the name if the data is lost. Data under another name is a copy, and the member can run elsewhere.
+ * The peer URL decides first. The member list can spell a URL differently than the host, for
+ * example with a name for an address. Then the member's name decides, or its ID if it has no name.
+ * Data under another name is a copy, and the member can run elsewhere.
  */
 export function homeOf<Host extends Home>(member: Member, hosts: readonly Host[]): Host | undefined {
   const isNamed = (host: Host): boolean =>
