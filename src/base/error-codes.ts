@@ -444,7 +444,7 @@ export const ERROR_CODES = {
   REMOTE_UNAVAILABLE: {
     retryable: true,
     exitStatus: 1,
-    hint: 'Check the network and the server of `snapshots.offsite`. The agent tries again by itself, and sends only what is missing.',
+    hint: 'The message says what failed: the connection, a proxy or the server of `snapshots.offsite`. The agent tries again by itself, and sends only what is missing.',
   },
   REMOTE_REFUSED: {
     retryable: false,
@@ -465,6 +465,16 @@ export const ERROR_CODES = {
     retryable: false,
     exitStatus: 1,
     hint: 'Correct the key of `snapshots.offsite` that the message names, then check it with `lifeboat doctor`.',
+  },
+  REMOTE_UNSUPPORTED: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'The server of `snapshots.offsite` does not know the request that the message names. If `kmsKeyId` is set, remove it. Otherwise, upgrade the server or use another one.',
+  },
+  REMOTE_LIST_INCOMPLETE: {
+    retryable: true,
+    exitStatus: 1,
+    hint: 'Run the command again. If the error stays, the server of `snapshots.offsite` does not list all of its files: upgrade it or use another one.',
   },
   REMOTE_NOT_MOUNTED: {
     retryable: true,

@@ -3,12 +3,30 @@ import { afterAll } from 'vitest';
 import { S3Store } from '../../src/backup/stores/s3-store.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
+import type { Habits } from '../support/stores/s3-front.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
-import { openS3Fixture } from '../support/stores/s3-store-fixture.ts';
+import { openS3Fixture, openTlsFixture } from '../support/stores/s3-store-fixture.ts';
 import { startSeaweedfs, whyNoSeaweedfs } from '../support/stores/seaweedfs.ts';
 import { describeRemoteStore } from './remote-store-contract.ts';
 
 describeRemoteStore({ kind: 'S3', skipped: whyNoS3Server(), openFixture: openS3Fixture });
+
+const SERVERS: readonly (readonly [kind: string, habits?: Habits])[] = [
+  ['S3 with a private CA'],
+  ['S3 without conditions, which cuts its lists', { noConditions: true, pageSize: 1 }],
+  ['S3 that forbids overwriting, with an empty last token', { onlyNew: true, emptyToken: true }],
+  ['S3 with only version 1 of lists', { onlyOldLists: true, pageSize: 3 }],
+];
+
+for (const [kind, habits] of SERVERS) {
+  const hasConditions = habits?.noConditions !== true;
+  describeRemoteStore({
+    kind,
+    skipped: whyNoS3Server(),
+    openFixture: () => openTlsFixture(habits),
+    hasConditions,
+  });
+}
 
 // The same tests on a second server.
 if (RUNS_ALL) {

@@ -10,7 +10,15 @@ import {
 import { newestFirst, type SnapshotOrder } from '../catalog/ranking.ts';
 import { uncountedReason } from '../catalog/retention.ts';
 import type { RemoteFile } from '../stores/remote-store.ts';
-import { dataNameOf, EXPIRED_NAME, manifestNameOf, MARK_NAMES, nameIn, PIN_NAME } from './copy-names.ts';
+import {
+  BOOTED_NAME,
+  dataNameOf,
+  EXPIRED_NAME,
+  manifestNameOf,
+  MARK_NAMES,
+  nameIn,
+  PIN_NAME,
+} from './copy-names.ts';
 import type { OffsiteCopies, OffsiteCopy } from './list-copies.ts';
 
 const DAY_MS = 86_400_000;
@@ -114,6 +122,31 @@ export function findGuards(decisions: readonly CopyDecision[]): OffsiteCopy[] {
 }
 
 /**
+ * Returns the files that the list does not have, and that would prevent a removal if they existed. A
+ * server can leave out files without a sign, so the caller asks for each of them.
+ *
+ * A copy that is absent needs no question: with fewer copies, the rules keep more of the others.
+ */
+export function findAssumedAbsent(
+  decisions: readonly CopyDecision[],
+  listed: Pick<OffsiteCopies, 'copies' | 'files'>,
+  storeNowMs: number,
+): string[] {
+  const namesIn = (copies: readonly CopyDecision[], file: string): string[] =>
+    copies.map(({ copy }) => nameIn(copy.manifest.id, file));
+  const removable = decisions.filter((each) => isRemovable(each, storeNowMs));
+  // With a pin, a kept copy would leave its place to another one.
+  const kept = removable.length === 0 ? [] : decisions.filter(({ isKept }) => isKept);
+  const assumed = new Set([
+    ...namesIn([...removable, ...kept], PIN_NAME),
+    ...namesIn(removable, BOOTED_NAME),
+    ...findLeftovers(listed, storeNowMs).map((name) => manifestNameOf(name.split('/')[1] ?? '')),
+  ]);
+  for (const { name } of listed.files) assumed.delete(name);
+  return [...assumed];
+}
+
+/**
  * Checks a decision again, with a new list of the directories of these copies.
  *
  * @returns Why the copy must stay. `undefined` if it can be removed.
@@ -121,7 +154,7 @@ export function findGuards(decisions: readonly CopyDecision[]): OffsiteCopy[] {
 export function whyNotNow(
   { manifest }: OffsiteCopy,
   guards: readonly OffsiteCopy[],
-  files: readonly RemoteFile[],
+  files: readonly Pick<RemoteFile, 'name' | 'sizeBytes'>[],
 ): string | undefined {
   const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
   if (!sizes.has(manifestNameOf(manifest.id))) return 'somebody else removed it';

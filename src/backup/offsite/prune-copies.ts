@@ -1,10 +1,12 @@
+import { AgentError } from '../../base/agent-error.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
 import { requireOwnStore } from './claim-store.ts';
-import { COPIES_PREFIX, dataNameOf, manifestNameOf, MARK_NAMES, nameIn } from './copy-names.ts';
+import { COPIES_PREFIX, dataNameOf, manifestNameOf, MARK_NAMES, nameIn, PIN_NAME } from './copy-names.ts';
 import {
   decideCopies,
+  findAssumedAbsent,
   findGuards,
   findLeftovers,
   isRemovable,
@@ -16,12 +18,23 @@ import { isTrusted, listCopies, type OffsiteCopy } from './list-copies.ts';
 import type { StoreContext } from './offsite-context.ts';
 import { removeFiles } from './remove-files.ts';
 
+/** The length of a message is limited. */
+const MAX_NAMED = 50;
+
 export interface PruneRequest {
   readonly keep: KeepPolicy;
   /** Only decides. */
   readonly dryRun: boolean;
   /** Called after each removal. */
   readonly onRemoved: (manifest: CopyManifest) => Promise<void>;
+  /** Called for each file that belongs to no copy, after its removal. A dry run finds no unfinished uploads. */
+  readonly onLeftover?: (leftover: Leftover) => void;
+}
+
+export interface Leftover {
+  readonly name: string;
+  readonly kind: 'file' | 'unfinished-upload';
+  readonly fate: 'removable' | 'removed';
 }
 
 export interface PrunedCopy {
@@ -39,12 +52,36 @@ export interface PrunedCopy {
  *
  * @param context - `store` needs the permission to remove files.
  * @returns All copies, also those that no host of this cluster signed. These are never removed.
- * @throws {AgentError} `REMOTE_REMOVAL_REFUSED`, and the errors of `listCopies`, `requireOwnStore` and
- *   `RemoteCalls`.
+ * @throws {AgentError} `REMOTE_LIST_INCOMPLETE`, `REMOTE_REMOVAL_REFUSED`, and the errors of `listCopies`,
+ *   `requireOwnStore` and `RemoteCalls`. The message names what was removed before the failure.
  */
 export async function pruneCopies(
   context: StoreContext,
-  { keep, dryRun, onRemoved }: PruneRequest,
+  request: PruneRequest,
+  signal: AbortSignal,
+): Promise<PrunedCopy[]> {
+  const removed: string[] = [];
+  const onRemoved = async (manifest: CopyManifest): Promise<void> => {
+    removed.push(manifest.id);
+    await request.onRemoved(manifest);
+  };
+  const onLeftover = (leftover: Leftover): void => {
+    if (leftover.fate === 'removed') removed.push(leftover.name);
+    request.onLeftover?.(leftover);
+  };
+  try {
+    return await prune(context, { ...request, onRemoved, onLeftover }, signal);
+  } catch (error) {
+    if (!(error instanceof AgentError) || removed.length === 0) throw error;
+    const more = removed.length > MAX_NAMED ? ` and ${removed.length - MAX_NAMED} more` : '';
+    const message = `${error.message}. Removed before that: ${removed.slice(0, MAX_NAMED).join(', ')}${more}`;
+    throw new AgentError(error.code, message, { cause: error, details: error.details });
+  }
+}
+
+async function prune(
+  context: StoreContext,
+  { keep, dryRun, onRemoved, onLeftover }: Required<PruneRequest>,
   signal: AbortSignal,
 ): Promise<PrunedCopy[]> {
   const { store, identity, lineage } = context;
@@ -52,6 +89,7 @@ export async function pruneCopies(
   await requireOwnStore(listed, identity);
   const storeNowMs = await store.timeMs(signal);
   const decisions = decideCopies(listed.copies, { keep, lineage });
+  await requireAbsent(store, findAssumedAbsent(decisions, listed, storeNowMs), signal);
   const guards = findGuards(decisions);
   const pruned = new Map(decisions.map((each) => [each, describe(each, storeNowMs)]));
   if (!dryRun) {
@@ -66,9 +104,8 @@ export async function pruneCopies(
         ...(problem === undefined ? { fate: 'removed', reasons: [] } : { fate: 'kept', reasons: [problem] }),
       });
     }
-    await removeFiles(store, findLeftovers(listed, storeNowMs), signal);
-    await store.removeUnfinishedUploads(COPIES_PREFIX, { signal });
   }
+  await removeLeftovers(store, findLeftovers(listed, storeNowMs), { dryRun, onLeftover }, signal);
   const others = listed.copies.filter((copy) => !isTrusted(copy));
   return [
     ...pruned.values(),
@@ -78,6 +115,37 @@ export async function pruneCopies(
       reasons: [`not trusted: ${signatureProblem}`],
     })),
   ];
+}
+
+/** Asks for each file by its name. */
+async function requireAbsent(
+  store: RemoteCalls,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (names.length === 0) return;
+  const { texts } = await store.listFiles({ prefixes: [], textNames: [], alsoRead: names }, { signal });
+  const [found] = texts.keys();
+  if (found === undefined) return;
+  const message = `${found} exists, but was not in the list of the store. Nothing was removed`;
+  throw new AgentError('REMOTE_LIST_INCOMPLETE', message);
+}
+
+async function removeLeftovers(
+  store: RemoteCalls,
+  names: readonly string[],
+  { dryRun, onLeftover }: Required<Pick<PruneRequest, 'dryRun' | 'onLeftover'>>,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const name of names) {
+    // One at a time, so that it is known after a failure which ones are gone.
+    if (!dryRun) await removeFiles(store, [name], signal);
+    onLeftover({ name, kind: 'file', fate: dryRun ? 'removable' : 'removed' });
+  }
+  if (dryRun) return;
+  for (const name of await store.removeUnfinishedUploads(COPIES_PREFIX, { signal })) {
+    onLeftover({ name, kind: 'unfinished-upload', fate: 'removed' });
+  }
 }
 
 function describe(decision: CopyDecision, storeNowMs: number): PrunedCopy {
@@ -100,8 +168,10 @@ async function removeUnlessNeeded(
 ): Promise<string | undefined> {
   const { manifest } = copy;
   const prefixes = [copy, ...guards].map((each) => nameIn(each.manifest.id, ''));
-  const { files } = await store.listFiles({ prefixes, textNames: [] }, { signal });
-  const problem = whyNotNow(copy, guards, files);
+  const alsoRead = [nameIn(manifest.id, PIN_NAME)];
+  const { files, texts } = await store.listFiles({ prefixes, textNames: [], alsoRead }, { signal });
+  const pins = [...texts].map(([name, text]) => ({ name, sizeBytes: Buffer.byteLength(text) }));
+  const problem = whyNotNow(copy, guards, [...files, ...pins]);
   if (problem !== undefined) return problem;
   const marks = MARK_NAMES.map((name) => nameIn(manifest.id, name));
   await removeFiles(store, [manifestNameOf(manifest.id), dataNameOf(manifest), ...marks], signal);

@@ -39,7 +39,8 @@ export interface FileToDownload extends StoreJob {
 /** What a host may do in a store. */
 export interface StoreAccess {
   readonly location: string;
-  readonly canRemove: boolean;
+  /** See `RemoteStore.checkAccess`. */
+  readonly canRemove: boolean | undefined;
   /** See `RemoteStore.keepsVersions`. */
   readonly keepsVersions: boolean | undefined;
   /** See `RemoteStore.clockOffsetMs`. */

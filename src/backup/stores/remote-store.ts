@@ -58,7 +58,11 @@ export interface RemoteStore {
    */
   read(name: string, range: ByteRange, signal: AbortSignal): AsyncIterable<Uint8Array>;
 
-  /** Returns all published files whose names begin with `prefix`, sorted by name. */
+  /**
+   * Returns all published files whose names begin with `prefix`, sorted by name.
+   *
+   * @throws {AgentError} `REMOTE_LIST_INCOMPLETE` if the store says that it has more, and does not send them.
+   */
   list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]>;
 
   /** Removes a file. Does nothing if it does not exist. Many hosts have no permission for this. */
@@ -76,11 +80,11 @@ export interface RemoteStore {
   clockOffsetMs(signal: AbortSignal): Promise<number>;
 
   /**
-   * Checks that this host may store files, and stores none.
+   * Checks that this host may list and store files, and stores none.
    *
-   * @returns Whether this host may also remove files.
+   * @returns Whether this host may also remove files. `undefined` if the store does not say.
    */
-  checkAccess(signal: AbortSignal): Promise<boolean>;
+  checkAccess(signal: AbortSignal): Promise<boolean | undefined>;
 
   /** Whether a replaced or removed file can be brought back. `undefined` if the store does not say. */
   keepsVersions(signal: AbortSignal): Promise<boolean | undefined>;

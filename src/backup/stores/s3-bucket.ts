@@ -1,10 +1,15 @@
 import { createHash } from 'node:crypto';
-import { ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
+import { HeadObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import type { S3Settings } from './remote-settings.ts';
-import { explainS3Error } from './s3-errors.ts';
+import { answerOf, explainS3Error, isUnsupported } from './s3-errors.ts';
 
 interface CallOptions {
   readonly abortSignal: AbortSignal;
+}
+
+/** For the request that creates an object. */
+export interface WriteCondition {
+  readonly IfNoneMatch?: '*';
 }
 
 /** The part of a bucket that has the copies of one cluster. */
@@ -17,6 +22,7 @@ export class S3Bucket {
   /** For each new object. */
   readonly encryption: { readonly ServerSideEncryption?: 'aws:kms'; readonly SSEKMSKeyId?: string };
   readonly #client: S3Client;
+  #knowsConditions = true;
 
   constructor(client: S3Client, { bucket, prefix, kmsKeyId }: S3Settings) {
     this.#client = client;
@@ -53,15 +59,39 @@ export class S3Bucket {
   }
 
   /**
-   * Returns the size of an object, or `undefined` if it does not exist. Uses a list, because a server
-   * answers the direct question with 403 if this host has no permission to list.
+   * Creates an object, with the condition that it does not exist. A policy can require the condition.
+   * A server that does not know it gets the request again without it.
+   *
+   * @param write - Sends the request with `call`.
+   * @throws {AgentError} The errors of `write`. The status is 412 if the object exists.
    */
-  async sizeOf(name: string, signal: AbortSignal): Promise<number | undefined> {
-    const { Bucket, Key } = this.object(name);
-    const { Contents = [] } = await this.call(`list ${name}`, signal, (client, options) =>
-      client.send(new ListObjectsV2Command({ Bucket, Prefix: Key, MaxKeys: 1 }), options),
-    );
-    return Contents.find((object) => object.Key === Key)?.Size;
+  async create(
+    name: string,
+    signal: AbortSignal,
+    write: (condition: WriteCondition) => Promise<unknown>,
+  ): Promise<void> {
+    if (this.#knowsConditions) {
+      try {
+        await write({ IfNoneMatch: '*' });
+        return;
+      } catch (error) {
+        if (isUnsupported(error)) this.#knowsConditions = false;
+        // Some servers also refuse the name of a deleted object that has old versions.
+        else if (answerOf(error)?.status !== 412 || (await this.#mayExist(name, signal))) throw error;
+      }
+    }
+    await write({});
+  }
+
+  async #mayExist(name: string, signal: AbortSignal): Promise<boolean> {
+    const command = new HeadObjectCommand(this.object(name));
+    try {
+      await this.call(`ask for ${name}`, signal, (client, options) => client.send(command, options));
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      return answerOf(error)?.status !== 404;
+    }
   }
 }
 

@@ -1,3 +1,4 @@
+import { Agent } from 'node:https';
 import { S3Client } from '@aws-sdk/client-s3';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
 import { AgentError, messageOf, withFileSystemCode } from '../../base/agent-error.ts';
@@ -33,7 +34,9 @@ export async function openS3Client(settings: S3Settings, silenceTimeoutMs: numbe
       connectionTimeout: CONNECTION_TIMEOUT_MS,
       // Not `requestTimeout`, which only logs: a server that does not respond would block an upload for ever.
       socketTimeout: silenceTimeoutMs,
-      httpsAgent: caFile === undefined ? {} : { ca: await readCertificates(caFile) },
+      // An agent, and not its options: the SDK sends large requests without them.
+      httpsAgent:
+        caFile === undefined ? {} : new Agent({ keepAlive: true, ca: await readCertificates(caFile) }),
     },
   });
 }

@@ -4,10 +4,7 @@ import {
   CreateMultipartUploadCommand,
   DeleteObjectCommand,
   GetBucketVersioningCommand,
-  ListMultipartUploadsCommand,
-  ListObjectsV2Command,
   PutObjectCommand,
-  type MultipartUpload,
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
@@ -21,11 +18,22 @@ import {
   type RemoteStore,
   type UploadOptions,
 } from './remote-store.ts';
-import { contentMd5, S3Bucket } from './s3-bucket.ts';
+import { contentMd5, S3Bucket, type WriteCondition } from './s3-bucket.ts';
 import { openS3Client, SILENCE_TIMEOUT_MS } from './s3-client.ts';
+import { answerOf } from './s3-errors.ts';
+import { listedSize, listObjects, listUploads } from './s3-list.ts';
 import { readObject } from './s3-read.ts';
-import { abortUpload, firstPartTime, PART_BYTES, uploadInParts } from './s3-upload.ts';
+import { abortUpload, firstPartTime, uploadInParts, type FileToUpload } from './s3-upload.ts';
 import { watchServerClock } from './server-clock.ts';
+
+/**
+ * Larger files are sent in parts, so that only small requests need a permission or have a condition. A
+ * server that refuses a large request closes the connection, and its reason is lost.
+ */
+const ONE_REQUEST_BYTES = 256 << 10;
+
+/** The longest list that an upload needs. Other programs can have any number of objects beside it. */
+const CHECKED_PREFIX = 'snapshots/';
 
 /** Copies in a bucket of S3, or of a server with the same protocol. Only `remove` needs the permission to delete. */
 export class S3Store implements RemoteStore {
@@ -57,9 +65,9 @@ export class S3Store implements RemoteStore {
   async putIfAbsent(name: string, content: Uint8Array, signal: AbortSignal): Promise<boolean> {
     requireRemoteName(name);
     // Not every server honours the condition.
-    if ((await this.#bucket.sizeOf(name, signal)) !== undefined) return false;
+    if ((await listedSize(this.#bucket, name, signal)) !== undefined) return false;
     try {
-      await this.#put(name, content, { signal, ifAbsent: true });
+      await this.#bucket.create(name, signal, (condition) => this.#put(name, content, { signal, condition }));
       return true;
     } catch (error) {
       const answer = answerOf(error);
@@ -71,16 +79,13 @@ export class S3Store implements RemoteStore {
 
   async uploadFile(name: string, path: string, options: UploadOptions): Promise<void> {
     requireRemoteName(name);
-    const { signal, onBytes } = options;
+    const { signal } = options;
     try {
-      const { size } = await stat(path);
-      if ((await this.#bucket.sizeOf(name, signal)) === size) return;
-      if (size <= PART_BYTES) {
-        await this.#put(name, await readFile(path), { signal, ifAbsent: false });
-        onBytes?.(size);
-        return;
-      }
-      await this.#uploadInParts({ name, path, sizeBytes: size }, options);
+      const { size: sizeBytes } = await stat(path);
+      const storedBytes = await listedSize(this.#bucket, name, signal);
+      if (storedBytes === sizeBytes) return;
+      // The name identifies the bytes, so an object of another size is damaged.
+      await this.#upload({ name, path, sizeBytes, replaces: storedBytes !== undefined }, options);
     } catch (error) {
       signal.throwIfAborted();
       throw withFileSystemCode(error);
@@ -94,17 +99,15 @@ export class S3Store implements RemoteStore {
 
   async list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {
     const files: RemoteFile[] = [];
-    let next: string | undefined;
-    do {
-      const page = await this.#listPage(prefix, next, signal);
-      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
-        const name = Key.slice(this.#bucket.prefix.length);
-        if (!isRemoteName(name)) continue;
-        files.push({ name, sizeBytes: Size, storedAtMs: LastModified?.getTime() ?? 0 });
-      }
+    for await (const file of listObjects({
+      bucket: this.#bucket,
+      prefix,
+      action: 'list the copies',
+      signal,
+    })) {
+      if (isRemoteName(file.name)) files.push(file);
       requireFewFiles(files.length, this.location);
-      next = page.NextContinuationToken;
-    } while (next !== undefined);
+    }
     return sortedFiles(files);
   }
 
@@ -117,7 +120,8 @@ export class S3Store implements RemoteStore {
 
   async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {
     const removed: string[] = [];
-    const uploads = await this.#unfinishedUploads(prefix, signal);
+    const action = 'list the unfinished uploads';
+    const uploads = await listUploads({ bucket: this.#bucket, prefix, action, signal });
     const storeNow = this.#clock.now() + (this.#clockOffsetMs() ?? 0);
     for (const { Key = '', UploadId = '', Initiated } of uploads) {
       const upload = { name: Key.slice(this.#bucket.prefix.length), uploadId: UploadId };
@@ -129,14 +133,15 @@ export class S3Store implements RemoteStore {
   }
 
   async clockOffsetMs(signal: AbortSignal): Promise<number> {
-    await this.#bucket.sizeOf('clock', signal);
+    await listedSize(this.#bucket, 'clock', signal);
     const offsetMs = this.#clockOffsetMs();
     if (offsetMs !== undefined) return offsetMs;
     throw new AgentError('REMOTE_UNAVAILABLE', `${this.location}: the responses have no time`);
   }
 
   /** An upload needs the same permission as an object, and leaves nothing when it is aborted. */
-  async checkAccess(signal: AbortSignal): Promise<boolean> {
+  async checkAccess(signal: AbortSignal): Promise<boolean | undefined> {
+    await this.list(CHECKED_PREFIX, signal);
     const object = this.#bucket.object('access-check');
     await this.#bucket.call('upload', signal, async (client, options) => {
       const begin = new CreateMultipartUploadCommand({ ...object, ...this.#bucket.encryption });
@@ -151,7 +156,9 @@ export class S3Store implements RemoteStore {
     } catch (error) {
       const status = answerOf(error)?.status;
       if (status === undefined) throw error;
-      return status !== 403;
+      if (status === 403) return false;
+      // Any other answer is about the condition, and says nothing about the permission.
+      return status === 404 || status === 412 ? true : undefined;
     }
     return true;
   }
@@ -190,14 +197,14 @@ export class S3Store implements RemoteStore {
   async #put(
     name: string,
     content: Uint8Array,
-    { signal, ifAbsent }: { readonly signal: AbortSignal; readonly ifAbsent: boolean },
+    { signal, condition }: { readonly signal: AbortSignal; readonly condition: WriteCondition },
   ): Promise<void> {
     const command = new PutObjectCommand({
       ...this.#bucket.object(name),
       ...this.#bucket.encryption,
       Body: content,
       ContentMD5: contentMd5(content),
-      ...(ifAbsent ? { IfNoneMatch: '*' } : {}),
+      ...condition,
     });
     await this.#bucket.call(`store ${name}`, signal, (client, options) => client.send(command, options));
   }
@@ -209,60 +216,24 @@ export class S3Store implements RemoteStore {
     return Buffer.concat(chunks).equals(content);
   }
 
-  async #uploadInParts(
-    { name, path, sizeBytes }: { readonly name: string; readonly path: string; readonly sizeBytes: number },
-    options: UploadOptions,
-  ): Promise<void> {
+  async #upload(file: FileToUpload & { readonly sizeBytes: number }, options: UploadOptions): Promise<void> {
+    const { name, path, sizeBytes, replaces } = file;
+    const { signal, onBytes } = options;
     try {
-      await uploadInParts(this.#bucket, { name, path }, options);
+      if (sizeBytes > ONE_REQUEST_BYTES) {
+        await uploadInParts(this.#bucket, file, options);
+        return;
+      }
+      const content = await readFile(path);
+      const put = (condition: WriteCondition): Promise<void> =>
+        this.#put(name, content, { signal, condition });
+      await (replaces ? put({}) : this.#bucket.create(name, signal, put));
+      onBytes?.(sizeBytes);
     } catch (error) {
       // Another host can have completed the same upload, or the response to this host was lost.
-      const isEnded = answerOf(error)?.name === 'NoSuchUpload';
-      if (!isEnded || (await this.#bucket.sizeOf(name, options.signal)) !== sizeBytes) throw error;
+      const answer = answerOf(error);
+      const isEnded = answer?.name === 'NoSuchUpload' || answer?.status === 412;
+      if (!isEnded || (await listedSize(this.#bucket, name, signal)) !== sizeBytes) throw error;
     }
   }
-
-  async #listPage(prefix: string, next: string | undefined, signal: AbortSignal) {
-    const command = new ListObjectsV2Command({
-      Bucket: this.#bucket.name,
-      Prefix: this.#bucket.prefix + prefix,
-      ContinuationToken: next,
-    });
-    return await this.#bucket.call('list the copies', signal, (client, options) =>
-      client.send(command, options),
-    );
-  }
-
-  async #unfinishedUploads(prefix: string, signal: AbortSignal): Promise<MultipartUpload[]> {
-    const uploads: MultipartUpload[] = [];
-    let marker: { KeyMarker?: string | undefined; UploadIdMarker?: string | undefined } | undefined = {};
-    while (marker !== undefined) {
-      const command: ListMultipartUploadsCommand = new ListMultipartUploadsCommand({
-        Bucket: this.#bucket.name,
-        Prefix: this.#bucket.prefix + prefix,
-        ...marker,
-      });
-      const page = await this.#bucket.call('list the unfinished uploads', signal, (client, options) =>
-        client.send(command, options),
-      );
-      uploads.push(...(page.Uploads ?? []));
-      requireFewFiles(uploads.length, this.location);
-      marker =
-        page.IsTruncated === true
-          ? { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker }
-          : undefined;
-    }
-    return uploads;
-  }
-}
-
-/** What the server answered, from the error of `S3Bucket.call`. */
-function answerOf(error: unknown): { name: string; status: number; attempts: number } | undefined {
-  const cause = error instanceof AgentError ? error.cause : undefined;
-  if (!(cause instanceof Error) || !('$metadata' in cause)) return undefined;
-  const { httpStatusCode = 0, attempts = 1 } = cause.$metadata as {
-    httpStatusCode?: number;
-    attempts?: number;
-  };
-  return { name: cause.name, status: httpStatusCode, attempts };
 }

@@ -5,19 +5,20 @@ import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
   CreateMultipartUploadCommand,
-  ListMultipartUploadsCommand,
   ListPartsCommand,
   UploadPartCommand,
   type CompletedPart,
   type Part,
 } from '@aws-sdk/client-s3';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { transferSteps, isThrottled, type Throttle } from '../../base/threads/throttle.ts';
 import type { UploadOptions } from './remote-store.ts';
-import type { S3Bucket } from './s3-bucket.ts';
+import type { S3Bucket, WriteCondition } from './s3-bucket.ts';
+import { answerOf } from './s3-errors.ts';
+import { listUploads } from './s3-list.ts';
 
-/** Files up to this size are sent in one request. S3 needs at least 5 MiB for each part but the last one. */
-export const PART_BYTES = 8 << 20;
+/** S3 needs at least 5 MiB for each part but the last one. */
+const PART_BYTES = 8 << 20;
 /** S3's limit. */
 const MAX_PARTS = 10_000;
 const PARTS_AT_ONCE = 2;
@@ -26,6 +27,13 @@ const PARTS_AT_ONCE = 2;
 interface HttpRequest {
   readonly headers: Record<string, string>;
   readonly body: unknown;
+}
+
+export interface FileToUpload {
+  readonly name: string;
+  readonly path: string;
+  /** Whether it takes the place of an object. Otherwise, the upload fails with the status 412 if there is one. */
+  readonly replaces: boolean;
 }
 
 interface Upload {
@@ -49,7 +57,7 @@ interface Upload {
  */
 export async function uploadInParts(
   bucket: S3Bucket,
-  { name, path }: { readonly name: string; readonly path: string },
+  { name, path, replaces }: FileToUpload,
   options: UploadOptions,
 ): Promise<void> {
   await using file = await open(path, 'r');
@@ -65,29 +73,43 @@ export async function uploadInParts(
     sizeBytes,
     partBytes,
     throttle: options.throttle,
-    needsMd5: false,
+    // A refusal would cost more than the MD5 of one part.
+    needsMd5: sizeBytes <= partBytes,
   };
   const parts = await sendParts(upload, options);
-  await bucket.call(`complete ${name}`, options.signal, (client, call) =>
-    client.send(
-      new CompleteMultipartUploadCommand({
-        ...bucket.object(name),
-        UploadId: uploadId,
-        MultipartUpload: { Parts: parts },
-      }),
-      call,
-    ),
-  );
+  await completeUpload(upload, { parts, replaces }, options.signal);
+}
+
+async function completeUpload(
+  upload: Upload,
+  { parts, replaces }: { readonly parts: CompletedPart[]; readonly replaces: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const { bucket, name, uploadId } = upload;
+  const complete = async (condition: WriteCondition): Promise<void> => {
+    const command = new CompleteMultipartUploadCommand({
+      ...bucket.object(name),
+      ...condition,
+      UploadId: uploadId,
+      MultipartUpload: { Parts: parts },
+    });
+    await bucket.call(`complete ${name}`, signal, (client, call) => client.send(command, call));
+  };
+  try {
+    await (replaces ? complete({}) : bucket.create(name, signal, complete));
+  } catch (error) {
+    // The object exists, so nobody needs these parts.
+    if (answerOf(error)?.status === 412) await abortUpload(bucket, upload, signal);
+    throw error;
+  }
 }
 
 /** Returns the newest unfinished upload of this name. */
 async function findUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string | undefined> {
-  const { Bucket, Key } = bucket.object(name);
-  const { Uploads = [] } = await bucket.call(`list the uploads of ${name}`, signal, (client, call) =>
-    client.send(new ListMultipartUploadsCommand({ Bucket, Prefix: Key }), call),
-  );
+  const { Key } = bucket.object(name);
+  const uploads = await listUploads({ bucket, prefix: name, action: `list the uploads of ${name}`, signal });
   const began = (upload: { Initiated?: Date | undefined }): number => upload.Initiated?.getTime() ?? 0;
-  return Uploads.filter((upload) => upload.Key === Key).toSorted((a, b) => began(b) - began(a))[0]?.UploadId;
+  return uploads.filter((upload) => upload.Key === Key).toSorted((a, b) => began(b) - began(a))[0]?.UploadId;
 }
 
 async function beginUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string> {
@@ -167,8 +189,10 @@ async function listParts(
         call,
       ),
     );
+    const before = parts.size;
     for (const part of page.Parts ?? []) parts.set(part.PartNumber ?? 0, part);
-    marker = page.IsTruncated === true ? page.NextPartNumberMarker : undefined;
+    // Not every server sends the marker, or honours it. A part that is not listed is only sent again.
+    marker = page.IsTruncated === true && parts.size > before ? String(Math.max(...parts.keys())) : undefined;
   } while (marker !== undefined && parts.size < MAX_PARTS);
   return parts;
 }
@@ -229,10 +253,15 @@ async function sendPart(
     const action = `send part ${part.number} of ${name}`;
     return (await bucket.call(action, signal, (client, call) => client.send(command, call))).ETag;
   } catch (error) {
-    if (needsMd5 || asAgentError(error).code !== 'REMOTE_REFUSED') throw error;
+    if (needsMd5 || !canBeRefusal(asAgentError(error))) throw error;
     upload.needsMd5 = true;
     return await sendPart(upload, part, signal);
   }
+}
+
+/** A server can close the connection with its refusal, while this host still sends. */
+function canBeRefusal({ code, cause }: AgentError): boolean {
+  return code === 'REMOTE_REFUSED' || ['ECONNRESET', 'EPIPE'].includes(systemCodeOf(cause) ?? '');
 }
 
 /** Makes the command hash and send its part in steps. The SDK would do each of them at once. */

@@ -13,8 +13,9 @@ import { formatTable } from '../terminal/table.ts';
 import { formatSnapshotAge } from '../terminal/times.ts';
 import { readSecretFile } from './read-secret-file.ts';
 
-type PruneResult = ControlResult<'snapshot.prune'>;
+type PruneResult = ControlResult<'snapshot.prune-offsite'>;
 type Pruned = PruneResult['snapshots'][number];
+type Leftover = NonNullable<PruneResult['leftovers']>[number];
 
 interface OffsiteOptions {
   readonly offsite?: boolean;
@@ -89,15 +90,18 @@ async function prune(session: Session, options: PruneOptions): Promise<number> {
       : await session.call('snapshot.prune', params);
   };
   const show = (result: PruneResult): void => {
-    session.print(result, ({ snapshots }, paint) => pruneText(snapshots, clock.now(), paint));
+    session.print(result, ({ snapshots, leftovers = [] }, paint) => [
+      ...pruneText(snapshots, clock.now(), paint),
+      ...leftovers.map(leftoverText),
+    ]);
   };
   if (session.canAsk && !yes && !dryRun) {
     const planned = await decide(true);
-    const removable = planned.snapshots.filter(({ fate }) => fate === 'removable');
+    const action = deletionText(planned);
     show(planned);
-    if (removable.length === 0) return 0;
+    if (action === undefined) return 0;
     const consequences = {
-      action: `Delete ${countText(removable)}`,
+      action,
       hosts: offsite ? 'none: the copies are off-site' : await session.thisHost(),
       lost: 'these snapshots, which no rule keeps',
     };
@@ -105,6 +109,13 @@ async function prune(session: Session, options: PruneOptions): Promise<number> {
   }
   show(await decide(dryRun));
   return 0;
+}
+
+/** Returns `undefined` if there is nothing to delete. */
+function deletionText({ snapshots, leftovers = [] }: PruneResult): string | undefined {
+  const removable = snapshots.filter(({ fate }) => fate === 'removable');
+  if (leftovers.length > 0) return `Delete ${countText(removable)}, and the files that belong to no copy`;
+  return removable.length === 0 ? undefined : `Delete ${countText(removable)}`;
 }
 
 /** @throws {AgentError} `USAGE`, and the errors of `readSecretFile` and `readCredentials`. */
@@ -140,6 +151,11 @@ function pruneText(snapshots: readonly Pruned[], nowMs: number, paint: Paint): s
     each.reasons.join(', ') || 'no rule keeps it',
   ]);
   return [...formatTable(COLUMNS, rows), '', summaryText(snapshots)];
+}
+
+function leftoverText({ name, kind, fate }: Leftover): string {
+  const what = kind === 'file' ? `${name}, which belongs to no copy` : `the unfinished upload of ${name}`;
+  return `${fate === 'removed' ? 'removed' : 'would remove'} ${what}`;
 }
 
 function summaryText(snapshots: readonly Pruned[]): string {

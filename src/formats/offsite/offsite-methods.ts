@@ -59,7 +59,18 @@ export const OFFSITE_METHODS = {
   /** Removes the copies that no rule keeps. With `dryRun`, only returns the decisions. */
   'snapshot.prune-offsite': {
     params: z.strictObject({ dryRun: z.boolean(), credentials, requestedBy }),
-    result: pruneResult,
+    result: pruneResult.extend({
+      /** What belongs to no copy: the rest of interrupted uploads and removals. */
+      leftovers: z
+        .array(
+          z.object({
+            name: z.string(),
+            kind: z.enum(['file', 'unfinished-upload']),
+            fate: z.enum(['removable', 'removed']),
+          }),
+        )
+        .optional(),
+    }),
   },
   /** Pins a copy. Without a reason, removes its pin. */
   'snapshot.pin-offsite': {

@@ -6,8 +6,8 @@ export interface OffsiteFacts {
   /** `s3://BUCKET/PREFIX` or a path. */
   readonly location: string;
   readonly isBucket: boolean;
-  /** Whether this host may remove copies. */
-  readonly canRemove: boolean;
+  /** Whether this host may remove copies. `undefined` if the store does not say. */
+  readonly canRemove: boolean | undefined;
   /** See `RemoteStore.keepsVersions`. */
   readonly keepsVersions: boolean | undefined;
   /** The path of the recovery file, if it is out of date. */
@@ -35,14 +35,14 @@ export function checkOffsite(facts: OffsiteFacts): Check {
       hint: 'Set `mesh.secretFile`, also on a cluster with one host. Keep a copy of the file off-site.',
     },
     {
-      applies: isBucket && canRemove,
+      applies: isBucket && canRemove === true,
       found: `this host may delete copies in ${location}`,
       hint: 'Whoever controls this host could delete all backups. Remove `s3:DeleteObject` from its permissions: see docs/offsite.md.',
     },
     {
       applies: isBucket && facts.keepsVersions === false,
       found: `versioning is off in ${location}`,
-      hint: 'Whoever controls this host could overwrite all backups. Turn on versioning: see docs/offsite.md.',
+      hint: 'Unless a policy forbids it, whoever controls this host could overwrite all backups. Turn on versioning: see docs/offsite.md.',
     },
     {
       applies: facts.outdatedRecoveryFile !== undefined,
@@ -55,7 +55,10 @@ export function checkOffsite(facts: OffsiteFacts): Check {
       hint: 'Correct the clock of this host: `timedatectl`.',
     },
   ];
-  const unknown = facts.keepsVersions === undefined ? '. It is unknown whether versioning is on' : '';
+  const unknown = [
+    facts.keepsVersions === undefined ? '. It is unknown whether versioning is on' : '',
+    canRemove === undefined ? '. It is unknown whether its credentials allow deletion' : '',
+  ].join('');
   return worstOf(id, [
     ok(id, `this host can store copies in ${location}${unknown}`),
     ...problems.filter(({ applies }) => applies).map(({ found, hint }) => warn(id, found, hint)),

@@ -8,10 +8,11 @@ import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
 import { markExpired } from '../../../../src/backup/offsite/mark-expired.ts';
 import type { StoreContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { pinCopy, unpinCopy } from '../../../../src/backup/offsite/pin-copy.ts';
-import { pruneCopies } from '../../../../src/backup/offsite/prune-copies.ts';
+import { pruneCopies, type Leftover } from '../../../../src/backup/offsite/prune-copies.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
 import { RUNS_ALL } from '../../../support/all-cases.ts';
 import { collectLog } from '../../../support/control-agent.ts';
+import { startS3Front, type Habits } from '../../../support/stores/s3-front.ts';
 import { whyNoS3Server } from '../../../support/stores/s3-server.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { silentLog } from '../../../support/silent-log.ts';
@@ -23,6 +24,7 @@ import {
   openTestStore,
   storeCopy,
   storeFourCopies,
+  type TestStore,
 } from './signed-copies.ts';
 
 const { signal } = new AbortController();
@@ -166,6 +168,58 @@ describe.each(KINDS)(`copies in a store (%s) ${noServer ?? ''}`, (kind) => {
   });
 });
 
+describe.skipIf(noServer !== undefined)(`a server with incomplete lists ${noServer ?? ''}`, () => {
+  const filesIn = async ({ files }: TestStore): Promise<string[]> =>
+    (await readdir(files, { recursive: true })).toSorted();
+
+  async function openBehindFront({ server, settings }: TestStore, habits: Habits) {
+    const front = await startS3Front(server?.port ?? 0, habits);
+    const s3 = 's3' in settings ? settings.s3 : { bucket: '' };
+    return { ...front, store: openCalls({ s3: { ...s3, endpoint: front.endpoint } }) };
+  }
+
+  test('nothing is removed because a manifest, a pin or the mark of a test restore is not listed', async () => {
+    await using store = await openTestStore('S3');
+    const host = store.openHost('h1');
+    await storeFourCopies(host);
+    await mark(host);
+    await pinCopy(host, { id: idOf(1), reason: 'before the upgrade' }, signal);
+    await markBooted(host, { id: idOf(3), sha256: sampleManifest({}).sha256 }, signal);
+    await ageFiles(store, 49);
+    const before = await filesIn(store);
+    const habits: Habits = {};
+    await using front = await openBehindFront(store, habits);
+    for (const name of [`${idOf(4)}/manifest.json`, `${idOf(1)}/pinned.json`, `${idOf(3)}/booted.json`]) {
+      habits.unlisted = new RegExp(name);
+      await expect(prune({ ...host, store: front.store })).rejects.toMatchObject({
+        code: 'REMOTE_LIST_INCOMPLETE',
+        message: expect.stringContaining(name) as string,
+      });
+    }
+    expect(await filesIn(store)).toEqual(before);
+  });
+
+  test('with cut lists, prune removes the same, and reports each file that belongs to no copy', async () => {
+    await using store = await openTestStore('S3');
+    const host = store.openHost('h1');
+    await storeFourCopies(host);
+    await mark(host);
+    const name = `snapshots/${idOf(4)}/${'0'.repeat(16)}.db.zst`;
+    await writeFile(join(store.files, name), 'of an upload that another host won');
+    await ageFiles(store, 49);
+    await using front = await openBehindFront(store, { pageSize: 2 });
+    const reported: Leftover[] = [];
+    const onLeftover = (leftover: Leftover): void => void reported.push(leftover);
+    for (const dryRun of [true, false]) {
+      const request = { keep: KEEP_ONE, dryRun, onRemoved: () => Promise.resolve(), onLeftover };
+      await pruneCopies({ ...host, store: front.store }, request, signal);
+      expect((await filesIn(store)).includes(name)).toBe(dryRun);
+    }
+    expect(reported).toEqual(['removable', 'removed'].map((fate) => ({ name, kind: 'file', fate })));
+    expect(await revisionsIn(host)).toEqual([4, 2]);
+  });
+});
+
 describe.skipIf(noServer !== undefined)(`permissions for a bucket ${noServer ?? ''}`, () => {
   /** A bucket with two copies to remove, and a host with credentials that have these permissions. */
   async function openMarkedStore(statements: readonly object[]) {
@@ -182,7 +236,9 @@ describe.skipIf(noServer !== undefined)(`permissions for a bucket ${noServer ?? 
 
   async function documentedPolicy(index: number): Promise<readonly object[]> {
     const page = await readFile(new URL('../../../../docs/offsite.md', import.meta.url), 'utf8');
-    const policies = [...page.matchAll(/```json\n(.+?)```/gs)].map(([, text = '']) => text);
+    const policies = [...page.matchAll(/```json\n(.+?)```/gs)]
+      .map(([, text = '']) => text)
+      .filter((text) => text.includes('s3:ListBucket'));
     return (JSON.parse(policies[index] ?? '') as { Statement: readonly object[] }).Statement;
   }
 
@@ -201,6 +257,15 @@ describe.skipIf(noServer !== undefined)(`permissions for a bucket ${noServer ?? 
     await using store = await openMarkedStore(await documentedPolicy(1));
     expect(await prune(store.limited)).toEqual([3, 1]);
     await expect(storeCopy(store.limited, { revision: 5 })).rejects.toMatchObject({ code: 'REMOTE_REFUSED' });
+  });
+
+  test('after a failure, the message names the copies that are gone', async () => {
+    const bucket = 'arn:aws:s3:::etcd-backups';
+    await using store = await openMarkedStore([
+      { Effect: 'Allow', Action: ['s3:ListBucket', 's3:GetObject'], Resource: [bucket, `${bucket}/*`] },
+      { Effect: 'Allow', Action: ['s3:DeleteObject'], Resource: [`${bucket}/prod/snapshots/${idOf(1)}/*`] },
+    ]);
+    await expect(prune(store.limited)).rejects.toThrow(`Removed before that: ${idOf(1)}`);
   });
 
   test('an interrupted removal leaves no incomplete copy, and the next one removes the rest', async () => {

@@ -20,7 +20,7 @@ function expectRightRemovals(rules: Retention, runs: fc.Parameters<[Scene]>): vo
 }
 
 test(
-  'two pruners at once, with any copies, policies and clocks, leave the newest verified and the newest booted copy',
+  'two pruners at once, with any copies, policies, clocks and cut lists, leave the newest verified and the newest booted copy',
   { timeout: 120_000 },
   () => {
     expectRightRemovals(retention, { numRuns: 10_000 });
@@ -71,6 +71,7 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
     'copy.expiredAtMs >= MARKED_MS',
     'copy.expiredAtMs >= 0',
   ],
+  ['believes that a list is whole', 'backup/offsite/copy-retention.ts', 'return [...assumed]', 'return []'],
   ['overlooks a new pin', 'backup/offsite/copy-retention.ts', "return 'just pinned'", 'void 0'],
 ];
 

@@ -10,6 +10,7 @@ import {
 } from '../../../../src/backup/offsite/copy-names.ts';
 import type * as retention from '../../../../src/backup/offsite/copy-retention.ts';
 import type { OffsiteCopy } from '../../../../src/backup/offsite/list-copies.ts';
+import { sortedFiles } from '../../../../src/backup/stores/remote-name.ts';
 import type { RemoteFile } from '../../../../src/backup/stores/remote-store.ts';
 import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
@@ -19,7 +20,10 @@ const DAY_MS = 86_400_000;
 const STORE_NOW_MS = Date.parse('2026-12-23T18:00:00Z');
 const [PRESENT, OLDER, OTHER] = ['00000000000000aa', '00000000000000bb', '00000000000000cc'];
 
-export type Retention = Pick<typeof retention, 'decideCopies' | 'findGuards' | 'isRemovable' | 'whyNotNow'>;
+export type Retention = Pick<
+  typeof retention,
+  'decideCopies' | 'findAssumedAbsent' | 'findGuards' | 'findLeftovers' | 'isRemovable' | 'whyNotNow'
+>;
 
 export interface Scene {
   readonly copies: readonly OffsiteCopy[];
@@ -28,6 +32,8 @@ export interface Scene {
   readonly older: Lineage;
   /** Which pruner does its next step. */
   readonly turns: readonly (0 | 1)[];
+  /** For each pruner, after how many files the server ends the list without a sign. */
+  readonly cuts: readonly [number, number];
   /** An operator pins this copy before this turn. */
   readonly pin: { readonly copy: number; readonly turn: number };
 }
@@ -62,17 +68,20 @@ const anyCopy = fc
     clusterId: fc.constantFrom(PRESENT, OLDER, OTHER),
     storedAtMs: fc.constantFrom(0, 0, 0, STORE_NOW_MS - DAY_MS, STORE_NOW_MS),
     isForged: fc.nat({ max: 5 }).map((number) => number === 0),
+    isPinned: fc.nat({ max: 7 }).map((number) => number === 0),
     markedDaysAgo: fc.option(fc.integer({ min: -2, max: 5 }), { nil: undefined, freq: 5 }),
   })
-  .map(({ isForged, markedDaysAgo, storedAtMs, ...facts }) =>
+  .map(({ isForged, isPinned, markedDaysAgo, storedAtMs, ...facts }) =>
     copyOf(facts, {
       storedAtMs,
       ...(isForged ? { signatureProblem: 'it is not signed' } : {}),
+      ...(isPinned ? { pinReason: 'for an audit' } : {}),
       ...(markedDaysAgo === undefined ? {} : { expiredAtMs: STORE_NOW_MS - markedDaysAgo * DAY_MS }),
     }),
   );
 
 const anyPolicy = anyPolicyUpTo(3);
+const anyCut = fc.oneof(fc.constant(Infinity), fc.nat({ max: 36 }));
 
 export const anyScene: fc.Arbitrary<Scene> = fc.record({
   copies: fc
@@ -83,6 +92,7 @@ export const anyScene: fc.Arbitrary<Scene> = fc.record({
   policies: fc.tuple(anyPolicy, anyPolicy),
   older: fc.constantFrom<Lineage>('own', 'discarded', 'foreign'),
   turns: fc.array(fc.constantFrom(0 as const, 1 as const), { maxLength: 40 }),
+  cuts: fc.tuple(anyCut, anyCut),
   pin: fc.record({ copy: fc.nat({ max: 11 }), turn: fc.nat({ max: 40 }) }),
 });
 
@@ -91,17 +101,51 @@ function lineageIn({ older }: Scene) {
     clusterId === PRESENT ? 'own' : clusterId === OLDER ? older : 'foreign';
 }
 
+/** Returns what `listCopies` finds in the first files of the store. */
+function listUpTo(store: ReadonlyMap<string, OffsiteCopy>, cut: number) {
+  const files = sortedFiles(filesOf(store)).slice(0, cut);
+  const has = (name: string): boolean => files.some((file) => file.name === name);
+  const copies = [...store.values()]
+    .filter(({ manifest }) => has(manifestNameOf(manifest.id)))
+    .map(({ pinReason, ...copy }) =>
+      pinReason !== undefined && has(nameIn(copy.manifest.id, PIN_NAME)) ? { ...copy, pinReason } : copy,
+    );
+  return { files, copies };
+}
+
+interface Pruner {
+  readonly scene: Scene;
+  readonly keep: KeepPolicy;
+  readonly cut: number;
+  readonly retention: Retention;
+  /** Gets each removal of a copy that the rules keep with the whole list. */
+  readonly mistakes: string[];
+}
+
 /** A pruner, step by step as `pruneCopies`. Each `yield` lets the other one continue. */
 function* prune(
   store: Map<string, OffsiteCopy>,
-  { scene, keep, retention: rules }: { scene: Scene; keep: KeepPolicy; retention: Retention },
+  { scene, keep, cut, retention: rules, mistakes }: Pruner,
 ): Generator<undefined, void> {
-  const decisions = rules.decideCopies([...store.values()], { keep, lineage: lineageIn(scene) });
+  const lineage = lineageIn(scene);
+  const listed = listUpTo(store, cut);
+  const decisions = rules.decideCopies(listed.copies, { keep, lineage });
+  const assumedAbsent = rules.findAssumedAbsent(decisions, listed, STORE_NOW_MS);
+  if (filesOf(store).some(({ name }) => assumedAbsent.includes(name))) return;
+  mistakes.push(...rules.findLeftovers(listed, STORE_NOW_MS).map((name) => `${name}, a file of a copy`));
+  // With wrong dates, it is chance what `within` keeps: it counts from the dates of the newest copies.
+  const whole = cut === Infinity ? [] : [...store.values()];
+  const kept = rules
+    .decideCopies(whole, { keep: { ...keep, withinMs: undefined }, lineage })
+    .flatMap(({ isKept, copy }) => (isKept ? [copy.manifest.id] : []));
   const guards = rules.findGuards(decisions);
   yield;
   for (const decision of decisions.filter((each) => rules.isRemovable(each, STORE_NOW_MS))) {
-    const problem = rules.whyNotNow(decision.copy, guards, filesOf(store));
-    if (problem === undefined) store.delete(decision.copy.manifest.id);
+    const { id } = decision.copy.manifest;
+    if (rules.whyNotNow(decision.copy, guards, filesOf(store)) === undefined) {
+      store.delete(id);
+      if (kept.includes(id)) mistakes.push(`${id}, which the rules keep`);
+    }
     yield;
   }
 }
@@ -121,7 +165,10 @@ function filesOf(store: ReadonlyMap<string, OffsiteCopy>): RemoteFile[] {
 /** Lets two pruners work on one store at the same time. Returns what they must not have done. */
 export function falseRemovals(scene: Scene, rules: Retention): string[] {
   const store = new Map(scene.copies.map((copy) => [copy.manifest.id, copy]));
-  const pruners = scene.policies.map((keep) => prune(store, { scene, keep, retention: rules }));
+  const mistakes: string[] = [];
+  const pruners = ([0, 1] as const).map((index) =>
+    prune(store, { scene, keep: scene.policies[index], cut: scene.cuts[index], retention: rules, mistakes }),
+  );
   let pinned: string | undefined;
   for (const [turn, pruner] of [
     ...scene.turns,
@@ -151,6 +198,7 @@ export function falseRemovals(scene: Scene, rules: Retention): string[] {
   const isLost = (grades: readonly string[]): boolean =>
     newest(store.values(), grades) < newest(scene.copies, grades);
   return [
+    ...mistakes,
     ...(isLost(['hashed', 'booted']) ? ['the newest verified copy'] : []),
     ...(isLost(['booted']) ? ['the newest booted copy'] : []),
     ...(pinned !== undefined && !store.has(pinned) ? ['a pinned copy'] : []),

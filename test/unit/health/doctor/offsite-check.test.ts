@@ -16,6 +16,11 @@ test('a host that can only store encrypted copies is fine', () => {
   expect(checkOffsite({ ...GOOD, isBucket: false, canRemove: true })).toMatchObject({ status: 'ok' });
 });
 
+test('a server that does not say whether a host may delete causes no warning, and the check says so', () => {
+  const found = expect.stringContaining('unknown whether its credentials allow deletion') as string;
+  expect(checkOffsite({ ...GOOD, canRemove: undefined })).toMatchObject({ status: 'ok', found });
+});
+
 test.each([
   [{ canRemove: true }, 'may delete'],
   [{ keepsVersions: false }, 'versioning is off'],
