@@ -205,6 +205,8 @@ snapshots:
   #    endpoint: https://s3.example.org
   #    pathStyle: false
   #    caFile: /etc/etcd-lifeboat/pki/s3-ca.pem
+  #    # If unset, HTTPS_PROXY and NO_PROXY of the agent decide. `none` connects directly.
+  #    proxy: http://proxy.example.org:3128
   #    # If unset, the agent uses the role of the host or the environment, as other AWS tools do.
   #    credentialsFile: /etc/etcd-lifeboat/s3-credentials
   #    # The server encrypts with this key of AWS KMS, in addition to `encryptTo`.

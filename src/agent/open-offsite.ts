@@ -6,6 +6,7 @@ import type { RemoteSettings, S3Credentials } from '../backup/stores/remote-sett
 import { AgentError } from '../base/agent-error.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { Config } from '../host/config/config-schema.ts';
+import { readProxyVariables } from '../host/config/proxy-variables.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
 import { keepPolicyOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
@@ -58,7 +59,7 @@ export function openOffsite(
 }
 
 function settingsOf({ s3, directory }: NonNullable<Config['snapshots']['offsite']>): RemoteSettings {
-  if (s3 !== undefined) return { s3 };
+  if (s3 !== undefined) return { s3: { ...s3, proxyVariables: readProxyVariables() } };
   if (directory !== undefined) return { directory };
   throw new AgentError('CONFIG_INVALID', '`snapshots.offsite` has neither `s3` nor `directory`');
 }

@@ -449,7 +449,7 @@ export const ERROR_CODES = {
   REMOTE_REFUSED: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Check the credentials and their permissions for the bucket of `snapshots.offsite`. Agents need to list, read and write, but not to delete.',
+    hint: 'If the message names no other cause, check the credentials and their permissions for the bucket of `snapshots.offsite`. Agents need to list, read and write, but not to delete.',
   },
   REMOTE_REMOVAL_REFUSED: {
     retryable: false,

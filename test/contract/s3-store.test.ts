@@ -11,19 +11,19 @@ import { describeRemoteStore } from './remote-store-contract.ts';
 
 describeRemoteStore({ kind: 'S3', skipped: whyNoS3Server(), openFixture: openS3Fixture });
 
-const SERVERS: readonly (readonly [kind: string, habits?: Habits])[] = [
+const SERVERS: readonly (readonly [kind: string, habits?: Habits, hasProxy?: boolean])[] = [
   ['S3 with a private CA'],
   ['S3 without conditions, which cuts its lists', { noConditions: true, pageSize: 1 }],
   ['S3 that forbids overwriting, with an empty last token', { onlyNew: true, emptyToken: true }],
-  ['S3 with only version 1 of lists', { onlyOldLists: true, pageSize: 3 }],
+  ['S3 with only version 1 of lists, behind a proxy', { onlyOldLists: true, pageSize: 3 }, true],
 ];
 
-for (const [kind, habits] of SERVERS) {
+for (const [kind, habits, hasProxy] of SERVERS) {
   const hasConditions = habits?.noConditions !== true;
   describeRemoteStore({
     kind,
     skipped: whyNoS3Server(),
-    openFixture: () => openTlsFixture(habits),
+    openFixture: () => openTlsFixture(habits, hasProxy),
     hasConditions,
   });
 }

@@ -19,6 +19,10 @@ export interface S3Settings {
   readonly pathStyle?: boolean;
   /** Certificates that sign the certificate of the server, instead of the well-known ones. */
   readonly caFile?: string;
+  /** The URL of an HTTP proxy, or `none`. If unset, `proxyVariables` decide. */
+  readonly proxy?: string;
+  /** The values of `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`. Empty if unset. */
+  readonly proxyVariables?: { readonly http: string; readonly https: string; readonly noProxy: string };
   /** In the format of `~/.aws/credentials`. If unset, the AWS SDK searches for credentials. */
   readonly credentialsFile?: string;
   /** Used instead of `credentialsFile`. */

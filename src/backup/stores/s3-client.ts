@@ -1,9 +1,9 @@
-import { Agent } from 'node:https';
 import { S3Client } from '@aws-sdk/client-s3';
 import { fromIni } from '@aws-sdk/credential-provider-ini';
 import { AgentError, messageOf, withFileSystemCode } from '../../base/agent-error.ts';
 import { MAX_SECRET_BYTES, readInputFile, readPemFile } from '../../base/files/input-file.ts';
 import type { S3Settings } from './remote-settings.ts';
+import { S3Connections } from './s3-connections.ts';
 
 const CONNECTION_TIMEOUT_MS = 10_000;
 /** A connection without any data for this time is closed, and the request is repeated. */
@@ -30,14 +30,12 @@ export async function openS3Client(settings: S3Settings, silenceTimeoutMs: numbe
     // Some servers refuse newer checksum headers, or store them as data. The signature has the SHA-256 of the body.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
-    requestHandler: {
-      connectionTimeout: CONNECTION_TIMEOUT_MS,
+    requestHandler: new S3Connections({
+      ...settings,
+      ca: caFile === undefined ? undefined : await readCertificates(caFile),
       // Not `requestTimeout`, which only logs: a server that does not respond would block an upload for ever.
-      socketTimeout: silenceTimeoutMs,
-      // An agent, and not its options: the SDK sends large requests without them.
-      httpsAgent:
-        caFile === undefined ? {} : new Agent({ keepAlive: true, ca: await readCertificates(caFile) }),
-    },
+      timeouts: { connectionTimeout: CONNECTION_TIMEOUT_MS, socketTimeout: silenceTimeoutMs },
+    }),
   });
 }
 

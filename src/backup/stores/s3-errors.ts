@@ -12,8 +12,14 @@ interface Answer {
   readonly attempts: number;
 }
 
+/** Names of the errors for a proxy that does not pass a request on. */
+export const PROXY_REFUSED = 'ProxyRefused';
+export const PROXY_UNAVAILABLE = 'ProxyUnavailable';
+
 /** Each cause has a pattern for the name of the error or its system code. The first one that matches counts. */
 const CAUSES: readonly (readonly [name: RegExp, code: ErrorCode, advice?: string])[] = [
+  [new RegExp(`^${PROXY_REFUSED}$`), 'REMOTE_REFUSED'],
+  [new RegExp(`^${PROXY_UNAVAILABLE}$`), 'REMOTE_UNAVAILABLE'],
   [/^NoSuchKey$/, 'REMOTE_FILE_UNKNOWN'],
   [/^(NoSuchBucket|InvalidBucketName)$/, 'REMOTE_MISCONFIGURED', 'Check `bucket` and `endpoint`'],
   [

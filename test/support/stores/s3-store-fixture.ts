@@ -5,6 +5,7 @@ import { systemClock } from '../../../src/base/clock.ts';
 import type { RemoteStoreFixture } from '../../contract/remote-store-contract.ts';
 import { makeCertificates } from '../certificates.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
+import { startHttpProxy } from './http-proxy.ts';
 import { startS3Front, type Habits } from './s3-front.ts';
 import { startS3Server, type S3Server } from './s3-server.ts';
 
@@ -18,18 +19,19 @@ export async function openS3Fixture(): Promise<RemoteStoreFixture> {
 }
 
 /** Opens a bucket with TLS and a private CA. With `habits`, it is behind a server that has them. */
-export async function openTlsFixture(habits?: Habits): Promise<RemoteStoreFixture> {
+export async function openTlsFixture(habits?: Habits, hasProxy = false): Promise<RemoteStoreFixture> {
   const directory = await temporaryDirectory();
   const { caFile, certs } = await makeCertificates(directory.path, ['s3']);
   const server = await startS3Server(habits === undefined ? certs['s3'] : undefined);
   const front = habits === undefined ? undefined : await startS3Front(server.port, habits, certs['s3']);
   const { endpoint } = front ?? server.settings;
-  const settings = { ...server.settings, endpoint, caFile, prefix: 'prod' };
+  const proxy = hasProxy ? await startHttpProxy(Number(new URL(endpoint).port)) : undefined;
+  const settings = { ...server.settings, endpoint, caFile, prefix: 'prod', proxy: proxy?.url ?? 'none' };
   return {
     open: (clock = systemClock) => S3Store.open(settings, clock),
     ageUnfinishedUploads: (hours) => ageUploads(server, hours),
     [Symbol.asyncDispose]: async () => {
-      for (const opened of [front, server, directory]) await opened?.[Symbol.asyncDispose]();
+      for (const opened of [proxy, front, server, directory]) await opened?.[Symbol.asyncDispose]();
     },
   };
 }

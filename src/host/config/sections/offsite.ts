@@ -41,6 +41,14 @@ const s3 = z
     caFile: absolutePath()
       .exactOptional()
       .describe('The CA certificate for the certificate of the server, PEM. If unset, the well-known ones.'),
+    proxy: url(
+      String.raw`none|https?://${HOST}(:\d+)?`,
+      'must be http://host:port, https://host:port or `none`. For a proxy with a password, use HTTPS_PROXY',
+    )
+      .exactOptional()
+      .describe(
+        'The HTTP proxy for the bucket, or `none` for a direct connection. If unset, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` in the environment of the agent decide.',
+      ),
     credentialsFile: absolutePath()
       .exactOptional()
       .describe(
