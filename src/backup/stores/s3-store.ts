@@ -113,9 +113,14 @@ export class S3Store implements RemoteStore {
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
     requireRemoteName(name);
-    await this.#bucket.call(`remove ${name}`, signal, (client, options) =>
-      client.send(new DeleteObjectCommand(this.#bucket.object(name)), options),
-    );
+    try {
+      await this.#bucket.call(`remove ${name}`, signal, (client, options) =>
+        client.send(new DeleteObjectCommand(this.#bucket.object(name)), options),
+      );
+    } catch (error) {
+      // AWS reports success for an object that does not exist. Other servers do not.
+      if (answerOf(error)?.name !== 'NoSuchKey') throw error;
+    }
   }
 
   async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {

@@ -82,6 +82,11 @@ describe.skipIf(skipped !== undefined)(`servers with other habits ${skipped ?? '
     expect(await bucket.has(second)).toBe(true);
   });
 
+  test('the removal of a missing object succeeds, also if the server answers 404', async () => {
+    await using bucket = await openBucket({ answer: s3Error(404, 'NoSuchKey') });
+    await expect(bucket.store.remove('missing', signal)).resolves.toBeUndefined();
+  });
+
   test('an error names its cause', async () => {
     const habits: Habits = {};
     await using bucket = await openBucket(habits);
