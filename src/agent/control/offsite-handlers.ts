@@ -3,7 +3,7 @@ import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
 import { listCopies, type OffsiteCopy } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
-import { pruneCopies, type PrunedCopy } from '../../backup/offsite/prune-copies.ts';
+import { pruneCopies, type Leftover, type PrunedCopy } from '../../backup/offsite/prune-copies.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
@@ -76,8 +76,14 @@ function retentionHandlers(
         log.info({ id }, 'removed an expired off-site copy');
       };
       const store = openStore(credentials);
-      const pruned = await pruneCopies({ ...context, store }, { keep, dryRun, onRemoved }, signal);
-      return { snapshots: pruned.map(prunedOf) };
+      const leftovers: Leftover[] = [];
+      const onLeftover = (leftover: Leftover): void => {
+        leftovers.push(leftover);
+        if (!dryRun) log.info({ file: leftover.name }, 'removed an off-site file that belongs to no copy');
+      };
+      const request = { keep, dryRun, onRemoved, onLeftover };
+      const pruned = await pruneCopies({ ...context, store }, request, signal);
+      return { snapshots: pruned.map(prunedOf), leftovers };
     },
     'snapshot.pin-offsite': async ({ id, reason, credentials, requestedBy }, { signal }) => {
       const { context, openStore } = requireOffsite(parts);

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { AgentParts } from '../../../src/agent/agent-parts.ts';
@@ -38,7 +38,9 @@ test.skipIf(noServer !== undefined)(
       openCalls({ s3: { ...root, credentialsFile, ...(credentials === undefined ? {} : { credentials }) } });
     const context = { ...store.openHost('h1'), store: openStore() };
     await markExpired({ ...context, log: silentLog }, KEEP_ONE, new AbortController().signal);
-    await ageFiles(store, 25);
+    const leftover = `snapshots/${idOf(4)}/${'0'.repeat(16)}.db.zst`;
+    await writeFile(join(store.files, leftover), 'of an upload that another host won');
+    await ageFiles(store, 49);
     const audit = await AuditLog.open({ stateDir: state.path, clock: systemClock, log: silentLog });
     // The handlers of these commands use no other parts of an agent.
     const offsite = { context, openStore, keep: KEEP_ONE };
@@ -56,10 +58,12 @@ test.skipIf(noServer !== undefined)(
     const shown = await lifeboat(['prune', '--offsite', '--dry-run']);
     expect(shown.stdout).toMatch(/0a1b21 .* remove +no rule keeps it\n/);
     expect(shown.stdout).toContain('would remove 1 of 4 snapshots, 1000 B');
+    expect(shown.stdout).toContain(`would remove ${leftover}, which belongs to no copy`);
 
     const operator = ['--credentials-file', root.credentialsFile ?? ''];
     const pruned = await lifeboat(['prune', '--offsite', ...operator]);
     expect(pruned.stdout).toContain('removed 1 of 4 snapshots');
+    expect(pruned.stdout).toContain(`removed ${leftover}, which belongs to no copy`);
     await lifeboat(['unpin', idOf(3), '--offsite', ...operator]);
     expect((await lifeboat(['list', '--offsite'])).stdout).not.toContain('pinned');
     expect(await readFile(join(state.path, 'audit.jsonl'), 'utf8')).not.toContain('test-secret');
