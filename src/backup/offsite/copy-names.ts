@@ -25,6 +25,11 @@ export function nameIn(id: string, file: string): string {
   return `${COPIES_PREFIX}${id}/${file}`;
 }
 
+/** Returns the name of the `UploadRecord`. It belongs to one stored file: see `dataNameOf`. */
+export function recordNameOf({ id, stored }: Pick<CopyManifest, 'id' | 'stored'>): string {
+  return nameIn(id, `${stored.sha256.slice(0, 16)}.json`);
+}
+
 /**
  * Returns the name of the stored file. Its SHA-256 is in the name: encrypted again, the same snapshot
  * has other bytes, and two hosts can upload it at the same time.

@@ -1,6 +1,7 @@
 import type { UnusableText } from '../../base/stored-json.ts';
 import { parseCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { pinReasonIn } from '../../formats/offsite/copy-pin.ts';
+import type { UploadRecord } from '../../formats/offsite/upload-record.ts';
 import { findSignatureProblem, type MeshIdentity } from '../../mesh/agent-signature.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
@@ -34,6 +35,8 @@ export interface OffsiteCopy {
   readonly expiredAtMs?: number;
   /** Why an operator pinned the copy after it was stored. */
   readonly pinReason?: string;
+  /** From the `UploadRecord`, if the host that signed the manifest also signed it. 0.1.0 writes none. */
+  readonly upload?: Pick<UploadRecord, 'recipients' | 'clusterId'>;
 }
 
 export interface OffsiteCopies {
