@@ -36,6 +36,8 @@ export interface Offsite {
   /** Opens the same store with the credentials of an operator. Without them, with those of the agent. */
   readonly openStore: (credentials: S3Credentials | undefined) => RemoteCalls;
   readonly state: CopyState;
+  /** Ends the wait for the next look at the store. */
+  readonly lookNow: () => void;
   /** The age at which the newest copy counts as too old. */
   readonly staleAfterSeconds: number;
 }

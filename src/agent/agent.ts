@@ -13,7 +13,7 @@ import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
 import { idHandlers } from './control/id-handlers.ts';
 import { inviteHandler } from './control/invite-handler.ts';
 import { memberHandlers } from './control/member-handlers.ts';
-import { offsiteHandlers } from './control/offsite-handlers.ts';
+import { offsiteHandlers, offsiteMethods } from './control/offsite-handlers.ts';
 import { openPlanStore } from './control/plan-store.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
@@ -103,7 +103,11 @@ async function open(
   const membership = openMembership(options, base, { operations, methods, mesh }, opened);
   const running = { ...base, operations, mesh, ...membership, call: methods.call, verifyStateWritable };
   const parts = await openServices(options, running, opened);
-  methods.serve({ ...doctorMethods(parts, options.environment), ...summaryMethods(parts) });
+  methods.serve({
+    ...doctorMethods(parts, options.environment),
+    ...summaryMethods(parts),
+    ...offsiteMethods(parts),
+  });
   const plans = await openPlanStore(stateDir, base.clock, log);
   const backgroundSaves = new BackgroundSaves(parts);
   opened.onClose('background saves', () => backgroundSaves.close());
@@ -148,7 +152,7 @@ async function openServices(
     config,
     configFile,
     configInForce,
-    offsite: openOffsite({ ...base, config, log }, options, opened),
+    offsite: await openOffsite({ ...base, config, log }, options, opened),
     startedAt: new Date(base.clock.now()).toISOString(),
     underWay: {},
     activity: await ActivityLog.open({ stateDir: config.agent.stateDir, clock: base.clock, log }),

@@ -1,25 +1,34 @@
+import { exchangeClaims } from '../backup/offsite/exchange-claims.ts';
 import { keepCopyNew, type CopyState } from '../backup/offsite/keep-copy-new.ts';
-import type { OffsiteContext } from '../backup/offsite/offsite-context.ts';
+import type { OffsiteContext, OwnCluster } from '../backup/offsite/offsite-context.ts';
+import { OwnClaim } from '../backup/offsite/own-claim.ts';
 import { throttleDuringWrites } from '../backup/offsite/throttle-during-writes.ts';
 import { RemoteCalls } from '../backup/stores/remote-calls.ts';
 import type { RemoteSettings, S3Credentials } from '../backup/stores/remote-settings.ts';
 import { AgentError } from '../base/agent-error.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
+import type { LineageRecord } from '../formats/generation.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { readProxyVariables } from '../host/config/proxy-variables.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
 import { keepPolicyOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
-type Parts = Pick<AgentParts, 'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'log'>;
+type Parts = Pick<
+  AgentParts,
+  'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'call' | 'log'
+>;
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
-export function openOffsite(
-  { config, catalog, clock, etcd, history, operations, log }: Parts,
+export async function openOffsite(
+  { config, catalog, clock, etcd, history, operations, call, log }: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
-): Offsite | undefined {
+): Promise<Offsite | undefined> {
   const { agent, mesh, snapshots } = config;
+  // Also without a store: only the first start can tell a new host from one that an earlier release ran on.
+  const earlierClusterIds = clusterIdsOf(history.record);
+  const claim = await OwnClaim.open({ stateDir: agent.stateDir, earlierClusterIds, clock, log });
   const { offsite } = snapshots;
   if (offsite === undefined) return undefined;
   const settings = settingsOf(offsite);
@@ -29,8 +38,13 @@ export function openOffsite(
       remoteProgram,
       credentials !== undefined && 's3' in settings ? { s3: { ...settings.s3, credentials } } : settings,
     );
-  const context = {
+  const context: OffsiteContext = {
     store: openStore(undefined),
+    location: locationOf(settings),
+    claim,
+    tellPeers: (signal) => exchangeClaims(context, call, signal),
+    cluster: () => ownClusterOf(history.record),
+    findings: {},
     identity: { self: agent.name, ...mesh },
     lineage: (manifest) => history.relationOf(manifest),
     recipients: offsite.encryptTo,
@@ -40,22 +54,69 @@ export function openOffsite(
     catalog,
     clock,
     threadProgram: remoteProgram,
-  } satisfies OffsiteContext;
+  };
+  const staleAfterSeconds = 2 * offsite.everyMinutes * 60;
+  const uploads = startUploads(
+    { ...context, log },
+    { everyMs: offsite.everyMinutes * 60_000, keep, operations },
+    opened,
+  );
+  return { context, keep, openStore, staleAfterSeconds, ...uploads };
+}
+
+function startUploads(
+  context: OffsiteContext & Pick<Parts, 'log'>,
+  {
+    operations,
+    ...settings
+  }: Pick<Parts, 'operations'> & Pick<Offsite, 'keep'> & { readonly everyMs: number },
+  opened: ShutdownStack,
+): Pick<Offsite, 'state' | 'lookNow'> {
+  const { self, peers } = context.identity;
   const state: CopyState = {};
-  const hosts = [agent.name, ...mesh.peers.map(({ name }) => name)].sort();
+  let wakeUp = new AbortController();
   const schedule = {
-    everyMs: offsite.everyMinutes * 60_000,
-    place: hosts.indexOf(agent.name),
+    ...settings,
+    place: [self, ...peers.map(({ name }) => name)].sort().indexOf(self),
     isRestoring: () => operations.active !== undefined,
-    keep,
+    nextWakeUp: () => (wakeUp = new AbortController()).signal,
   };
   const stopping = new AbortController();
-  const ended = keepCopyNew({ ...context, log }, schedule, { state, signal: stopping.signal });
+  const ended = keepCopyNew(context, schedule, { state, signal: stopping.signal });
   opened.onClose('off-site copies', async () => {
     stopping.abort();
     await ended;
   });
-  return { context, keep, openStore, state, staleAfterSeconds: 2 * offsite.everyMinutes * 60 };
+  const lookNow = (): void => {
+    wakeUp.abort();
+  };
+  return { state, lookNow };
+}
+
+/** Returns the clusters of which this host has been a member. */
+function clusterIdsOf({ clusterId, generations }: LineageRecord): string[] {
+  const restored = generations.flatMap((each) => [each.parentClusterId, each.clusterId]);
+  return [...restored, clusterId].filter((id) => id !== undefined);
+}
+
+function ownClusterOf({ clusterId: id, generations }: LineageRecord): OwnCluster {
+  return {
+    id,
+    undoneIds: generations
+      .filter(({ revokedBy }) => revokedBy !== undefined)
+      .map(({ clusterId }) => clusterId),
+    isSuperseded: generations.some(
+      ({ parentClusterId, clusterId, revokedBy }) =>
+        id !== undefined && id === (revokedBy === undefined ? parentClusterId : clusterId),
+    ),
+  };
+}
+
+function locationOf(settings: RemoteSettings): string {
+  if (!('s3' in settings)) return settings.directory.path;
+  const { endpoint, bucket, prefix } = settings.s3;
+  const path = prefix === undefined ? bucket : `${bucket}/${prefix}`;
+  return endpoint === undefined ? `s3://${path}` : `${endpoint}/${path}`;
 }
 
 function settingsOf({ s3, directory }: NonNullable<Config['snapshots']['offsite']>): RemoteSettings {

@@ -49,7 +49,13 @@ export async function readHost(
     },
     ...(parts.offsite === undefined
       ? {}
-      : { offsite: { ...parts.offsite.state, staleAfterSeconds: parts.offsite.staleAfterSeconds } }),
+      : {
+          offsite: {
+            ...parts.offsite.state,
+            ...vitals.offsite,
+            staleAfterSeconds: parts.offsite.staleAfterSeconds,
+          },
+        }),
     ...schedulesStatus(parts),
     peers: peersStatus(parts),
     operations: operations.views().slice(0, 3),

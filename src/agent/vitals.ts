@@ -14,7 +14,7 @@ const AUDIT_TIMEOUT_MS = 1000;
  * @param reading - `undefined` if the member does not respond.
  */
 export async function readOwnVitals(
-  { config, etcd, monitor, audit, agreement, fence, joins, clock }: AgentParts,
+  { config, etcd, monitor, audit, agreement, fence, joins, offsite, clock }: AgentParts,
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
@@ -25,6 +25,7 @@ export async function readOwnVitals(
     etcd: { ...etcd, quotaBytes: () => monitor.quotaBytes() },
     audit: audit.state,
     disagreement: agreement.state.disagreement,
+    offsite: offsite?.context.findings.current,
     fence: fenceStatusOf(fence.view, joins.unfinished),
   };
   return await readVitals(sources, reading, signal);

@@ -466,6 +466,11 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'Correct the key of `snapshots.offsite` that the message names, then check it with `lifeboat doctor`.',
   },
+  REMOTE_READ_ONLY: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'If this cluster replaces the one that stored the copies, run `lifeboat snapshot take-over-store`. If this is a practice restore or a staging cluster, give it another `prefix` or `path` in `snapshots.offsite`.',
+  },
   REMOTE_UNSUPPORTED: {
     retryable: false,
     exitStatus: 1,

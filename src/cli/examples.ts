@@ -45,6 +45,9 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   'snapshot fetch': [
     ['Fetch the newest copy to an empty host', 'snapshot fetch latest --identity-file backup.key'],
   ],
+  'snapshot take-over-store': [
+    ['Store copies again after all hosts were lost and restored', 'snapshot take-over-store'],
+  ],
   'snapshot verify': [
     ['Verify all snapshots on this host', 'snapshot verify --all'],
     ['Verify a file, without an agent', 'snapshot verify /mnt/backup/etcd.db'],

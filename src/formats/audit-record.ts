@@ -151,6 +151,8 @@ export const auditEvent = z.discriminatedUnion('event', [
     /** True for an off-site copy. */
     offsite: z.literal(true).optional(),
   }),
+  /** An operator let this cluster write to an off-site store with the copies of another one. */
+  z.object({ event: z.literal('store-taken-over'), location: z.string().max(4096), requestedBy }),
   restoreKeysEvent,
   z.object({
     event: z.literal('set-aside-removal'),

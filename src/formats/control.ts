@@ -17,6 +17,7 @@ import { doctorCheck, doctorReport } from './doctor-report.ts';
 import { releaseParams, releaseResult } from './host-release.ts';
 import { joinPlan, joinRequest } from './membership.ts';
 import { OFFSITE_METHODS } from './offsite/offsite-methods.ts';
+import { storeFindings } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
 import { planHashBeginning } from './plan-hash.ts';
 import { planRequest } from './plan-request.ts';
@@ -139,6 +140,7 @@ export const agentStatus = z.object({
       /** Why the newest copy is not newer. `since`: the first failed attempt. */
       waiting: z.object({ problem: z.string(), since: isoTime, nextAttemptAt: isoTime }).optional(),
       staleAfterSeconds: z.int(),
+      ...storeFindings.shape,
     })
     .optional(),
   schedule: scheduleStatus.optional(),

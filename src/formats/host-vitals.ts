@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
 import { disagreement } from './member-agreement.ts';
+import { storeFindings } from './offsite/store-claim.ts';
 
 const path = z.string().max(4096);
 const text = z.string().max(8192);
@@ -58,5 +59,6 @@ export const hostVitals = z.object({
     })
     .optional(),
   hasOffsiteStore: z.boolean(),
+  offsite: storeFindings.optional(),
 });
 export type HostVitals = z.infer<typeof hostVitals>;

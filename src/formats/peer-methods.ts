@@ -22,6 +22,7 @@ import {
   memberFacts,
   memberLinks,
 } from './membership.ts';
+import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
 import {
   advanceRequest,
@@ -66,9 +67,9 @@ export const PEER_METHODS = {
   'member.add': { since: 0, params: memberAddRequest, result: memberAddResponse },
   /** Whether the host would accept `lifeboat member rejoin` now. */
   'member.check': { since: 1, params: nothing, result: nothing },
-  /** Copies the database of the member into the catalog of its host. */
   /** Asks the agent to compare the members itself, soon. */
   'member.compare': { since: 2, params: nothing, result: nothing },
+  /** Copies the database of the member into the catalog of its host. */
   'member.copy': { since: 1, params: nothing, result: snapshotManifest },
   'member.facts': { since: 0, params: nothing, result: memberFacts },
   'member.hash': { since: 2, params: hashScope, result: hashAnswer },
@@ -76,6 +77,8 @@ export const PEER_METHODS = {
   'member.links': { since: 2, params: nothing, result: memberLinks },
   'member.promote': { since: 0, params: memberChangeRequest, result: nothing },
   'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
+  /** Which off-site store the cluster of each side owns. */
+  'offsite.exchange': { since: 2, params: claimExchange, result: claimExchange },
   'restore.advance': { since: 1, params: advanceRequest, result: participantReport },
   'restore.gate': { since: 1, params: gateRequest, result: gateFacts },
   'restore.outcome': { since: 1, params: outcomeRequest, result: outcomeResponse },

@@ -13,6 +13,8 @@ export const PROBLEM_IDS = [
   'quota-unknown',
   'audit-unwritable',
   'audit-damaged',
+  'offsite-read-only',
+  'offsite-shared',
   'no-offsite-copy',
 ] as const;
 export type ProblemId = (typeof PROBLEM_IDS)[number];

@@ -1,6 +1,9 @@
 import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
+import { recipientsOf } from '../../backup/offsite/copy-recipients.ts';
+import { acceptClaim, claimToSend } from '../../backup/offsite/exchange-claims.ts';
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
-import { listCopies, type OffsiteCopy } from '../../backup/offsite/list-copies.ts';
+import { isUsable, listCopies, type OffsiteCopy } from '../../backup/offsite/list-copies.ts';
+import { lookAtStore, recordClaim, requireRightToWrite } from '../../backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
 import { pruneCopies, type Leftover, type PrunedCopy } from '../../backup/offsite/prune-copies.ts';
@@ -9,6 +12,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
+import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { AgentParts, Offsite } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
@@ -27,15 +31,23 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
       const { copies, unusable } = await listCopies(open(), signal);
       return {
         copies: copies.map(listedOf),
+        configuredRecipients: [...open().recipients],
         ...splitUnusable(unusable),
       };
     },
     'snapshot.push': async ({ id, fullSpeed }, options) => {
-      const pushed = await pushCopy(open(), id, { ...options, fullSpeed });
+      const { context, state, lookNow } = requireOffsite(parts);
+      const pushed = await pushCopy(context, id, { ...options, fullSpeed });
+      // The reason for which the agent waited is gone, or the status lacks the first copy.
+      if (state.waiting !== undefined || state.newestAt === undefined) lookNow();
+      delete state.waiting;
       // The store can have got its copy before the dispute.
-      const disputed = disputeOf(await catalog.get(pushed.manifest.id).catch(() => pushed.manifest));
+      const disputed = disputeOf(
+        await catalog.get(id === 'latest' ? pushed.manifest.id : id).catch(() => pushed.manifest),
+      );
       return { ...pushed, ...(disputed === undefined ? {} : { disputed }) };
     },
+    'snapshot.take-over-store': (params, { signal }) => takeOverStore(parts, params, signal),
     'snapshot.fetch': async ({ id: which, identities }, options) => {
       const fetched = await fetchCopy(open(), { which, identities }, options);
       const { id } = fetched.manifest;
@@ -43,6 +55,42 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
       return { ...fetched, path: catalog.pathOf(id) };
     },
   };
+}
+
+/** The method with which the hosts of a cluster share the right to write to its store. */
+export function offsiteMethods({ offsite }: Parts): Pick<PeerHandlers, 'offsite.exchange'> {
+  return {
+    'offsite.exchange': async (_peer, claim) => {
+      if (offsite === undefined) return { clusterIds: [] };
+      const { context, lookNow } = offsite;
+      if ((await acceptClaim(context, claim)) && context.findings.current?.isReadOnly === true) lookNow();
+      return claimToSend(context);
+    },
+  };
+}
+
+async function takeOverStore(
+  parts: Parts,
+  { dryRun, requestedBy }: { readonly dryRun: boolean; readonly requestedBy: string },
+  signal: AbortSignal,
+): Promise<ControlResult<'snapshot.take-over-store'>> {
+  const { context, lookNow } = requireOffsite(parts);
+  const { location, findings } = context;
+  const { copies } = await lookAtStore(context, signal);
+  const wasReadOnly = findings.current?.isReadOnly === true;
+  if (!dryRun && wasReadOnly) {
+    await parts.audit.append({ event: 'store-taken-over', location, requestedBy });
+    await recordClaim(context, signal);
+    await lookAtStore(context, signal);
+    lookNow();
+  }
+  const [last] = copies.filter(isUsable).sort((a, b) => b.storedAtMs - a.storedAtMs);
+  const lastCopy = last && {
+    id: last.manifest.id,
+    by: last.manifest.stored.by,
+    storedAt: new Date(last.storedAtMs).toISOString(),
+  };
+  return { location, wasReadOnly, lastCopy };
 }
 
 /** @throws {AgentError} `REMOTE_MISCONFIGURED` */
@@ -53,13 +101,17 @@ function requireOffsite({ offsite }: Parts): Offsite {
 
 type ListedCopy = ControlResult<'snapshot.list-offsite'>['copies'][number];
 
-function listedOf({ manifest, signatureProblem, expiredAtMs, pinReason }: OffsiteCopy): ListedCopy {
+function listedOf(copy: OffsiteCopy): ListedCopy {
+  const { manifest, signatureProblem, expiredAtMs, pinReason, isFutureDated } = copy;
+  const recipients = recipientsOf(copy);
   const { signature: _, ...facts } = manifest;
   return {
     ...facts,
     ...(signatureProblem === undefined ? {} : { signatureProblem }),
     ...(expiredAtMs === undefined ? {} : { expiredAt: new Date(expiredAtMs).toISOString() }),
     ...(pinReason === undefined ? {} : { pinReason }),
+    ...(recipients === undefined ? {} : { recipients: [...recipients] }),
+    ...(isFutureDated === undefined ? {} : { isFutureDated }),
   };
 }
 
@@ -70,6 +122,7 @@ function retentionHandlers(
   return {
     'snapshot.prune-offsite': async ({ dryRun, credentials, requestedBy }, { signal }) => {
       const { context, keep, openStore } = requireOffsite(parts);
+      if (!dryRun) await requireRightToWrite(context, signal);
       const onRemoved = async ({ id, sha256, sizeBytes }: CopyManifest): Promise<void> => {
         const removed = { snapshot: id, sha256, sizeBytes, force: false, offsite: true } as const;
         await audit.append({ event: 'snapshot-deleted', ...removed, requestedBy });
@@ -87,6 +140,7 @@ function retentionHandlers(
     },
     'snapshot.pin-offsite': async ({ id, reason, credentials, requestedBy }, { signal }) => {
       const { context, openStore } = requireOffsite(parts);
+      await requireRightToWrite(context, signal);
       if (reason === undefined) await unpinCopy({ ...context, store: openStore(credentials) }, id, signal);
       else await pinCopy(context, { id, reason }, signal);
       const why = reason === undefined ? {} : { reason };

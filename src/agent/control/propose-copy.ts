@@ -1,5 +1,5 @@
-import { canBeLatest } from '../../backup/catalog/grade.ts';
-import { isTrusted, listCopies } from '../../backup/offsite/list-copies.ts';
+import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
+import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
@@ -48,21 +48,19 @@ export async function withNewerCopy(
   }
 }
 
-/** Returns the trusted copy with the highest revision. After the loss of all hosts, its cluster is not the present one. */
+/** Returns the copy with the newest data. After the loss of all hosts, its cluster is not the present one. */
 async function findNewest(
   context: OffsiteContext,
   signal: AbortSignal,
 ): Promise<NewestCopy & { readonly highestRevision: number }> {
   try {
     const limited = AbortSignal.any([signal, AbortSignal.timeout(LOOK_TIMEOUT_MS)]);
-    const trusted = (await listCopies(context, limited)).copies
-      .filter(isTrusted)
-      .map(({ manifest }) => manifest)
-      .sort((a, b) => b.revision - a.revision);
-    const newest = trusted.find(
-      (manifest) => canBeLatest(manifest) && context.lineage(manifest) !== 'discarded',
-    );
-    return { newest, highestRevision: trusted[0]?.revision ?? 0 };
+    const listed = await listLiveCopies(context, limited);
+    const highestRevision = listed.copies
+      .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)
+      .reduce((highest, { manifest }) => Math.max(highest, manifest.revision), 0);
+    const { copy, rival } = findNewestOfAll(listed, context);
+    return { newest: copy?.manifest, otherClusterId: rival?.manifest.clusterId, highestRevision };
   } catch (error) {
     const { code, message } = asAgentError(error);
     return { problem: `${code}: ${message}`, highestRevision: 0 };

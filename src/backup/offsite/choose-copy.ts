@@ -2,34 +2,103 @@ import { AgentError } from '../../base/agent-error.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { onlyDisputed } from '../catalog/find-latest.ts';
+import { isSameButForEnding } from '../catalog/snapshot-id.ts';
+import { hasAllOf } from '../catalog/state-beside-keys.ts';
+import { findNewestData, writerOf, type NewestData } from './clusters-in-store.ts';
+import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import type { OffsiteContext } from './offsite-context.ts';
 
 /**
- * Returns the copy to fetch. Never one without a valid signature.
+ * Returns the best usable copy. The history of this host orders its own copies, and `findNewestData` those of other
+ * clusters.
  *
- * @param which - An ID, or `latest` for the best verified copy.
+ * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `FORMAT_TOO_NEW`
+ */
+export function chooseLatest(
+  { copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>,
+  { lineage, recipients }: Pick<OffsiteContext, 'lineage' | 'recipients'>,
+): OffsiteCopy['manifest'] {
+  const usable = copies.filter(isUsable);
+  const [first] = usable;
+  if (first === undefined) refuseLatest({ copies, unusable });
+  const relation = lineage(first.manifest);
+  const others = relation === 'own' ? [] : usable.filter(({ manifest }) => lineage(manifest) === relation);
+  return preferRecipients(findNewestData(others)?.copy ?? first, usable, recipients).manifest;
+}
+
+/** After a change of the keys, the same data has a copy for the old ones and one for the new ones. */
+function preferRecipients(
+  best: OffsiteCopy,
+  usable: readonly OffsiteCopy[],
+  recipients: readonly string[],
+): OffsiteCopy {
+  const isEqual = ({ manifest }: OffsiteCopy): boolean => hasAllDataOf(manifest, best.manifest);
+  return [best, ...usable].find((copy) => isEqual(copy) && isForRecipients(copy, recipients)) ?? best;
+}
+
+/** Whether a restore of the copy gives all that a restore of the snapshot gives. */
+export function hasAllDataOf(copy: SnapshotManifest, snapshot: SnapshotManifest): boolean {
+  if (copy.sha256 === snapshot.sha256 && isSameButForEnding(copy.id, snapshot.id)) return true;
+  // The cluster of an imported file is unknown.
+  const isSameCluster = copy.clusterId !== undefined && copy.clusterId === snapshot.clusterId;
+  return isSameCluster && hasAllOf(copy, snapshot);
+}
+
+function refuseLatest({ copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>): never {
+  const newer = unusable.find(({ state }) => state === 'newer');
+  if (newer !== undefined) refuseUnusable(unusable, newer.id);
+  const trusted = copies.filter(isTrusted);
+  const disputed = trusted.find(({ manifest }) => isDisputed(manifest))?.manifest;
+  const future = trusted.find(({ isFutureDated }) => isFutureDated)?.manifest;
+  const refuse = (found: string, id: string): AgentError =>
+    new AgentError('SNAPSHOT_UNKNOWN', `${found}. To fetch it anyway: \`${fetchCommand(id)}\``);
+  if (disputed !== undefined) throw refuse(onlyDisputed(disputed, 'usable copies'), disputed.id);
+  if (future !== undefined)
+    throw refuse(`the best copy is dated in the future (${future.takenAt})`, future.id);
+  const found = `none of the ${copies.length + unusable.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
+  throw new AgentError('SNAPSHOT_UNKNOWN', found);
+}
+
+export function fetchCommand(id: string): string {
+  return `lifeboat snapshot fetch ${id} --identity-file PATH`;
+}
+
+/**
+ * Returns the newest data in the store, whatever cluster this host is in now. Leaves out what a restore
+ * discarded. A cluster that began while this host owned the store is not its successor, but a rival.
+ */
+export function findNewestOfAll(
+  { copies }: Pick<OffsiteCopies, 'copies'>,
+  {
+    lineage,
+    claim,
+    cluster,
+    recipients,
+  }: Pick<OffsiteContext, 'lineage' | 'claim' | 'cluster' | 'recipients'>,
+): Partial<NewestData> {
+  const usable = copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded');
+  const { clusterIds, createdAt } = claim.file;
+  const ownerSinceMs = clusterIds.includes(cluster().id ?? '') ? Date.parse(createdAt) : Infinity;
+  const earlier = new Set(usable.filter(({ storedAtMs }) => storedAtMs < ownerSinceMs).map(writerOf));
+  const isRival = (copy: OffsiteCopy): boolean =>
+    lineage(copy.manifest) === 'foreign' &&
+    !earlier.has(writerOf(copy)) &&
+    !clusterIds.includes(writerOf(copy) ?? '');
+  const newest = findNewestData(usable.filter((copy) => !isRival(copy)));
+  const rival = newest?.rival ?? usable.find(isRival);
+  return { ...(newest && { copy: preferRecipients(newest.copy, usable, recipients) }), rival };
+}
+
+/**
+ * Returns the copy with this ID. Never one without a valid signature.
+ *
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `COPY_UNSIGNED`, and the errors of `refuseUnusable`.
  */
 export function chooseCopy(
   { copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>,
   which: string,
 ): OffsiteCopy['manifest'] {
-  if (which === 'latest') {
-    const best = copies.find(isUsable);
-    if (best !== undefined) return best.manifest;
-    const newer = unusable.find(({ state }) => state === 'newer');
-    if (newer !== undefined) refuseUnusable(unusable, newer.id);
-    const disputed = copies.find((copy) => isTrusted(copy) && isDisputed(copy.manifest))?.manifest;
-    if (disputed !== undefined) {
-      const command = `lifeboat snapshot fetch ${disputed.id} --identity-file PATH`;
-      throw new AgentError(
-        'SNAPSHOT_UNKNOWN',
-        `${onlyDisputed(disputed, 'usable copies')}. To fetch it anyway: \`${command}\``,
-      );
-    }
-    const found = `none of the ${copies.length + unusable.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
-    throw new AgentError('SNAPSHOT_UNKNOWN', found);
-  }
   const copy = copies.find(({ manifest }) => manifest.id === which);
   if (copy === undefined) {
     refuseUnusable(unusable, which);
@@ -49,23 +118,7 @@ export function refuseUnusable(unusable: OffsiteCopies['unusable'], id: string):
 }
 
 /**
- * Returns the ID of the trusted copy with the highest revision, if `latest` is another one. Then the
- * history of this host prefers another cluster, for example an empty one that began after all hosts
- * were lost.
- */
-export function findHigherRevision(
-  { copies }: Pick<OffsiteCopies, 'copies'>,
-  latest: SnapshotManifest,
-): string | undefined {
-  const higher = copies
-    .filter(isUsable)
-    .filter(({ manifest }) => manifest.revision > latest.revision)
-    .toSorted((a, b) => b.manifest.revision - a.manifest.revision);
-  return higher[0]?.manifest.id;
-}
-
-/**
- * Returns the ID of the newest copy that is unusable, disputed or not signed, if it is newer than this one. Its data may be newer,
+ * Returns the ID of the newest copy that is unusable, disputed, dated in the future or not signed, if it is newer than this one. Its data may be newer,
  * too: the operator must know that `latest` is not the last copy that was stored.
  */
 export function findNewerUnusable(
@@ -73,7 +126,7 @@ export function findNewerUnusable(
   latest: SnapshotManifest,
 ): string | undefined {
   const passedOver = copies
-    .filter((copy) => !isTrusted(copy) || isDisputed(copy.manifest))
+    .filter((copy) => !isTrusted(copy) || copy.isFutureDated === true || isDisputed(copy.manifest))
     .map(({ manifest }) => manifest.id);
   // IDs sort by time.
   return [...passedOver, ...unusable.map(({ id }) => id)]

@@ -3,25 +3,22 @@ import { AgentError } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import { textToSign } from '../../formats/offsite/copy-manifest.ts';
 import { parseStoreMarker, type StoreMarker } from '../../formats/offsite/store-marker.ts';
-import { findSignatureProblem, signText, type MeshIdentity } from '../../mesh/agent-signature.ts';
+import { signText } from '../../mesh/agent-signature.ts';
 import { MARKER_NAME } from './copy-names.ts';
-import { isTrusted, listCopies, type OffsiteCopies } from './list-copies.ts';
+import { readCopyTrust } from './copy-trust.ts';
+import { isTrusted, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
 import type { StoreContext } from './offsite-context.ts';
 
-type Owned = Pick<OffsiteCopies, 'copies' | 'marker'>;
+type Owned = Pick<OffsiteCopies, 'copies' | 'marker' | 'markerProblem'>;
 
 /**
- * Marks the store as used by this cluster, unless it has a marker. Two hosts can do this at the same time.
+ * Marks the store as used by hosts with these keys, unless it has a marker. Two hosts can do this at the same time.
  *
- * @param listed - From `listCopies`.
  * @throws {AgentError} The errors of `requireOwnStore`, `RemoteCalls` and `signText`.
  */
 export async function claimStore(context: StoreContext, listed: Owned, signal: AbortSignal): Promise<void> {
   const { store, identity, clock } = context;
-  if (listed.marker !== undefined) {
-    await requireOwnStore(listed, identity);
-    return;
-  }
+  if (listed.marker !== undefined || listed.markerProblem !== undefined) return;
   const marker = {
     format: 1,
     storeId: randomUUID(),
@@ -32,20 +29,23 @@ export async function claimStore(context: StoreContext, listed: Owned, signal: A
   const signature = await signText(textToSign(marker), identity);
   const text = `${JSON.stringify({ ...marker, signature }, undefined, 2)}\n`;
   const [isMade = false] = await store.publishFiles({ texts: [{ name: MARKER_NAME, text }] }, { signal });
-  if (!isMade) await requireOwnStore(await listCopies(context, signal), identity);
+  if (!isMade) await requireOwnStore(await listLiveCopies(context, signal), context);
 }
 
 /**
- * Checks that no other cluster uses the store. One signature of a host of this cluster is enough, on
+ * Checks that no cluster with other keys uses the store. One signature that this host trusts is enough, on
  * the marker or on a copy: the host that made the marker can be gone, and its certificate replaced.
  *
  * @throws {AgentError} `REMOTE_MISCONFIGURED`, `FORMAT_TOO_NEW`.
  */
-export async function requireOwnStore({ copies, marker }: Owned, identity: MeshIdentity): Promise<void> {
+export async function requireOwnStore(
+  { copies, marker }: Owned,
+  context: Pick<StoreContext, 'identity'>,
+): Promise<void> {
   if (marker === undefined || copies.some(isTrusted)) return;
   const parsed = parseStoreMarker(marker);
   if (!parsed.ok && parsed.state === 'newer') throw formatTooNew(MARKER_NAME, parsed.problem);
-  const problem = parsed.ok ? await findMarkerProblem(parsed.manifest, identity) : parsed.problem;
+  const problem = parsed.ok ? await findMarkerProblem(parsed.manifest, context) : parsed.problem;
   if (problem === undefined) return;
   const owner = parsed.ok
     ? `the cluster with the hosts ${parsed.manifest.hosts.join(', ')}`
@@ -56,10 +56,12 @@ export async function requireOwnStore({ copies, marker }: Owned, identity: MeshI
   );
 }
 
-async function findMarkerProblem(marker: StoreMarker, identity: MeshIdentity): Promise<string | undefined> {
-  const { signature, by, at } = marker;
-  const signed = { text: textToSign(marker), by, atMs: Date.parse(at) };
-  if (signature !== undefined) return await findSignatureProblem(signed, signature, identity);
-  const canSign = identity.tls !== undefined || identity.secretFile !== undefined;
-  return canSign || by !== identity.self ? 'it is not signed' : undefined;
+async function findMarkerProblem(
+  marker: StoreMarker,
+  context: Pick<StoreContext, 'identity'>,
+): Promise<string | undefined> {
+  const { tls, secretFile, self } = context.identity;
+  const canSign = tls !== undefined || secretFile !== undefined;
+  if (marker.signature === undefined && !canSign && marker.by === self) return undefined;
+  return await (await readCopyTrust(context)).findSignatureProblem({ ...marker, document: marker });
 }

@@ -4,14 +4,15 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
-import { chooseCopy, findHigherRevision, findNewerUnusable } from './choose-copy.ts';
+import { chooseCopy, chooseLatest, fetchCommand, findNewerUnusable, findNewestOfAll } from './choose-copy.ts';
 import { dataNameOf } from './copy-names.ts';
-import { isUsable, listCopies, type OffsiteCopies } from './list-copies.ts';
+import { isForRecipients, recipientsOf, shownRecipient } from './copy-recipients.ts';
+import { isUsable, listCopies, listCopiesForLatest, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
 export interface CopyToFetch {
-  /** See `chooseCopy`. */
+  /** An ID, or `latest`. */
   readonly which: string;
   /** From `readIdentities`. */
   readonly identities: readonly string[];
@@ -19,11 +20,19 @@ export interface CopyToFetch {
 
 export interface FetchedCopy {
   readonly manifest: SnapshotManifest;
-  /** For `latest`: see `findHigherRevision`. */
+  /**
+   * For `latest`: the newest data, if the history of this host prefers another cluster with a lower
+   * revision. For example, an empty one began after all hosts were lost.
+   */
   readonly higherId?: string;
   /** For `latest`: see `findNewerUnusable`. */
   readonly unusableId?: string;
+  /** For `latest`: another cluster that stored copies at the same time. */
+  readonly otherClusterId?: string;
 }
+
+/** `REMOTE_REFUSED`: the list worked, so this file is archived, or its KMS key is disabled. */
+const FAULTS_OF_ONE_COPY = ['SNAPSHOT_DAMAGED', 'IDENTITY_REJECTED', 'REMOTE_REFUSED'];
 
 /** Two downloads of the same copy would write the same file. */
 const downloads = new OneAtATime();
@@ -43,33 +52,60 @@ export async function fetchCopy(
   { which, identities }: CopyToFetch,
   options: TransferOptions,
 ): Promise<FetchedCopy> {
-  const listed = await listCopies(context, options.signal, isSnapshotId(which) ? which : undefined);
-  const copy = chooseCopy(listed, which);
   const isLatest = which === 'latest';
-  const higherId = isLatest ? findHigherRevision(listed, copy) : undefined;
-  const unusableId = isLatest ? findNewerUnusable(listed, copy) : undefined;
+  const listed = await (isLatest
+    ? listCopiesForLatest(context, options.signal)
+    : listCopies(context, options.signal, isSnapshotId(which) ? which : undefined));
+  const copy = isLatest ? chooseLatest(listed, context) : chooseCopy(listed, which);
   options.onProgress({ phase: 'waiting for another download' });
   try {
     const manifest = await downloads.run(() => fetchUnlessPresent(context, { copy, identities }, options));
-    return {
-      manifest,
-      ...(higherId === undefined ? {} : { higherId }),
-      ...(unusableId === undefined ? {} : { unusableId }),
-    };
+    return { manifest, ...(isLatest ? notesOnLatest(context, listed, copy) : {}) };
   } catch (error) {
     throw withOtherCopy(error, listed, copy.id);
   }
 }
 
-/** The next call would choose the same damaged copy. So the error names the best other one. */
-function withOtherCopy(error: unknown, { copies }: OffsiteCopies, damagedId: string): unknown {
-  if (!(error instanceof AgentError) || error.code !== 'SNAPSHOT_DAMAGED') return error;
-  const other = copies.find((copy) => isUsable(copy) && copy.manifest.id !== damagedId)?.manifest;
-  if (other === undefined) return error;
-  const found = `fetch the copy with revision ${other.revision}, taken at ${other.takenAt}`;
-  const proposals = [`${found}: lifeboat snapshot fetch ${other.id} --identity-file PATH`];
-  const message = `the copy of ${damagedId}: ${error.message}`;
-  return new AgentError(error.code, message, { cause: error, details: { ...error.details, proposals } });
+function notesOnLatest(
+  context: OffsiteContext,
+  listed: OffsiteCopies,
+  latest: SnapshotManifest,
+): Omit<FetchedCopy, 'manifest'> {
+  const { copy, rival } = findNewestOfAll(listed, context);
+  const higherId =
+    copy !== undefined && copy.manifest.revision > latest.revision ? copy.manifest.id : undefined;
+  const unusableId = findNewerUnusable(listed, latest);
+  const otherClusterId = (rival && [rival, copy])
+    ?.map((each) => each?.manifest.clusterId)
+    .find((id) => id !== latest.clusterId);
+  return {
+    ...(higherId && { higherId }),
+    ...(unusableId && { unusableId }),
+    ...(otherClusterId && { otherClusterId }),
+  };
+}
+
+/** The next call would choose the same copy. So the error names the best other one that can work. */
+function withOtherCopy(error: unknown, { copies }: OffsiteCopies, failedId: string): unknown {
+  const failed = copies.find(({ manifest }) => manifest.id === failedId);
+  if (!(error instanceof AgentError) || failed === undefined || !FAULTS_OF_ONE_COPY.includes(error.code))
+    return error;
+  const recipients = error.code === 'IDENTITY_REJECTED' ? recipientsOf(failed) : undefined;
+  if (error.code === 'IDENTITY_REJECTED' && recipients === undefined) return error;
+  const other = copies
+    .filter((copy) => copy !== failed && copy.manifest.clusterId === failed.manifest.clusterId)
+    .find((copy) => isUsable(copy) && !(recipients && isForRecipients(copy, recipients)))?.manifest;
+  const what = recipients === undefined ? 'the copy' : 'the copy for other keys,';
+  const proposals = other && [
+    `fetch ${what} with revision ${other.revision}, taken at ${other.takenAt}: ${fetchCommand(other.id)}`,
+  ];
+  const keys =
+    recipients === undefined ? '' : `. Its recipients: ${recipients.map(shownRecipient).join(', ')}`;
+  const details = { ...error.details, ...(proposals && { proposals }) };
+  return new AgentError(error.code, `the copy of ${failedId}: ${error.message}${keys}`, {
+    cause: error,
+    details,
+  });
 }
 
 async function fetchUnlessPresent(

@@ -7,24 +7,27 @@ import { undatedKind } from '../catalog/dates.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { HAS_LOST_DATA } from '../catalog/retention.ts';
-import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import { markBooted } from './booted-mark.ts';
+import { hasAllDataOf } from './choose-copy.ts';
 import { COPIES_PREFIX } from './copy-names.ts';
-import { isUsable, listCopies, type OffsiteCopy } from './list-copies.ts';
+import { isForRecipients } from './copy-recipients.ts';
+import { isUsable, listCopies, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import { lookAtStore } from './look-at-store.ts';
 import { markExpired } from './mark-expired.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { pinCopy } from './pin-copy.ts';
 import { findInterrupted } from './prepared-upload.ts';
 import { forgetInterrupted, pushCopy } from './push-copy.ts';
 import type { TransferOptions, TransferProgress } from './transfer-options.ts';
-import { uploadTimeMs } from './upload-time.ts';
+import { ownUploadTimeMs, uploadTimeMs } from './upload-time.ts';
 
 const MINUTE_MS = 60_000;
 /** Until there is a verified snapshot, and until a restore has ended. */
 const NOT_READY_MS = 10_000;
-/** While the newest copy has all data of this host. */
+/** While the newest copy has all data of this host, and while this host only reads. */
 const UNCHANGED_MS = 5 * MINUTE_MS;
 const FIRST_RETRY_MS = 10_000;
+const FIRST_READ_ONLY_MS = 2000;
 
 interface CopySchedule {
   readonly everyMs: number;
@@ -34,6 +37,8 @@ interface CopySchedule {
   readonly isRestoring: () => boolean;
   /** Which copies of the cluster to keep. The others are marked after each upload. */
   readonly keep: KeepPolicy;
+  /** Returns a signal that ends the next wait early. */
+  readonly nextWakeUp?: () => AbortSignal;
 }
 
 /** What `lifeboat status` shows. */
@@ -71,6 +76,7 @@ export async function keepCopyNew(
   const startedAtMs = clock.now();
   let failures = 0;
   while (!signal.aborted) {
+    const wakeUp = schedule.nextWakeUp?.() ?? signal;
     let waitMs: number;
     try {
       waitMs = await uploadIfDue(context, { ...schedule, startedAtMs }, { state, signal, onProgress });
@@ -86,89 +92,114 @@ export async function keepCopyNew(
       log.warn({ code, message, waitMs }, 'the off-site copies could not be updated. The agent tries again');
     }
     delete state.running;
-    await clock.sleep(waitMs, signal).catch(() => undefined);
+    await clock.sleep(waitMs, AbortSignal.any([signal, wakeUp])).catch(() => undefined);
   }
 }
 
+type Context = OffsiteContext & { readonly log: Log };
+type Turn = CopySchedule & { readonly startedAtMs: number };
+
 /** Returns how long to wait until the next look. */
-async function uploadIfDue(
-  context: OffsiteContext & { readonly log: Log },
-  schedule: CopySchedule & { readonly startedAtMs: number },
-  run: Run,
-): Promise<number> {
-  const { catalog } = context;
+async function uploadIfDue(context: Context, turn: Turn, run: Run): Promise<number> {
+  const { catalog, findings, clock } = context;
   await catalog.heldBack.untilReleased(run.signal);
   const latest = (await catalog.heldBack.without(() => catalog.list())).find(canBeLatest);
-  if (latest === undefined || schedule.isRestoring()) return NOT_READY_MS;
-  const waitMs = await uploadUnlessNew(context, { ...schedule, latest }, run);
+  if (turn.isRestoring()) return NOT_READY_MS;
+  // A host without a snapshot looks, too, so that its status says whether it may write.
+  const mayWrite = findings.current !== undefined && findings.current.isReadOnly !== true;
+  if (latest === undefined && mayWrite) return NOT_READY_MS;
+  run.onProgress({ phase: 'listing the copies' });
+  const listed = await lookAtStore(context, run.signal);
+  // Soon at first: the peers may not be connected yet.
+  if (findings.current?.isReadOnly === true)
+    return Math.min(UNCHANGED_MS, Math.max(FIRST_READ_ONLY_MS, clock.now() - turn.startedAtMs));
+  if (latest === undefined) return NOT_READY_MS;
+  const waitMs = await uploadUnlessNew(context, { ...turn, latest, listed }, run);
   // Also those of hosts that were lost.
   await context.store.removeUnfinishedUploads(COPIES_PREFIX, { signal: run.signal });
-  return waitMs;
+  return Math.min(waitMs, Math.max(UNCHANGED_MS, ownDueAtMs(context, { latest, listed }) - clock.now()));
 }
 
-async function uploadUnlessNew(
-  context: OffsiteContext & { readonly log: Log },
-  {
-    latest,
-    everyMs,
-    ...turn
-  }: CopySchedule & { readonly startedAtMs: number; readonly latest: SnapshotManifest },
-  run: Run,
-): Promise<number> {
-  const { clock } = context;
+interface Look {
+  /** The newest verified snapshot on this host. */
+  readonly latest: SnapshotManifest;
+  readonly listed: OffsiteCopies;
+}
+
+async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): Promise<number> {
+  const { clock, recipients } = context;
+  const { latest, listed, everyMs } = turn;
   const { state } = run;
-  run.onProgress({ phase: 'listing the copies' });
-  const { copies } = await listCopies(context, run.signal);
-  const usable = copies.filter(isUsable);
-  const newestCopy = usable.find(({ manifest }) => !hasLostData(manifest, latest))?.manifest;
+  const usable = listed.copies.filter(isUsable);
+  const newestCopy = usable.find(
+    (copy) => isForRecipients(copy, recipients) && protects(context, copy.manifest, latest),
+  )?.manifest;
   if (newestCopy !== undefined) {
     state.newestAt = newestCopy.stored.at;
     state.dataAt = dataTimeOf(newestCopy);
   }
   await protectCopies(context, usable, latest, run.signal);
   const nowMs = clock.now();
+  const again = nowMs >= ownDueAtMs(context, turn);
   const mayThrottle = context.openThrottle !== undefined;
-  const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, everyMs, mayThrottle });
-  if (nowMs < dueAtMs) return dueAtMs - nowMs;
-  if (newestCopy !== undefined && hasAllDataOf(newestCopy, latest)) {
+  const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, mayThrottle });
+  if (!again && nowMs < dueAtMs) return dueAtMs - nowMs;
+  if (!again && newestCopy !== undefined && hasAllDataOf(newestCopy, latest)) {
     state.newestAt = new Date(nowMs).toISOString();
     state.dataAt = dataTimeOf(latest);
     await forgetInterrupted(context);
-    return UNCHANGED_MS;
+    return Math.min(UNCHANGED_MS, everyMs);
   }
   // Otherwise a large upload over a bad connection would never end: there is a newer snapshot each time.
   const interrupted = await findInterrupted(context);
-  const isUseful = interrupted !== undefined && !(newestCopy && hasAllDataOf(newestCopy, interrupted));
-  return await upload(context, { id: isUseful ? interrupted.id : latest.id, everyMs, keep: turn.keep }, run);
+  const isUseful =
+    interrupted !== undefined && (again || !(newestCopy && hasAllDataOf(newestCopy, interrupted)));
+  return await upload(context, { ...turn, id: isUseful ? interrupted.id : latest.id, again }, run);
+}
+
+/** Whether the copy is one of the data of this host's cluster. */
+function protects({ lineage }: Context, copy: SnapshotManifest, latest: SnapshotManifest): boolean {
+  const isOwn = copy.clusterId === latest.clusterId || ['own', 'unknown'].includes(lineage(copy));
+  return isOwn && !hasLostData(copy, latest);
+}
+
+/** Returns when this host must upload in any case: see `ownUploadTimeMs`. */
+function ownDueAtMs({ claim, cluster, identity, clock }: Context, { latest, listed }: Look): number {
+  // The rules would keep each copy of an imported file. A superseded member has no data of the cluster.
+  if (latest.trigger === 'import' || cluster().isSuperseded) return Infinity;
+  const { uploadedAt, createdAt } = claim.file;
+  const ownTimes = listed.copies.flatMap(({ manifest: { stored } }) =>
+    stored.by === identity.self ? stored.at : [],
+  );
+  // A host with the shared secret can sign under any name. So the store counts only until the first upload.
+  const lastAt = uploadedAt ?? [createdAt, ownTimes.sort().at(-1) ?? createdAt].sort()[0];
+  return ownUploadTimeMs(Date.parse(lastAt ?? createdAt), clock.now());
 }
 
 async function upload(
-  context: OffsiteContext & { readonly log: Log },
-  { id, everyMs, keep }: Pick<CopySchedule, 'everyMs' | 'keep'> & { readonly id: string },
+  context: Context,
+  { id, again, listed, everyMs, keep }: Turn & Look & { readonly id: string; readonly again: boolean },
   run: Run,
 ): Promise<number> {
   const { clock, log } = context;
-  const { state } = run;
-  const { manifest, isNew } = await pushCopy(context, id, run);
+  const { state, signal } = run;
+  const { manifest, isNew } = await pushCopy(context, id, { ...run, listed, again });
   if (!isNew) await forgetInterrupted(context);
-  state.newestAt = manifest.stored.at;
-  state.dataAt = dataTimeOf(manifest);
+  const stored = (await listCopies(context, signal, manifest.id)).copies;
+  if (stored.some(isUsable)) {
+    state.newestAt = manifest.stored.at;
+    state.dataAt = dataTimeOf(manifest);
+  }
   delete state.waiting;
   run.onProgress({ phase: 'marking expired copies' });
   log.info({ id: manifest.id, revision: manifest.revision, isNew }, 'a copy is stored off-site');
-  await markExpired(context, keep, run.signal);
+  const copies = [...stored, ...listed.copies.filter((copy) => copy.manifest.id !== manifest.id)];
+  await markExpired(context, { keep, listed: { ...listed, copies } }, signal);
   return Math.max(isNew ? 0 : UNCHANGED_MS, Date.parse(manifest.stored.at) + everyMs - clock.now());
 }
 
 function dataTimeOf(manifest: SnapshotManifest): string | undefined {
   return undatedKind(manifest) === undefined ? manifest.takenAt : undefined;
-}
-
-function hasAllDataOf(copy: SnapshotManifest, snapshot: SnapshotManifest): boolean {
-  if (copy.id === snapshot.id) return true;
-  // The cluster of an imported file is unknown.
-  const isSameCluster = copy.clusterId !== undefined && copy.clusterId === snapshot.clusterId;
-  return isSameCluster && hasAllOf(copy, snapshot);
 }
 
 /**

@@ -1,15 +1,42 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { StoreFindings } from '../../formats/offsite/store-claim.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { MeshIdentity } from '../../mesh/agent-signature.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import type { Lineage } from '../catalog/ranking.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
+import type { OwnClaim } from './own-claim.ts';
 import type { WriteThrottle } from './throttle-during-writes.ts';
+
+/** The cluster of this host, from its restore history. */
+export interface OwnCluster {
+  /** Unknown until the member has run. */
+  readonly id: string | undefined;
+  /** The clusters of restores that were undone. */
+  readonly undoneIds: readonly string[];
+  /** Whether a restore has replaced the cluster without this host. */
+  readonly isSuperseded: boolean;
+}
+
+/** The result of `lookAtStore`. */
+export interface LastLook extends StoreFindings {
+  /** See `OffsiteCopies`. */
+  readonly markedCount: number;
+  /** The trusted copies with a date in the future. */
+  readonly futureIds: readonly string[];
+}
 
 /** What off-site copies need from the agent. */
 export interface OffsiteContext {
   readonly store: RemoteCalls;
+  /** Identifies the store: a URL or a path. */
+  readonly location: string;
+  readonly claim: OwnClaim;
+  /** See `exchangeClaims`. */
+  readonly tellPeers: (signal: AbortSignal) => Promise<void>;
+  readonly cluster: () => OwnCluster;
+  readonly findings: { current?: LastLook };
   readonly catalog: Catalog;
   readonly identity: MeshIdentity;
   /** The relation of a snapshot to the cluster of this host. */

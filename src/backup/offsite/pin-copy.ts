@@ -16,10 +16,10 @@ export async function pinCopy(
   { id, reason }: { readonly id: string; readonly reason: string },
   signal: AbortSignal,
 ): Promise<void> {
-  chooseCopy(await listCopies(context, signal), id);
+  chooseCopy(await listCopies(context, signal, id), id);
   const text = formatCopyPin({ at: new Date(context.clock.now()).toISOString(), reason });
   await context.store.publishFiles({ texts: [{ name: nameIn(id, PIN_NAME), text }] }, { signal });
-  chooseCopy(await listCopies(context, signal), id);
+  chooseCopy(await listCopies(context, signal, id), id);
 }
 
 /**
@@ -29,7 +29,7 @@ export async function pinCopy(
  * @throws {AgentError} The errors of `chooseCopy` and `removeFiles`.
  */
 export async function unpinCopy(context: StoreContext, id: string, signal: AbortSignal): Promise<void> {
-  chooseCopy(await listCopies(context, signal), id);
+  chooseCopy(await listCopies(context, signal, id), id);
   await removeFiles(
     context.store,
     [EXPIRED_NAME, PIN_NAME].map((name) => nameIn(id, name)),

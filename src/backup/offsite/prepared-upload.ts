@@ -30,23 +30,25 @@ export interface PreparedUpload {
  * Encrypts the snapshot, or returns the result from before a crash: encrypted again, it would have other
  * bytes, and the upload would start anew. Removes the files of all other uploads. So only one upload
  * may run at a time.
+ *
+ * @param manifest - Of the copy. Its ID can differ from `id`: see `pushCopy`.
  */
 export async function prepareUpload(
   context: OffsiteContext,
-  manifest: SnapshotManifest,
+  { id, manifest }: { readonly id: string; readonly manifest: SnapshotManifest },
   options: TransferOptions,
 ): Promise<PreparedUpload> {
   const { catalog, clock, identity, recipients, threadProgram } = context;
-  const path = pathOf(context, manifest.id);
-  await removePrepared(context, manifest.id);
+  const path = pathOf(context, id);
+  await removePrepared(context, id);
   const earlier = await readPrepared(path);
-  if (earlier !== undefined) {
+  if (earlier?.id === manifest.id) {
     // A power failure can have damaged it: see `sealFile`.
     const { sha256: found } = await hashFile(path, options.signal);
     if (found === earlier.stored.sha256) return { path, copy: earlier };
   }
   await catalog.requireSpace(manifest.sizeBytes);
-  const { id, sizeBytes, sha256 } = manifest;
+  const { sizeBytes, sha256 } = manifest;
   const file = {
     from: catalog.pathOf(id),
     content: { sizeBytes, sha256 },
@@ -60,6 +62,11 @@ export async function prepareUpload(
   const copy = { ...manifest, stored, ...(signature === undefined ? {} : { signature }) };
   await writeTextDurably(recordOf(path), formatCopyManifest(copy));
   return { path, copy };
+}
+
+/** Returns the ID of the copy that an interrupted upload of this snapshot began. */
+export async function findPreparedId(context: OffsiteContext, id: string): Promise<string | undefined> {
+  return (await readPrepared(pathOf(context, id)))?.id;
 }
 
 /** Returns the newest snapshot that is encrypted, but not completely uploaded. */

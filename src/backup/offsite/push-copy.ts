@@ -1,13 +1,18 @@
+import { randomBytes } from 'node:crypto';
 import { AgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { formatCopyManifest, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import { formatCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { signText } from '../../mesh/agent-signature.ts';
 import { isVerified } from '../catalog/grade.ts';
-import { refuseUnusable } from './choose-copy.ts';
+import { isSameButForEnding, withOtherEnding } from '../catalog/snapshot-id.ts';
 import { claimStore } from './claim-store.ts';
-import { dataNameOf, manifestNameOf } from './copy-names.ts';
-import { listCopies, type OffsiteCopies } from './list-copies.ts';
+import { dataNameOf, manifestNameOf, recordNameOf } from './copy-names.ts';
+import { isForRecipients } from './copy-recipients.ts';
+import { isTrusted, listCopies, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import { lookBeforeWriting, recordClaim } from './look-at-store.ts';
 import type { OffsiteContext } from './offsite-context.ts';
-import { prepareUpload, removePrepared } from './prepared-upload.ts';
+import { findPreparedId, prepareUpload, removePrepared } from './prepared-upload.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
 export interface PushedCopy {
@@ -19,6 +24,10 @@ export interface PushedCopy {
 interface PushOptions extends Omit<TransferOptions, 'throttle'> {
   /** Do not throttle this upload, or those for which it waits. Default: false. */
   readonly fullSpeed?: boolean | undefined;
+  /** From `lookBeforeWriting`, if the caller has just called it. */
+  readonly listed?: OffsiteCopies;
+  /** Store the snapshot again, although it has a copy. */
+  readonly again?: boolean;
 }
 
 /** Two uploads of the same snapshot would write the same file. */
@@ -31,10 +40,12 @@ let fullSpeedCalls = 0;
  * The copy is listed when it is complete. After a failure or a crash, the same call continues the
  * upload. Waits for other uploads of this process.
  *
+ * No host can replace a copy. If the one with the ID of the snapshot is for other keys, expired or of no
+ * use, the new copy gets an ID with another ending.
+ *
  * @param which - An ID, or `latest` for the newest verified snapshot.
- * @throws {AgentError} `SNAPSHOT_UNVERIFIED`; `COPY_UNSIGNED` if the store has a copy of the snapshot
- *   that no host of this cluster signed, `SNAPSHOT_DAMAGED` if it has a damaged one; `NO_SPACE`,
- *   and the errors of `Catalog.get`, `claimStore`, `sealFile` and `RemoteCalls`.
+ * @throws {AgentError} `SNAPSHOT_UNVERIFIED`, `NO_SPACE`, and the errors of `Catalog.get`,
+ *   `lookBeforeWriting`, `sealFile` and `RemoteCalls`.
  */
 export async function pushCopy(
   context: OffsiteContext,
@@ -61,38 +72,77 @@ export async function forgetInterrupted(context: OffsiteContext): Promise<void> 
 async function pushNow(
   context: OffsiteContext,
   which: string,
-  options: TransferOptions,
+  { listed: given, again = false, ...options }: PushOptions & TransferOptions,
 ): Promise<PushedCopy> {
-  const { catalog, store } = context;
+  const { catalog } = context;
+  const { signal } = options;
   options.onProgress({ phase: 'listing the copies' });
-  const manifest = await catalog.heldBack.waitFor(() => catalog.get(which), options.signal);
-  if (!isVerified(manifest)) {
-    throw new AgentError('SNAPSHOT_UNVERIFIED', `${manifest.id} has the grade ${manifest.grade}`);
+  const snapshot = await catalog.heldBack.waitFor(() => catalog.get(which), signal);
+  if (!isVerified(snapshot)) {
+    throw new AgentError('SNAPSHOT_UNVERIFIED', `${snapshot.id} has the grade ${snapshot.grade}`);
   }
-  using _lock = catalog.use(manifest.id);
-  const listed = await listCopies(context, options.signal);
-  await claimStore(context, listed, options.signal);
-  const present = findCopy(listed, manifest.id);
-  if (present !== undefined) return { manifest: present, isNew: false };
-  const { path, copy } = await prepareUpload(context, manifest, options);
-  const files = {
-    data: { name: dataNameOf(copy), path, throttle: options.throttle },
-    texts: [{ name: manifestNameOf(copy.id), text: formatCopyManifest(copy) }],
-  };
-  const [isNew = false] = await store.publishFiles(
-    files,
-    threadOptions(options, 'uploading', copy.stored.sizeBytes),
-  );
-  await removePrepared(context);
-  // Another host can have stored the same snapshot meanwhile.
-  const winner = isNew ? copy : findCopy(await listCopies(context, options.signal), manifest.id);
-  return { manifest: winner ?? copy, isNew };
+  using _lock = catalog.use(snapshot.id);
+  const listed = given ?? (await lookBeforeWriting(context, signal));
+  await claimStore(context, listed, signal);
+  await recordClaim(context, signal);
+  const wantedId = (await findPreparedId(context, snapshot.id)) ?? snapshot.id;
+  // The list is older than an upload for which this one has waited, and lacks the marked copies.
+  const { copies, files } = await listCopies(context, signal, wantedId);
+  const present = [...copies, ...listed.copies].find((copy) => isCopyOf(snapshot, copy, context));
+  if (present !== undefined && !again) return { manifest: present.manifest, isNew: false };
+  const isTaken = files.some(({ name }) => name === manifestNameOf(wantedId));
+  const id = isTaken ? withOtherEnding(snapshot.id, randomBytes(3)) : wantedId;
+  // The first copy stays for these reasons. Each further one would stay for ever, too.
+  const { pin: _pin, endsHistory: _endsHistory, ...ordinary } = snapshot;
+  const manifest = { ...(present === undefined ? snapshot : ordinary), id };
+  return await upload(context, { id: snapshot.id, manifest }, options);
 }
 
-/** @throws {AgentError} `COPY_UNSIGNED`, `SNAPSHOT_DAMAGED`: no host can replace a manifest. */
-function findCopy({ copies, unusable }: OffsiteCopies, id: string): CopyManifest | undefined {
-  refuseUnusable(unusable, id);
-  const copy = copies.find(({ manifest }) => manifest.id === id);
-  if (copy?.signatureProblem === undefined) return copy?.manifest;
-  throw new AgentError('COPY_UNSIGNED', `the store already has a copy of ${id}: ${copy.signatureProblem}`);
+/** Whether the copy makes another upload of the snapshot unnecessary. */
+function isCopyOf(snapshot: SnapshotManifest, copy: OffsiteCopy, context: OffsiteContext): boolean {
+  const { id, sha256, stored } = copy.manifest;
+  if (sha256 !== snapshot.sha256 || !isSameButForEnding(id, snapshot.id)) return false;
+  const { self, tls, secretFile } = context.identity;
+  // Another copy from this host would be as useless: without a signature, or with the same wrong date.
+  if ((tls ?? secretFile) === undefined) return true;
+  const isCredible = copy.isFutureDated !== true || stored.by === self;
+  const stays = copy.expiredAtMs === undefined || copy.pinReason !== undefined;
+  return isTrusted(copy) && isCredible && stays && isForRecipients(copy, context.recipients);
+}
+
+async function upload(
+  context: OffsiteContext,
+  snapshot: { readonly id: string; readonly manifest: SnapshotManifest },
+  options: TransferOptions,
+): Promise<PushedCopy> {
+  const { store, claim, clock } = context;
+  const { path, copy } = await prepareUpload(context, snapshot, options);
+  const files = {
+    data: { name: dataNameOf(copy), path, throttle: options.throttle },
+    texts: [
+      { name: recordNameOf(copy), text: await formatRecord(context, copy) },
+      { name: manifestNameOf(copy.id), text: formatCopyManifest(copy) },
+    ],
+  };
+  const uploading = threadOptions(options, 'uploading', copy.stored.sizeBytes);
+  const [, isNew = false] = await store.publishFiles(files, uploading);
+  await removePrepared(context);
+  await claim.extend({ clusterIds: [], uploadedAt: new Date(clock.now()).toISOString() });
+  if (isNew) return { manifest: copy, isNew };
+  // Another host has stored the same snapshot meanwhile.
+  const [winner] = (await listCopies(context, options.signal, copy.id)).copies;
+  if (winner !== undefined && isTrusted(winner)) return { manifest: winner.manifest, isNew };
+  const found = `somebody stored another manifest for ${copy.id} during the upload`;
+  throw new AgentError('COPY_UNSIGNED', `${found}: ${winner?.signatureProblem ?? 'it cannot be used'}`);
+}
+
+/** Returns the text of the `UploadRecord`. */
+async function formatRecord(
+  { recipients, cluster, identity }: OffsiteContext,
+  { stored: { sha256, by, at } }: CopyManifest,
+): Promise<string> {
+  const { id: clusterId } = cluster();
+  const record = { format: 1, storedSha256: sha256, recipients, ...(clusterId && { clusterId }), by, at };
+  const signature = await signText(textToSign(record), identity);
+  return `${JSON.stringify({ ...record, signature }, undefined, 2)}\n`;
 }

@@ -8,6 +8,9 @@ const BYTES_PER_MS = 5000;
 /** Of the snapshot, while it is compressed with the throttle on (docs/benchmarks.md). */
 const THROTTLED_BYTES_PER_MS = 2500;
 
+/** Less than a day, so that the upload has ended within it. */
+const OWN_UPLOAD_EVERY_MS = 23 * 3_600_000;
+
 export interface UploadTurn {
   readonly nowMs: number;
   /** The newest trusted copy of the cluster. */
@@ -33,6 +36,17 @@ export function uploadTimeMs(turn: UploadTurn): number {
   // A copy from the future has its time from a wrong clock.
   const isUsable = storedAtMs <= nowMs + MAX_CLOCK_DIFFERENCE_MS;
   return (isUsable ? storedAtMs + everyMs : startedAtMs) + place * stepMs;
+}
+
+/**
+ * Returns when this host must upload, whatever the other hosts have stored. So the false copies of one
+ * host cannot end the backups.
+ *
+ * @param lastAtMs - Of the last upload of this host.
+ */
+export function ownUploadTimeMs(lastAtMs: number, nowMs: number): number {
+  // The clock was set back.
+  return lastAtMs > nowMs + OWN_UPLOAD_EVERY_MS ? nowMs : lastAtMs + OWN_UPLOAD_EVERY_MS;
 }
 
 /** Estimates the duration of the next upload from the sizes of the newest copy. */

@@ -50,6 +50,7 @@ const EVENT_TEXTS: EventTexts = {
     `${offsiteText(offsite)}${snapshot}, ${formatBytes(sizeBytes)}, by ${requestedBy ?? 'unknown user'}${force ? ', with --force' : ''}`,
   'snapshot-pin': ({ snapshot, requestedBy, reason, offsite }) =>
     `${offsiteText(offsite)}${snapshot} ${reason === undefined ? 'unpinned' : 'pinned'}, by ${requestedBy}${because(reason)}`,
+  'store-taken-over': ({ location, requestedBy }) => `${location}, by ${requestedBy}`,
   'restore-keys': restoreKeysText,
   'set-aside-removal': ({ stage, items, requestedBy, reason }) =>
     `${stage}: ${items.map(({ path }) => path).join(', ')}, by ${requestedBy}${because(reason)}`,

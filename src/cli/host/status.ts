@@ -254,9 +254,10 @@ function offsiteFields(
   paint: Paint,
 ): (readonly [string, string | undefined])[] {
   if (offsite === undefined) return [];
-  const { newestAt, running, waiting } = offsite;
+  const { newestAt, running, waiting, isReadOnly = false } = offsite;
+  const none = isReadOnly ? 'none: this host only reads the store' : 'none known';
   return [
-    ['off-site copy', newestAt === undefined ? 'none known' : formatAge(newestAt, nowMs)],
+    ['off-site copy', newestAt === undefined ? none : formatAge(newestAt, nowMs)],
     ['off-site now', running && `${progressLine(running)}, last progress ${formatAge(running.at, nowMs)}`],
     ['WAITS', waiting && paint('red', waiting.problem)],
     ['waits since', waiting && `${formatAge(waiting.since, nowMs)}, ${nextAttempt(waiting, nowMs)}`],

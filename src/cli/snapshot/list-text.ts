@@ -8,7 +8,6 @@ import { formatTable, lineWithText } from '../terminal/table.ts';
 import { formatSnapshotAge } from '../terminal/times.ts';
 
 type ListedSnapshots = ControlResult<'snapshot.list'>;
-type ListedCopies = ControlResult<'snapshot.list-offsite'>;
 
 const COLUMNS = [
   { header: 'ID' },
@@ -19,10 +18,10 @@ const COLUMNS = [
   { header: 'SIZE', align: 'right' },
 ] as const;
 
-type Target = 'terminal' | 'pipe';
+export type Target = 'terminal' | 'pipe';
 
 /** Whole IDs do not fit on a terminal. Scripts need them, and one line for each snapshot. */
-function styleFor(
+export function styleFor(
   target: Target,
   listed: readonly { readonly id: string }[],
 ): { shownId: (id: string) => string; table: typeof formatTable } {
@@ -87,54 +86,7 @@ function noteOf(manifest: SnapshotManifest): string {
   return [...disputed, ...copied, ...(pin === undefined ? [] : [`pinned: ${pin.reason}`])].join(', ');
 }
 
-const COPY_COLUMNS = [
-  { header: 'ID' },
-  { header: 'TAKEN' },
-  { header: 'REVISION', align: 'right' },
-  { header: 'SIZE', align: 'right' },
-  { header: 'STORED BY' },
-  { header: 'NOTE', isText: true },
-] as const;
-
-/** Formats the result of `snapshot list --offsite`. */
-export function offsiteListText(
-  { copies, damaged, needUpgrade = [] }: ListedCopies,
-  nowMs: number,
-  paint: Paint,
-  target: Target = 'terminal',
-): string[] {
-  const { shownId, table } = styleFor(target, [...copies, ...damaged, ...needUpgrade]);
-  const rows = copies.map((copy) => [
-    shownId(copy.id),
-    formatSnapshotAge(copy, nowMs),
-    formatCount(copy.revision),
-    formatBytes(copy.stored.sizeBytes),
-    copy.signatureProblem === undefined ? copy.stored.by : paint('red', 'unknown'),
-    copyNoteOf(copy),
-  ]);
-  const isExpired = copies.some(
-    ({ expiredAt, pinReason }) => expiredAt !== undefined && pinReason === undefined,
-  );
-  return [
-    ...(rows.length === 0 ? ['no copies'] : table(COPY_COLUMNS, rows)),
-    ...disputeLines(copies, shownId, paint),
-    ...copies.flatMap(({ id, signatureProblem }) =>
-      signatureProblem === undefined
-        ? []
-        : problemLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
-    ),
-    ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shownId(id)}`, message, paint)),
-    ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
-    ...(isExpired ? ['Remove expired copies: `lifeboat snapshot prune --offsite`'] : []),
-  ];
-}
-
-function copyNoteOf({ pinReason, expiredAt }: ListedCopies['copies'][number]): string {
-  if (pinReason !== undefined) return `pinned: ${pinReason}`;
-  return expiredAt === undefined ? '' : 'expired';
-}
-
-function disputeLines(
+export function disputeLines(
   listed: readonly SnapshotManifest[],
   shownId: (id: string) => string,
   paint: Paint,
@@ -145,7 +97,7 @@ function disputeLines(
   });
 }
 
-function problemLines(what: string, problem: string, paint: Paint): string[] {
+export function problemLines(what: string, problem: string, paint: Paint): string[] {
   return lineWithText(`${what}:`, problem, ' ').map((line) => paint('red', line));
 }
 

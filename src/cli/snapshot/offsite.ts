@@ -1,15 +1,21 @@
 import type { Command } from 'commander';
+import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { readIdentities } from '../../backup/sealing/read-identities.ts';
+import { formatAge } from '../../base/age.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
+import { otherClusterText } from '../../health/assessment/recommend-copy.ts';
 import { wholeId } from '../ids/whole-id.ts';
-import type { RunInSession } from '../session.ts';
+import type { RunInSession, Session } from '../session.ts';
+import { confirmChange } from '../terminal/confirm.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { readSecretFile } from './read-secret-file.ts';
 import { warnIfDisputed } from './warn-disputed.ts';
 
-/** `lifeboat snapshot push` and `fetch` */
+type TakenOver = ControlResult<'snapshot.take-over-store'>;
+
+/** `lifeboat snapshot push`, `fetch` and `take-over-store` */
 export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
   snapshot
     .command('push')
@@ -39,6 +45,41 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
         return 0;
       }),
     );
+  snapshot
+    .command('take-over-store')
+    .description('Let this cluster write to the off-site store of the cluster that it replaces')
+    .option('--yes', 'do not prompt; without a terminal, there is no prompt')
+    .action(({ yes }: { yes?: true }, command: Command) =>
+      run(command, (session) => takeOverStore(session, yes)),
+    );
+}
+
+async function takeOverStore(session: Session, yes: boolean | undefined): Promise<number> {
+  const { clock, requestedBy } = session.surroundings;
+  const lastCopyText = ({ lastCopy }: TakenOver): string =>
+    lastCopy === undefined
+      ? 'it has no usable copy'
+      : `${lastCopy.by} stored the last copy ${formatAge(lastCopy.storedAt, clock.now())}`;
+  if (session.canAsk && yes !== true) {
+    const found = await session.call('snapshot.take-over-store', { dryRun: true, requestedBy });
+    const consequences = {
+      action: `Store the copies of this cluster in ${found.location}, where ${lastCopyText(found)}`,
+      hosts: 'all hosts of this cluster',
+      lost: 'nothing now. After a restore, the new copies let the old ones expire',
+    };
+    const question = 'Is the cluster that stored there gone for good?';
+    if (found.wasReadOnly) await confirmChange(session, { consequences, question, yes });
+  }
+  const result = await session.call('snapshot.take-over-store', { dryRun: false, requestedBy });
+  session.print(result, ({ location, wasReadOnly }) =>
+    wasReadOnly
+      ? [
+          `this cluster now stores its copies in ${location}`,
+          'To store one now: `lifeboat snapshot save && lifeboat snapshot push`',
+        ]
+      : [`nothing to change: this cluster already stores its copies in ${location}`],
+  );
+  return 0;
 }
 
 function pushText({ manifest, isNew }: ControlResult<'snapshot.push'>): string[] {
@@ -47,7 +88,8 @@ function pushText({ manifest, isNew }: ControlResult<'snapshot.push'>): string[]
   return [`stored ${id}: ${formatBytes(stored.sizeBytes)} for ${formatBytes(sizeBytes)}`];
 }
 
-function fetchText({ manifest, path, higherId, unusableId }: ControlResult<'snapshot.fetch'>): string[] {
+function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
+  const { manifest, path, higherId, unusableId, otherClusterId } = fetched;
   const { id, grade, revision, sizeBytes } = manifest;
   return [
     `fetched ${id}`,
@@ -64,8 +106,9 @@ function fetchText({ manifest, path, higherId, unusableId }: ControlResult<'snap
       ? []
       : [
           `${higherId} has a higher revision, but it is from another cluster than the one on this host.`,
-          `If all hosts were lost, fetch that one: \`lifeboat snapshot fetch ${higherId} --identity-file PATH\``,
+          `If all hosts were lost, fetch that one: \`${fetchCommand(higherId)}\``,
         ]),
+    ...(otherClusterId === undefined ? [] : [otherClusterText(otherClusterId)]),
     ...(unusableId === undefined
       ? []
       : [

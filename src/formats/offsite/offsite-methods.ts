@@ -32,8 +32,14 @@ export const OFFSITE_METHODS = {
           expiredAt: isoTime.optional(),
           /** Why an operator pinned the copy after it was stored. */
           pinReason: z.string().optional(),
+          /** The public keys that open it. Empty for a plain copy. Missing if the copy does not record them. */
+          recipients: z.array(z.string()).optional(),
+          /** It is dated over an hour after the present time of the store, so it is never `latest`. */
+          isFutureDated: z.literal(true).optional(),
         }),
       ),
+      /** The keys in `encryptTo` on this host. */
+      configuredRecipients: z.array(z.string()).optional(),
       damaged: z.array(z.object({ id: z.string(), message: z.string() })),
       /** Those that only a newer release can read. */
       needUpgrade: z.array(z.object({ id: z.string(), message: z.string() })).optional(),
@@ -41,7 +47,7 @@ export const OFFSITE_METHODS = {
   },
   'snapshot.push': {
     params: z.strictObject({ id, fullSpeed: z.boolean().exactOptional() }),
-    /** `isNew`: false if the store already had a copy. */
+    /** `isNew`: false if the store already had a copy. The ID of the copy can have another ending. */
     result: z.object({ manifest: copyManifest, isNew: z.boolean(), disputed: z.string().exactOptional() }),
   },
   'snapshot.fetch': {
@@ -54,6 +60,19 @@ export const OFFSITE_METHODS = {
       higherId: z.string().optional(),
       /** For `latest`: a newer copy that is damaged or not signed. */
       unusableId: z.string().optional(),
+      /** For `latest`: another cluster that stored copies at the same time. */
+      otherClusterId: z.string().optional(),
+    }),
+  },
+  /** Lets the cluster of this host write to a store with the copies of another one. */
+  'snapshot.take-over-store': {
+    params: z.strictObject({ dryRun: z.boolean(), requestedBy }),
+    result: z.object({
+      location: z.string(),
+      /** False if this host could write there before. */
+      wasReadOnly: z.boolean(),
+      /** The copy that was stored last. */
+      lastCopy: z.object({ id: snapshotId, by: z.string(), storedAt: isoTime }).optional(),
     }),
   },
   /** Removes the copies that no rule keeps. With `dryRun`, only returns the decisions. */

@@ -25,10 +25,12 @@ export function findClusterProblems(
         command: 'lifeboat doctor',
       }),
     );
+  // That problem says the same, and has the steps that work.
+  const onlyReads = hosts.some(({ offsite }) => offsite?.isReadOnly === true);
   return mostUrgentFirst([
     ...findProblems({ hosts, isComplete }),
     ...unreported,
-    ...(summaries.some(knowsOffsiteCopy) ? [] : [noOffsiteCopy(hosts)]),
+    ...(onlyReads || summaries.some(knowsOffsiteCopy) ? [] : [noOffsiteCopy(hosts)]),
   ]);
 }
 

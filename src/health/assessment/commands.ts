@@ -4,6 +4,9 @@ export const REJOIN_COMMAND = 'lifeboat member rejoin';
 /** Shows what a restore would do and lose. Changes nothing. */
 export const PLAN_COMMAND = 'lifeboat restore plan';
 
+/** Lets a cluster write to the off-site store of the one that it replaces. */
+export const TAKE_OVER_STORE_COMMAND = 'lifeboat snapshot take-over-store';
+
 export function planCommandWithout(deadAgents: readonly string[]): string {
   return [PLAN_COMMAND, ...deadAgents.map((agent) => `--without ${agent}`)].join(' ');
 }

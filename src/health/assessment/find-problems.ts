@@ -3,6 +3,7 @@ import type { HostVitals } from '../../formats/host-vitals.ts';
 import { PROBLEM_IDS, type RepairStep } from '../../formats/problem.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
+import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
 import { spaceProblems, unknownQuotas } from './space-problems.ts';
 
@@ -19,6 +20,7 @@ export function findProblems(facts: ProblemFacts): KnownProblem[] {
     ...fork(facts),
     ...twoClusters(facts),
     ...facts.hosts.flatMap(auditProblems),
+    ...offsiteProblems(facts.hosts),
   ]);
 }
 

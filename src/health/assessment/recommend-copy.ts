@@ -1,3 +1,4 @@
+import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { shownHash } from '../../base/shown-hash.ts';
 import type { Generation } from '../../formats/generation.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
@@ -5,7 +6,13 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { revisionsRaisedSince } from '../history/raised-revisions.ts';
 
 /** The off-site copy with the newest data, or why the copies could not be listed. */
-export type NewestCopy = { readonly newest: SnapshotManifest | undefined } | { readonly problem: string };
+export type NewestCopy =
+  | {
+      readonly newest: SnapshotManifest | undefined;
+      /** Another cluster that stored copies at the same time. */
+      readonly otherClusterId?: string | undefined;
+    }
+  | { readonly problem: string };
 
 /** Adds the advice to fetch an off-site copy, if it has newer data than the snapshot of the plan. */
 export function recommendCopy(
@@ -13,13 +20,29 @@ export function recommendCopy(
   found: NewestCopy,
   generations: readonly Generation[],
 ): RestorePlan {
-  const { decided, measured, hash } = plan;
   if ('problem' in found) {
     const warning = `The off-site copies could not be listed. One of them can be newer than this snapshot. ${found.problem}`;
-    return { ...plan, measured: { ...measured, warnings: [...measured.warnings, warning] } };
+    return withWarning(plan, warning);
   }
-  const { newest } = found;
-  if (newest === undefined) return plan;
+  const { newest, otherClusterId } = found;
+  const warned = otherClusterId === undefined ? plan : withWarning(plan, otherClusterText(otherClusterId));
+  return newest === undefined ? warned : withFetch(warned, newest, generations);
+}
+
+export function otherClusterText(clusterId: string): string {
+  return `A second cluster (${clusterId}) stored off-site copies at the same time, for example after a practice restore. They were passed over. \`lifeboat snapshot list --offsite\` shows them.`;
+}
+
+function withWarning(plan: RestorePlan, warning: string): RestorePlan {
+  return { ...plan, measured: { ...plan.measured, warnings: [...plan.measured.warnings, warning] } };
+}
+
+function withFetch(
+  plan: RestorePlan,
+  newest: SnapshotManifest,
+  generations: readonly Generation[],
+): RestorePlan {
+  const { decided, measured, hash } = plan;
   const raised = revisionsRaisedSince(decided.snapshot, newest.clusterId, generations);
   if (newest.revision - raised <= decided.snapshot.revision) return plan;
   const { proposals = [] } = measured;
@@ -34,6 +57,6 @@ export function fetchProposal({ id, revision, takenAt }: SnapshotManifest): Prop
     ...{ action: 'restore', hosts: [] },
     what: `fetch the off-site copy ${id} (revision ${revision}, taken at ${takenAt}), and plan again`,
     loss: `the writes after revision ${revision}`,
-    command: `lifeboat snapshot fetch ${id} --identity-file PATH`,
+    command: fetchCommand(id),
   };
 }

@@ -102,9 +102,10 @@ async function offsiteCheck(context: DoctorContext, signal: AbortSignal): Promis
   const { mesh, snapshots } = config;
   const { offsite } = snapshots;
   if (offsite === undefined) return skipped(id, '`snapshots.offsite` is not set');
-  if (agent?.offsiteAccess === undefined) return skipped(id, 'the agent is not running');
+  if (agent?.examineStore === undefined) return skipped(id, 'the agent is not running');
   return checkOffsite({
-    ...(await agent.offsiteAccess(signal)),
+    ...(await agent.examineStore(signal)),
+    agent: config.agent.name,
     outdatedRecoveryFile: await findOutdatedRecoveryFile(context),
     isBucket: offsite.s3 !== undefined,
     isEncrypted: offsite.encryptTo.length > 0,

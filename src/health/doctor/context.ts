@@ -1,5 +1,7 @@
 import { userInfo } from 'node:os';
 import type { UnusableSnapshot } from '../../backup/catalog/unusable-snapshots.ts';
+import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
+import type { LastLook } from '../../backup/offsite/offsite-context.ts';
 import type { StoreAccess } from '../../backup/stores/remote-job-types.ts';
 import type { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -56,7 +58,7 @@ export interface RunningAgent {
   /** The other agents that use the snapshot directory. */
   readonly otherSnapshotUsers: () => Promise<readonly string[]>;
   /** Looks at the store for off-site copies. `undefined` if none is configured. */
-  readonly offsiteAccess: ((signal: AbortSignal) => Promise<StoreAccess>) | undefined;
+  readonly examineStore: ((signal: AbortSignal) => Promise<StoreFacts>) | undefined;
   /** Why a restore would refuse the running or the next etcd: it differs from the configuration. */
   readonly settingsProblem: (signal: AbortSignal) => Promise<string | undefined>;
   /** Whether etcd may start without data. `undefined` if it has data. */
@@ -83,4 +85,14 @@ export interface CheckGroup {
   /** The checks that this step produces. All of them fail if the step throws. */
   readonly ids: readonly CheckId[];
   run(signal: AbortSignal): Promise<readonly Check[]>;
+}
+
+/** What the agent finds in the off-site store. */
+export interface StoreFacts extends StoreAccess {
+  /** Whether the requests of an upload were made. Otherwise, only those that read. */
+  readonly mayWrite: boolean;
+  /** Missing until the agent has listed the copies. */
+  readonly look?: LastLook | undefined;
+  /** Why the agent's own last attempt failed. */
+  readonly waiting?: CopyState['waiting'] | undefined;
 }

@@ -14,6 +14,7 @@ export interface VitalsSources {
   readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'quotaBytes'>;
   readonly audit?: HostVitals['audit'];
   readonly disagreement?: HostVitals['disagreement'];
+  readonly offsite?: HostVitals['offsite'];
   readonly fence?: FenceStatus | undefined;
 }
 
@@ -23,7 +24,7 @@ export interface VitalsSources {
  * @param reading - `undefined` if the member does not respond.
  */
 export async function readVitals(
-  { config, etcd, audit, disagreement: compared, fence }: VitalsSources,
+  { config, etcd, audit, disagreement: compared, fence, offsite }: VitalsSources,
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
@@ -40,6 +41,7 @@ export async function readVitals(
       ? { state: fence.state, operations: fence.operations, clusterId: fence.clusterId }
       : undefined,
     hasOffsiteStore: config.snapshots.offsite !== undefined,
+    offsite: offsite && { isReadOnly: offsite.isReadOnly, otherCluster: offsite.otherCluster },
   };
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { offsiteListText, snapshotListText } from '../../../src/cli/snapshot/list-text.ts';
+import { snapshotListText } from '../../../src/cli/snapshot/list-text.ts';
+import { offsiteListText } from '../../../src/cli/snapshot/offsite-list-text.ts';
 import { auditLinesText, auditLineText } from '../../../src/cli/host/audit-text.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
 import { operationBlock } from '../../../src/cli/restore/operation-block.ts';

@@ -1,29 +1,75 @@
 import { MAX_CLOCK_OFFSET_MS } from '../../../backup/stores/remote-store.ts';
-import { formatDuration } from '../../../base/units.ts';
-import { ok, warn, worstOf, type Check } from './check.ts';
+import { formatCount, formatDuration } from '../../../base/units.ts';
+import { offsiteProblems } from '../../assessment/offsite-problems.ts';
+import type { StoreFacts } from '../context.ts';
+import { fail, ok, warn, worstOf, type Check } from './check.ts';
+import { checkOfProblem } from './problems.ts';
 
-export interface OffsiteFacts {
-  /** `s3://BUCKET/PREFIX` or a path. */
-  readonly location: string;
+/** Three weeks of copies at the default interval. */
+const MAX_MARKED_COPIES = 1000;
+
+export interface OffsiteFacts extends StoreFacts {
+  readonly agent: string;
   readonly isBucket: boolean;
-  /** Whether this host may remove copies. `undefined` if the store does not say. */
-  readonly canRemove: boolean | undefined;
-  /** See `RemoteStore.keepsVersions`. */
-  readonly keepsVersions: boolean | undefined;
   /** The path of the recovery file, if it is out of date. */
   readonly outdatedRecoveryFile?: string | undefined;
-  readonly clockOffsetMs: number;
   readonly isEncrypted: boolean;
   /** Whether this host has a key to sign copies: see `signText`. */
   readonly isSigned: boolean;
 }
 
-/** Checks the place for off-site copies. It is reachable, and this host may write there. */
+/** Checks the place for off-site copies. The requests of `RemoteStore.checkAccess` have succeeded. */
 export function checkOffsite(facts: OffsiteFacts): Check {
   const id = 'snapshots.offsite';
+  const { agent, location, mayWrite, look, waiting, canRemove } = facts;
+  const unknown = [
+    facts.keepsVersions === undefined ? '. It is unknown whether versioning is on' : '',
+    canRemove === undefined ? '. It is unknown whether its credentials allow deletion' : '',
+  ].join('');
+  const retry = 'Fix the cause. Then `lifeboat snapshot push` tries again at once.';
+  const unlisted = 'Run `lifeboat doctor` again when `lifeboat status` no longer shows `listing the copies`.';
+  return worstOf(id, [
+    ok(id, `this host can store copies in ${location}${unknown}`),
+    ...(waiting === undefined
+      ? []
+      : [fail(id, `the uploads of the agent fail since ${waiting.since}: ${waiting.problem}`, retry)]),
+    ...(look === undefined
+      ? [warn(id, `the agent has not listed the copies in ${location} yet`, unlisted)]
+      : []),
+    ...offsiteProblems([{ agent, offsite: look }]).map(checkOfProblem),
+    ...[...(mayWrite ? risksOfWriting(facts) : []), ...risksOfCopies(facts)]
+      .filter(({ applies }) => applies)
+      .map(({ found, hint }) => warn(id, found, hint)),
+  ]);
+}
+
+interface Risk {
+  readonly applies: boolean;
+  readonly found: string;
+  readonly hint: string;
+}
+
+function risksOfCopies({ location, look, mayWrite }: OffsiteFacts): Risk[] {
+  const { markedCount = 0, futureIds = [] } = look ?? {};
+  const more = futureIds.length > 1 ? ` and ${futureIds.length - 1} more are` : ' is';
+  return [
+    {
+      applies: mayWrite && markedCount > MAX_MARKED_COPIES,
+      found: `${formatCount(markedCount)} copies in ${location} are marked as expired, and nobody removes them`,
+      hint: 'Run `lifeboat snapshot prune --offsite` regularly: see docs/offsite.md.',
+    },
+    {
+      applies: futureIds.length > 0,
+      found: `the copy ${futureIds[0] ?? ''}${more} dated in the future, so it is never \`latest\``,
+      hint: 'Check the clock of the host that stored it: `lifeboat snapshot list --offsite` names it.',
+    },
+  ];
+}
+
+function risksOfWriting(facts: OffsiteFacts): Risk[] {
   const { location, isBucket, canRemove, clockOffsetMs, isEncrypted, isSigned } = facts;
   const offset = formatDuration(Math.abs(clockOffsetMs));
-  const problems = [
+  return [
     {
       applies: !isEncrypted,
       found: `the copies in ${location} are not encrypted`,
@@ -55,12 +101,4 @@ export function checkOffsite(facts: OffsiteFacts): Check {
       hint: 'Correct the clock of this host: `timedatectl`.',
     },
   ];
-  const unknown = [
-    facts.keepsVersions === undefined ? '. It is unknown whether versioning is on' : '',
-    canRemove === undefined ? '. It is unknown whether its credentials allow deletion' : '',
-  ].join('');
-  return worstOf(id, [
-    ok(id, `this host can store copies in ${location}${unknown}`),
-    ...problems.filter(({ applies }) => applies).map(({ found, hint }) => warn(id, found, hint)),
-  ]);
 }

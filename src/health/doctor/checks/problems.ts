@@ -16,6 +16,8 @@ const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
   'quota-unknown': 'etcd.quota',
   'audit-unwritable': 'agent.audit',
   'audit-damaged': 'agent.audit',
+  'offsite-read-only': 'snapshots.offsite',
+  'offsite-shared': 'snapshots.offsite',
   'no-offsite-copy': 'snapshots.offsite',
 };
 
@@ -44,7 +46,8 @@ export function checkProblems(
   { member }: HostVitals,
   audit: AuditEnd | undefined,
 ): Check[] {
-  const found = problems.map(checkOfProblem);
+  // The check of the store reports its problems itself, after a new look.
+  const found = problems.map(checkOfProblem).filter(({ id }) => id !== 'snapshots.offsite');
   const others = [...memberChecks(member, problems), ...agentChecks(audit)];
   return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id))];
 }

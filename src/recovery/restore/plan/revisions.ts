@@ -3,18 +3,13 @@ import { majorityOf } from '../../../base/majority.ts';
 import { formatCount } from '../../../base/units.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanRevisions } from '../../../formats/restore-plan.ts';
+import { REVISION_STEP } from '../../../formats/revision-step.ts';
 import { firstRevisionOf } from '../../../health/assessment/loss-of-undo.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** The facts of a host that this decision needs. */
 type Seen = Pick<HostFacts, 'etcd' | 'data' | 'snapshots' | 'generations' | 'startedRevision'>;
 type Recording = Seen & Pick<HostFacts, 'agent' | 'clusterId' | 'knownMembers'>;
-
-/**
- * The distance to the highest known revision, because an unreadable member may have had a higher one. One week with 1,500
- * writes per second. etcd's documentation recommends the same number.
- */
-const STEP = 1_000_000_000;
 
 /**
  * Decides whether the restore raises the revision above that of the snapshot, and by how much.
@@ -33,7 +28,7 @@ export function decideRevisions(
   if (bumpRevision === false) return { action: 'keep' };
   const by =
     bumpRevision ??
-    STEP + Math.max(highestRevision(facts), offsiteRevision, snapshotRevision) - snapshotRevision;
+    REVISION_STEP + Math.max(highestRevision(facts), offsiteRevision, snapshotRevision) - snapshotRevision;
   const to = snapshotRevision + by;
   if (Number.isSafeInteger(to)) return { action: 'bump', by, to };
   throw new AgentError(

@@ -1,0 +1,74 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { requireOwnStore } from './claim-store.ts';
+import { findOtherCluster, writerOf } from './clusters-in-store.ts';
+import { isTrusted, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
+import type { OffsiteContext } from './offsite-context.ts';
+
+/**
+ * Lists the copies that are not marked, and updates `context.findings`: whether this host may write,
+ * and whether another cluster does. Writes nothing to the store.
+ *
+ * @throws {AgentError} The errors of `listLiveCopies` and `requireOwnStore`.
+ */
+export async function lookAtStore(context: OffsiteContext, signal: AbortSignal): Promise<OffsiteCopies> {
+  const { claim, findings } = context;
+  const listed = await listLiveCopies(context, signal);
+  await requireOwnStore(listed, context);
+  const isUnused = !isInUse(listed);
+  // Then the first copy of this cluster shows to this host that it belongs to the owners.
+  if (isUnused) await claim.extend({ clusterIds: ownClusterIds(context) });
+  if (!isUnused && !isClaimed(context, listed)) await context.tellPeers(signal);
+  const mayWrite = isUnused || isClaimed(context, listed);
+  const otherCluster = mayWrite ? findOtherCluster(listed, context.cluster()) : undefined;
+  findings.current = {
+    ...(mayWrite ? {} : { isReadOnly: true }),
+    ...(otherCluster === undefined ? {} : { otherCluster }),
+    markedCount: listed.markedCount,
+    futureIds: listed.copies
+      .filter((copy) => isTrusted(copy) && copy.isFutureDated)
+      .map(({ manifest }) => manifest.id),
+  };
+  return listed;
+}
+
+/**
+ * Like `lookAtStore`, before a change of the store.
+ *
+ * @throws {AgentError} `REMOTE_READ_ONLY`
+ */
+export async function lookBeforeWriting(
+  context: OffsiteContext,
+  signal: AbortSignal,
+): Promise<OffsiteCopies> {
+  const listed = await lookAtStore(context, signal);
+  if (context.findings.current?.isReadOnly !== true) return listed;
+  const found = `this host only reads ${context.location}: the copies there are from another cluster, or from hosts that are gone`;
+  throw new AgentError('REMOTE_READ_ONLY', found);
+}
+
+/** Like `lookBeforeWriting`, but needs no list on a host that has written to the store before. */
+export async function requireRightToWrite(context: OffsiteContext, signal: AbortSignal): Promise<void> {
+  if (context.claim.file.location !== context.location) await lookBeforeWriting(context, signal);
+}
+
+/** Records that the cluster of this host stores its copies in the store, and tells the peers. */
+export async function recordClaim(context: OffsiteContext, signal: AbortSignal): Promise<void> {
+  await context.claim.extend({ location: context.location, clusterIds: ownClusterIds(context) });
+  // Before each upload: a peer that was away must be able to go on if this host is lost.
+  await context.tellPeers(signal);
+}
+
+function ownClusterIds({ cluster }: OffsiteContext): string[] {
+  const { id } = cluster();
+  return id === undefined ? [] : [id];
+}
+
+function isInUse({ copies, unusable, markedCount, marker }: OffsiteCopies): boolean {
+  return copies.some(isTrusted) || (marker !== undefined && unusable.length + markedCount > 0);
+}
+
+function isClaimed({ claim, location }: OffsiteContext, { copies }: OffsiteCopies): boolean {
+  if (claim.file.location === location) return true;
+  const { clusterIds } = claim.file;
+  return copies.some((copy) => isTrusted(copy) && clusterIds.includes(writerOf(copy) ?? ''));
+}

@@ -1,0 +1,48 @@
+import { TAKE_OVER_STORE_COMMAND } from './commands.ts';
+import { agentsOf, type KnownProblem, type ReportingHost } from './problem-facts.ts';
+
+type Hosts = readonly Pick<ReportingHost, 'agent' | 'offsite'>[];
+
+/** Returns the problems with the right to write to the off-site store. Pure. */
+export function offsiteProblems(hosts: Hosts): KnownProblem[] {
+  return [...readOnlyStore(hosts), ...sharedStore(hosts)];
+}
+
+function readOnlyStore(hosts: Hosts): KnownProblem[] {
+  const readers = agentsOf(hosts.filter(({ offsite }) => offsite?.isReadOnly === true));
+  const [host] = readers;
+  if (host === undefined) return [];
+  return [
+    {
+      ...{ id: 'offsite-read-only', severity: 'warning', title: 'The off-site store is only read' },
+      found: `The store has the copies of another cluster, or of hosts that are gone. So there are no new copies from ${readers.join(', ')}`,
+      hosts: readers,
+      steps: [
+        {
+          what: 'If this cluster replaces the one that stored the copies, restore the data first. Then take over the store. Never do this after a practice restore',
+          host,
+          command: TAKE_OVER_STORE_COMMAND,
+        },
+      ],
+    },
+  ];
+}
+
+function sharedStore(hosts: Hosts): KnownProblem[] {
+  const reporting = hosts.filter(({ offsite }) => offsite?.otherCluster !== undefined);
+  const other = reporting[0]?.offsite?.otherCluster;
+  if (other === undefined) return [];
+  return [
+    {
+      ...{ id: 'offsite-shared', severity: 'warning', title: 'Two clusters use one off-site store' },
+      found: `A second cluster stores its copies in the same place: ${other.clusterId}, last at ${other.storedAt} from its host ${other.by}`,
+      hosts: agentsOf(reporting),
+      steps: [
+        { what: 'Find the copies of the other cluster', command: 'lifeboat snapshot list --offsite' },
+        {
+          what: 'Give the cluster that came later another `prefix` or `path` in `snapshots.offsite`, or shut it down. This report ends two days after its last copy',
+        },
+      ],
+    },
+  ];
+}
