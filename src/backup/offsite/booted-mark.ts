@@ -1,7 +1,8 @@
 import { bootedMark, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { parseManifestAs } from '../../formats/snapshot-manifest.ts';
-import { findSignatureProblem, signText, type MeshIdentity } from '../../mesh/agent-signature.ts';
+import { signText } from '../../mesh/agent-signature.ts';
 import { BOOTED_NAME, nameIn } from './copy-names.ts';
+import type { CopyTrust } from './copy-trust.ts';
 import type { StoreContext } from './offsite-context.ts';
 
 /**
@@ -27,13 +28,14 @@ export async function markBooted(
 /** Returns the manifest with the grade `booted` if the text is a mark for it from a host of this cluster. */
 export async function withBootedMark(
   manifest: CopyManifest,
-  text: string | undefined,
-  identity: MeshIdentity,
+  { text, storedAtMs }: { readonly text: string | undefined; readonly storedAtMs: number },
+  trust: CopyTrust,
 ): Promise<CopyManifest> {
   const parsed = text === undefined ? undefined : parseManifestAs(bootedMark, text);
   if (parsed?.ok !== true || parsed.manifest.bootedSha256 !== manifest.sha256) return manifest;
-  const { by, at, signature } = parsed.manifest;
-  const signed = { text: textToSign(parsed.manifest), by, atMs: Date.parse(at) };
-  const problem = await findSignatureProblem(signed, signature, identity);
+  const { by, at } = parsed.manifest;
+  const problem =
+    (await trust.findSignatureProblem({ document: parsed.manifest, by, at })) ??
+    trust.findDistrust(by, storedAtMs);
   return problem === undefined ? { ...manifest, grade: 'booted' } : manifest;
 }

@@ -10,7 +10,7 @@ import { HAS_LOST_DATA } from '../catalog/retention.ts';
 import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import { markBooted } from './booted-mark.ts';
 import { COPIES_PREFIX } from './copy-names.ts';
-import { isUsable, listCopies, type OffsiteCopy } from './list-copies.ts';
+import { isUsable, listCopies, listLiveCopies, type OffsiteCopy } from './list-copies.ts';
 import { markExpired } from './mark-expired.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { pinCopy } from './pin-copy.ts';
@@ -156,7 +156,7 @@ async function upload(
   delete state.waiting;
   run.onProgress({ phase: 'marking expired copies' });
   log.info({ id: manifest.id, revision: manifest.revision, isNew }, 'a copy is stored off-site');
-  await markExpired(context, keep, run.signal);
+  await markExpired(context, { keep, listed: await listLiveCopies(context, run.signal) }, run.signal);
   return Math.max(isNew ? 0 : UNCHANGED_MS, Date.parse(manifest.stored.at) + everyMs - clock.now());
 }
 

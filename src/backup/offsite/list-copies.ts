@@ -1,8 +1,7 @@
 import type { UnusableText } from '../../base/stored-json.ts';
-import { parseCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import { parseCopyManifest, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { pinReasonIn } from '../../formats/offsite/copy-pin.ts';
-import type { UploadRecord } from '../../formats/offsite/upload-record.ts';
-import { findSignatureProblem, type MeshIdentity } from '../../mesh/agent-signature.ts';
+import { parseUploadRecord, type UploadRecord } from '../../formats/offsite/upload-record.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
@@ -18,7 +17,10 @@ import {
   MARKER_NAME,
   nameIn,
   PIN_NAME,
+  recordNameOf,
 } from './copy-names.ts';
+import { MARKED_MS } from './copy-retention.ts';
+import { readCopyTrust, type CopyTrust } from './copy-trust.ts';
 import type { StoreContext } from './offsite-context.ts';
 
 export interface OffsiteCopy {
@@ -37,6 +39,10 @@ export interface OffsiteCopy {
   readonly pinReason?: string;
   /** From the `UploadRecord`, if the host that signed the manifest also signed it. 0.1.0 writes none. */
   readonly upload?: Pick<UploadRecord, 'recipients' | 'clusterId'>;
+  /** It is dated over an hour after the present time of the store. */
+  readonly isFutureDated?: true;
+  /** Its stored file is in an archive. Only a list of one ID has such a copy, so that a fetch can try it. */
+  readonly isArchived?: true;
 }
 
 export interface OffsiteCopies {
@@ -46,6 +52,14 @@ export interface OffsiteCopies {
   readonly unusable: readonly UnusableSnapshot[];
   /** The text of the `StoreMarker`. `undefined` if no cluster has used the store. */
   readonly marker?: string | undefined;
+  /** Why the marker cannot be read. It exists then, but `marker` is `undefined`. */
+  readonly markerProblem?: string | undefined;
+  /** The time of the store at the list. */
+  readonly storeNowMs: number;
+  /** How many copies without a pin were marked as expired over a day ago. `prune` could remove them. */
+  readonly markedCount: number;
+  /** The time of the oldest of these marks, by the clock of the store. */
+  readonly oldestMarkAtMs?: number | undefined;
   /** All files in the directories of snapshots. */
   readonly files: readonly RemoteFile[];
 }
@@ -55,9 +69,9 @@ export function isTrusted({ signatureProblem }: OffsiteCopy): boolean {
   return signatureProblem === undefined;
 }
 
-/** Whether the copy is trusted, and its snapshot is verified and not disputed. */
+/** Whether the copy is trusted, and its snapshot is verified, not disputed, not dated in the future and not archived. */
 export function isUsable(copy: OffsiteCopy): boolean {
-  return isTrusted(copy) && canBeLatest(copy.manifest);
+  return isTrusted(copy) && canBeLatest(copy.manifest) && !copy.isFutureDated && !copy.isArchived;
 }
 
 /**
@@ -76,6 +90,10 @@ export async function listCopies(
   const prefix = id === undefined ? COPIES_PREFIX : nameIn(id, '');
   const wanted = { prefixes: [prefix], textNames, alsoRead: [MARKER_NAME] };
   const { files, texts } = await store.listFiles(wanted, { signal });
+  const storeNowMs = await store.timeMs(signal);
+  const trust = await readCopyTrust({ identity });
+  const alsoRead = files.map(({ name }) => name).filter((name) => /\/[0-9a-f]{16}\.json$/.test(name));
+  const records = (await store.listFiles({ prefixes: [], textNames: [], alsoRead }, { signal })).texts;
   const byName = new Map(files.map((file) => [file.name, file]));
   const copies: OffsiteCopy[] = [];
   const unusable: UnusableSnapshot[] = [];
@@ -86,11 +104,55 @@ export async function listCopies(
     if ('problem' in read) unusable.push({ id: copyId, state: 'damaged', ...read });
     else {
       const marks = marksOf(copyId, { byName, texts });
-      const manifest = await withBootedMark(read, texts.get(nameIn(copyId, BOOTED_NAME)), identity);
-      copies.push({ manifest, ...(await checkSignature(read, identity)), ...marks });
+      const bootedName = nameIn(copyId, BOOTED_NAME);
+      const booted = { text: texts.get(bootedName), storedAtMs: byName.get(bootedName)?.storedAtMs ?? 0 };
+      const { by, at } = read.stored;
+      const signatureProblem =
+        (await trust.findSignatureProblem({ document: read, by, at })) ??
+        trust.findDistrust(by, marks.storedAtMs);
+      const isFuture = Math.max(Date.parse(at), Date.parse(read.takenAt)) > storeNowMs + 3_600_000;
+      copies.push({
+        manifest: await withBootedMark(read, booted, trust),
+        ...(signatureProblem === undefined ? {} : { signatureProblem }),
+        ...(isFuture ? { isFutureDated: true } : {}),
+        ...(await uploadOf(read, records.get(recordNameOf(read)), trust)),
+        ...marks,
+      });
     }
   }
-  return { copies: rankCandidates(copies, lineage), unusable, marker: texts.get(MARKER_NAME), files };
+  const marks = copies
+    .flatMap(({ expiredAtMs, pinReason }) => (pinReason === undefined ? (expiredAtMs ?? []) : []))
+    .filter((atMs) => storeNowMs - atMs >= MARKED_MS)
+    .sort((a, b) => a - b);
+  return {
+    copies: rankCandidates(copies, lineage),
+    unusable,
+    marker: texts.get(MARKER_NAME),
+    storeNowMs,
+    markedCount: marks.length,
+    oldestMarkAtMs: marks[0],
+    files,
+  };
+}
+
+/** Like `listCopies`, for uploads and plans. Only counts the copies that are marked and not pinned. */
+export async function listLiveCopies(
+  context: Omit<StoreContext, 'clock'>,
+  signal: AbortSignal,
+): Promise<OffsiteCopies> {
+  const listed = await listCopies(context, signal);
+  const copies = listed.copies.filter(
+    (copy) => copy.expiredAtMs === undefined || copy.pinReason !== undefined,
+  );
+  return { ...listed, copies };
+}
+
+/** Like `listLiveCopies`, with the marked copies that can be better for a restore than the live ones. */
+export async function listCopiesForLatest(
+  context: Omit<StoreContext, 'clock'>,
+  signal: AbortSignal,
+): Promise<OffsiteCopies> {
+  return await listCopies(context, signal);
 }
 
 function marksOf(
@@ -122,13 +184,15 @@ function readCopy(
   return { problem: `${dataName} has ${sizeBytes} bytes, expected ${manifest.stored.sizeBytes}` };
 }
 
-async function checkSignature(
-  manifest: CopyManifest,
-  identity: MeshIdentity,
-): Promise<Pick<OffsiteCopy, 'signatureProblem'>> {
-  const { signature, stored } = manifest;
-  if (signature === undefined) return { signatureProblem: 'it is not signed' };
-  const signed = { text: textToSign(manifest), by: stored.by, atMs: Date.parse(stored.at) };
-  const problem = await findSignatureProblem(signed, signature, identity);
-  return problem === undefined ? {} : { signatureProblem: `wrong signature: ${problem}` };
+async function uploadOf(
+  { stored }: CopyManifest,
+  text: string | undefined,
+  trust: CopyTrust,
+): Promise<Pick<OffsiteCopy, 'upload'>> {
+  const parsed = text === undefined ? undefined : parseUploadRecord(text);
+  if (parsed?.ok !== true) return {};
+  const { by, at, storedSha256, recipients, clusterId } = parsed.manifest;
+  if (by !== stored.by || storedSha256 !== stored.sha256) return {};
+  if ((await trust.findSignatureProblem({ document: parsed.manifest, by, at })) !== undefined) return {};
+  return { upload: { recipients, ...(clusterId === undefined ? {} : { clusterId }) } };
 }

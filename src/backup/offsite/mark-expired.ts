@@ -4,7 +4,7 @@ import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { MAX_CLOCK_OFFSET_MS } from '../stores/remote-store.ts';
 import { EXPIRED_NAME, nameIn } from './copy-names.ts';
 import { decideCopies } from './copy-retention.ts';
-import { listCopies } from './list-copies.ts';
+import type { OffsiteCopies } from './list-copies.ts';
 import type { StoreContext } from './offsite-context.ts';
 
 /**
@@ -14,17 +14,17 @@ import type { StoreContext } from './offsite-context.ts';
  * Marks nothing while the clock of this host is wrong: its newest copies then have wrong dates, and
  * take the places of right ones.
  *
+ * @param listed - From `listLiveCopies`, and the copy that this host has stored since.
  * @returns The IDs of the copies.
  * @throws {AgentError} The errors of `RemoteCalls`.
  */
 export async function markExpired(
   context: StoreContext & { readonly log: Log },
-  keep: KeepPolicy,
+  { keep, listed }: { readonly keep: KeepPolicy; readonly listed: Pick<OffsiteCopies, 'copies'> },
   signal: AbortSignal,
 ): Promise<string[]> {
   const { store, identity, clock, lineage, log } = context;
-  const { copies } = await listCopies(context, signal);
-  const expired = decideCopies(copies, { keep, lineage })
+  const expired = decideCopies(listed.copies, { keep, lineage })
     .filter(({ isKept, copy }) => !isKept && copy.expiredAtMs === undefined)
     .map(({ copy }) => copy.manifest.id);
   if (expired.length === 0) return [];

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { AgentParts } from '../../../src/agent/agent-parts.ts';
 import { offsiteHandlers } from '../../../src/agent/control/offsite-handlers.ts';
+import { listLiveCopies } from '../../../src/backup/offsite/list-copies.ts';
 import { markExpired } from '../../../src/backup/offsite/mark-expired.ts';
 import type { S3Credentials, S3Settings } from '../../../src/backup/stores/remote-settings.ts';
 import { systemClock } from '../../../src/base/clock.ts';
@@ -37,7 +38,9 @@ test.skipIf(noServer !== undefined)(
     const openStore = (credentials?: S3Credentials) =>
       openCalls({ s3: { ...root, credentialsFile, ...(credentials === undefined ? {} : { credentials }) } });
     const context = { ...store.openHost('h1'), store: openStore() };
-    await markExpired({ ...context, log: silentLog }, KEEP_ONE, new AbortController().signal);
+    const { signal } = new AbortController();
+    const listed = await listLiveCopies(context, signal);
+    await markExpired({ ...context, log: silentLog }, { keep: KEEP_ONE, listed }, signal);
     const leftover = `snapshots/${idOf(4)}/${'0'.repeat(16)}.db.zst`;
     await writeFile(join(store.files, leftover), 'of an upload that another host won');
     await ageFiles(store, 49);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { markBooted } from '../../../../src/backup/offsite/booted-mark.ts';
 import { claimStore } from '../../../../src/backup/offsite/claim-store.ts';
-import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
+import { listCopies, listLiveCopies } from '../../../../src/backup/offsite/list-copies.ts';
 import { markExpired } from '../../../../src/backup/offsite/mark-expired.ts';
 import type { StoreContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { pinCopy, unpinCopy } from '../../../../src/backup/offsite/pin-copy.ts';
@@ -35,7 +35,11 @@ const KINDS = (['directory', 'S3'] as const).filter((kind) =>
 );
 
 async function mark(host: StoreContext): Promise<string[]> {
-  return await markExpired({ ...host, log: silentLog }, KEEP_ONE, signal);
+  return await markExpired(
+    { ...host, log: silentLog },
+    { keep: KEEP_ONE, listed: await listLiveCopies(host, signal) },
+    signal,
+  );
 }
 
 /** Returns the revisions that were removed. */
@@ -126,7 +130,9 @@ describe.each(KINDS)(`copies in a store (%s) ${noServer ?? ''}`, (kind) => {
     const clock = { ...systemClock, now: () => systemClock.now() - 6 * 60_000 };
     const logged: string[] = [];
     const context = { ...host, clock, log: collectLog(logged) };
-    expect(await markExpired(context, KEEP_ONE, signal)).toEqual([]);
+    expect(
+      await markExpired(context, { keep: KEEP_ONE, listed: await listLiveCopies(host, signal) }, signal),
+    ).toEqual([]);
     expect(logged).toEqual(['warn expired copies are not marked, because the clock of this host is wrong']);
   });
 

@@ -39,7 +39,11 @@ test.skipIf(noServer !== undefined)(
     const host = store.openHost('h1');
     for (const revision of [1, 3, 4, 5, 6]) await storeCopy(host, { revision });
     await storeCopy(host, { revision: 2, grade: 'booted' });
-    await markExpired({ ...host, log: silentLog }, KEEP_ONE, signal);
+    await markExpired(
+      { ...host, log: silentLog },
+      { keep: KEEP_ONE, listed: await listCopies(host, signal) },
+      signal,
+    );
     await ageFiles(store, 25);
 
     const listed: number[][] = [];
