@@ -50,6 +50,26 @@ groups:
           description: 'If all hosts are lost now, the writes since the last copy are lost. `lifeboat status` shows why no copy was stored.'
           runbook_url: docs/operations.md#lifeboatoffsitecopystale
 
+      - alert: LifeboatOffsiteReadOnly
+        expr: etcd_lifeboat_problem{problem="offsite-read-only"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} only reads the off-site store, and stores no copies'
+          description: 'If this cluster replaces the one that stored the copies, run `lifeboat snapshot take-over-store`.'
+          runbook_url: docs/monitoring.md#lifeboatoffsitereadonly
+
+      - alert: LifeboatOffsiteShared
+        expr: etcd_lifeboat_problem{problem="offsite-shared"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} found new copies of a second cluster in its off-site store'
+          description: 'Give one of the clusters another prefix or path. `lifeboat status` names the other one.'
+          runbook_url: docs/monitoring.md#lifeboatoffsiteshared
+
       - alert: LifeboatSnapshotRunFailed
         expr: etcd_lifeboat_schedule_last_run_outcome{outcome=~"failed|interrupted"} == 1
         for: 5m

@@ -4,7 +4,7 @@ import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-mani
 import { onlyDisputed } from '../catalog/find-latest.ts';
 import { isSameButForEnding } from '../catalog/snapshot-id.ts';
 import { hasAllOf } from '../catalog/state-beside-keys.ts';
-import { findNewestData, writerOf, type NewestData } from './clusters-in-store.ts';
+import { findNewestData, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
@@ -76,7 +76,7 @@ export function findNewestOfAll(
     cluster,
     recipients,
   }: Pick<OffsiteContext, 'lineage' | 'claim' | 'cluster' | 'recipients'>,
-): Partial<NewestData> {
+): Partial<NewestOfClusters> {
   const usable = copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded');
   const { clusterIds, createdAt } = claim.file;
   const ownerSinceMs = clusterIds.includes(cluster().id ?? '') ? Date.parse(createdAt) : Infinity;

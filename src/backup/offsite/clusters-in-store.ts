@@ -50,7 +50,7 @@ interface Span {
   readonly lastMs: number;
 }
 
-export interface NewestData {
+export interface NewestOfClusters {
   readonly copy: OffsiteCopy;
   /** The best copy of a cluster that ran at the same time. Only the operator knows which one is the real one. */
   readonly rival?: OffsiteCopy | undefined;
@@ -65,7 +65,7 @@ export interface NewestData {
  *
  * @param copies - The usable ones, the best of each cluster first.
  */
-export function findNewestData(copies: readonly OffsiteCopy[]): NewestData | undefined {
+export function findNewestData(copies: readonly OffsiteCopy[]): NewestOfClusters | undefined {
   const spans = spansOf(copies);
   let [newest] = spans;
   if (newest === undefined) return undefined;

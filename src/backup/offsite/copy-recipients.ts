@@ -2,7 +2,7 @@ import type { OffsiteCopy } from './list-copies.ts';
 
 /** Returns the public keys for which the copy was encrypted. Unknown for an encrypted copy of 0.1.0. */
 export function recipientsOf({ manifest, upload }: OffsiteCopy): readonly string[] | undefined {
-  return manifest.stored.encoding.includes('age') ? upload?.recipients : [];
+  return manifest.stored.encoding[1] === 'age' ? upload?.recipients : [];
 }
 
 /** Whether the copy is known to be encrypted to exactly these keys, in any order. */

@@ -106,8 +106,7 @@ async function uploadIfDue(context: Context, turn: Turn, run: Run): Promise<numb
   const latest = (await catalog.heldBack.without(() => catalog.list())).find(canBeLatest);
   if (turn.isRestoring()) return NOT_READY_MS;
   // A host without a snapshot looks, too, so that its status says whether it may write.
-  const mayWrite = findings.current !== undefined && findings.current.isReadOnly !== true;
-  if (latest === undefined && mayWrite) return NOT_READY_MS;
+  if (latest === undefined && knowsItMayWrite(context)) return NOT_READY_MS;
   run.onProgress({ phase: 'listing the copies' });
   const listed = await lookAtStore(context, run.signal);
   // Soon at first: the peers may not be connected yet.
@@ -118,6 +117,15 @@ async function uploadIfDue(context: Context, turn: Turn, run: Run): Promise<numb
   // Also those of hosts that were lost.
   await context.store.removeUnfinishedUploads(COPIES_PREFIX, { signal: run.signal });
   return Math.min(waitMs, Math.max(UNCHANGED_MS, ownDueAtMs(context, { latest, listed }) - clock.now()));
+}
+
+function knowsItMayWrite({ findings: { current }, claim, cluster }: Context): boolean {
+  const { id } = cluster();
+  return (
+    current !== undefined &&
+    current.isReadOnly !== true &&
+    (id === undefined || claim.file.clusterIds.includes(id))
+  );
 }
 
 interface Look {

@@ -15,10 +15,10 @@ export async function lookAtStore(context: OffsiteContext, signal: AbortSignal):
   const listed = await listLiveCopies(context, signal);
   await requireOwnStore(listed, context);
   const isUnused = !isInUse(listed);
-  // Then the first copy of this cluster shows to this host that it belongs to the owners.
-  if (isUnused) await claim.extend({ clusterIds: ownClusterIds(context) });
   if (!isUnused && !isClaimed(context, listed)) await context.tellPeers(signal);
   const mayWrite = isUnused || isClaimed(context, listed);
+  // Then the first copy of this cluster shows this host that it is one of the owners.
+  if (mayWrite) await claim.extend({ clusterIds: ownClusterIds(context) });
   const otherCluster = mayWrite ? findOtherCluster(listed, context.cluster()) : undefined;
   findings.current = {
     ...(mayWrite ? {} : { isReadOnly: true }),

@@ -86,7 +86,7 @@ async function prune(
 ): Promise<PrunedCopy[]> {
   const { store, identity, lineage } = context;
   const listed = await listCopies(context, signal);
-  await requireOwnStore(listed, identity);
+  await requireOwnStore(listed, { identity });
   const storeNowMs = await store.timeMs(signal);
   const decisions = decideCopies(listed.copies, { keep, lineage });
   await requireAbsent(store, findAssumedAbsent(decisions, listed, storeNowMs), signal);

@@ -119,6 +119,11 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
   expect({ exitCode, phase: view.phase }).toEqual({ exitCode: 0, phase: 'finished' });
   expect(held).toHaveLength(3000);
   await expectContentsEverywhere(scene, held);
+  // One command lets all hosts write again.
+  await save(scene, h3);
+  expect(await refused(scene, h3, 'snapshot', 'push')).toMatchObject({ code: 'REMOTE_READ_ONLY' });
+  await lab.json(h2, 'snapshot', 'take-over-store');
+  await lab.json(h3, 'snapshot', 'push');
   for (const host of scene.hosts) {
     expect(await lab.agentLog(host)).not.toContain(identity);
     expect(await readFile(host.configFile, 'utf8')).not.toContain(identity);
@@ -137,8 +142,8 @@ async function forgeCopy(copies: string, { id, revision }: SnapshotManifest): Pr
 
 /** Returns the manifest and the encrypted file of a copy. */
 async function filesOf(directory: string): Promise<string[]> {
-  const names = await readdir(directory);
-  return names.sort((a) => (a === 'manifest.json' ? -1 : 1)).map((name) => join(directory, name));
+  const data = (await readdir(directory)).filter((name) => name.includes('.db.'));
+  return ['manifest.json', ...data].map((name) => join(directory, name));
 }
 
 async function withChangedByte(file: string, check: () => Promise<void>): Promise<void> {

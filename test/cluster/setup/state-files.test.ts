@@ -29,7 +29,7 @@ import {
 const FILES = {
   /** The agent works on. */
   harmless: [
-    /^state\/(activity|schedule|test-restore-schedule|etcd-process|audit-head|join-etcd)\.json$/,
+    /^state\/(activity|schedule|test-restore-schedule|etcd-process|audit-head|join-etcd|offsite)\.json$/,
     /^state\/plans\/[0-9a-f]{64}\.json$/,
     /^state\/audit(-\d+)?\.jsonl$/,
     /^state\/snapshots\/[^/]+\/(manifest\.json|copy\.json|snapshot\.db)$/,

@@ -11,6 +11,7 @@ import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { whyNoS3Server } from '../../support/stores/s3-server.ts';
+import { openClaim } from '../../support/stores/offsite-host.ts';
 import { silentLog } from '../../support/silent-log.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
@@ -37,10 +38,10 @@ test.skipIf(noServer !== undefined)(
     const credentialsFile = (await store.server?.addUser('agent', [statement])) ?? '';
     const openStore = (credentials?: S3Credentials) =>
       openCalls({ s3: { ...root, credentialsFile, ...(credentials === undefined ? {} : { credentials }) } });
-    const context = { ...store.openHost('h1'), store: openStore() };
+    const context = { ...store.openHost('h1'), ...(await openClaim()), recipients: [], store: openStore() };
     const { signal } = new AbortController();
-    const listed = await listLiveCopies(context, signal);
-    await markExpired({ ...context, log: silentLog }, { keep: KEEP_ONE, listed }, signal);
+    const live = await listLiveCopies(context, signal);
+    await markExpired({ ...context, log: silentLog }, { keep: KEEP_ONE, listed: live }, signal);
     const leftover = `snapshots/${idOf(4)}/${'0'.repeat(16)}.db.zst`;
     await writeFile(join(store.files, leftover), 'of an upload that another host won');
     await ageFiles(store, 49);

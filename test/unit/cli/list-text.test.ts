@@ -85,10 +85,11 @@ test('the list of off-site copies fits on a terminal with long host names', () =
   const lines = offsiteListText(
     {
       copies: [
-        copy('a92abb'),
-        { ...copy('c01fee'), expiredAt: '2026-11-23T15:00:00.000Z' },
+        { ...copy('a92abb'), recipients: ['age1new'] },
+        { ...copy('c01fee'), recipients: ['age1old', 'age1new'], expiredAt: '2026-11-23T15:00:00.000Z' },
         { ...copy('beef00'), signatureProblem: 'it is not signed' },
       ],
+      configuredRecipients: ['age1new', 'age1spare'],
       damaged: [{ id: longSnapshot('dadada').id, message: 'the manifest is not JSON (12 characters)' }],
     },
     NOW,
@@ -96,11 +97,16 @@ test('the list of off-site copies fits on a terminal with long host names', () =
   );
 
   expect(lines.join('\n')).toMatchInlineSnapshot(`
-    "ID      TAKEN            REVISION     SIZE  STORED BY                   NOTE
-    a92abb  2h 42m ago  1,000,005,390  275 MiB  etcd-prod-eu-1.example.com
-    c01fee  2h 42m ago  1,000,005,390  275 MiB  etcd-prod-eu-1.example.com
+    "ID      TAKEN            REVISION     SIZE  STORED BY                   KEY
+        NOTE
+    a92abb  2h 42m ago  1,000,005,390  275 MiB  etcd-prod-eu-1.example.com  1
+    c01fee  2h 42m ago  1,000,005,390  275 MiB  etcd-prod-eu-1.example.com  1,3
         expired
-    beef00  2h 42m ago  1,000,005,390  275 MiB  unknown
+    beef00  2h 42m ago  1,000,005,390  275 MiB  unknown                     ?
+    key 1: age1new
+    key 2: age1spare (no copy)
+    key 3: age1old (former)
+    key ?: the copy has no record of its keys. Release 0.1.0 wrote none
     not trusted: beef00: it is not signed
     damaged: dadada: the manifest is not JSON (12 characters)
     Remove expired copies: \`lifeboat snapshot prune --offsite\`"

@@ -471,6 +471,23 @@ tests:
           - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'audit-unwritable' } }
           - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'audit-damaged' } }
       - { alertname: LifeboatAuditLogBroken, eval_time: 50m, exp_alerts: [] }
+  - name: an off-site store that is only read, and one that two clusters use
+    interval: 1m
+    input_series:
+      - { series: 'etcd_lifeboat_problem{instance="h1:7401", problem="offsite-read-only"}', values: '1x20 0x10' }
+      - { series: 'etcd_lifeboat_problem{instance="h2:7401", problem="offsite-shared"}', values: '0x10 1x20' }
+    alert_rule_test:
+      - { alertname: LifeboatOffsiteReadOnly, eval_time: 10m, exp_alerts: [] }
+      - alertname: LifeboatOffsiteReadOnly
+        eval_time: 18m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'warning', problem: 'offsite-read-only' } }
+      - { alertname: LifeboatOffsiteReadOnly, eval_time: 25m, exp_alerts: [] }
+      - { alertname: LifeboatOffsiteShared, eval_time: 10m, exp_alerts: [] }
+      - alertname: LifeboatOffsiteShared
+        eval_time: 25m
+        exp_alerts:
+          - { exp_labels: { instance: 'h2:7401', severity: 'warning', problem: 'offsite-shared' } }
   - name: an unreachable agent
     interval: 1m
     input_series:

@@ -19,6 +19,7 @@ import {
 import { signText } from '../../../../src/mesh/agent-signature.ts';
 import { samplePlan } from '../../../support/control-samples.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
+import { openClaim } from '../../../support/stores/offsite-host.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
@@ -41,6 +42,7 @@ async function openStore() {
     onTestFinished(() => opened[Symbol.asyncDispose]());
     const peers = ['h1', 'h2'].filter((name) => name !== self).map((name) => ({ name, url: 'ws://[::1]:1' }));
     return {
+      ...(await openClaim()),
       store: new RemoteCalls(remoteThread, { directory: { path } }),
       catalog: opened.catalog,
       identity: { self, peers, secretFile, ...changes },
@@ -115,7 +117,7 @@ test('a changed byte in a copy is found, and the next call downloads it again', 
   const { path, openHost, identities, copy } = await openStoreWithCopy();
   const h2 = await openHost('h2');
   const directory = join(path, 'snapshots', copy.id);
-  const name = (await readdir(directory)).find((file) => file !== 'manifest.json') ?? '';
+  const name = (await readdir(directory)).find((file) => file.includes('.db.')) ?? '';
   const bytes = await readFile(join(directory, name));
   const changed = Buffer.from(bytes);
   changed[2000] = (changed[2000] ?? 0) ^ 1;
@@ -147,6 +149,59 @@ test('if the newest copy is damaged, the operator learns which one to fetch inst
   });
   await writeFile(join(path, manifestNameOf(newer.id)), 'no manifest');
   expect(await fetch()).toMatchObject({ manifest: { id: olderId }, unusableId: newer.id });
+});
+
+test('after a change of the keys, the same snapshot gets a copy that `latest` prefers', async () => {
+  const { openHost, identities: oldKeys, h1, copy: old } = await openStoreWithCopy();
+  const newKey = await generateX25519Identity();
+  const recipients = [
+    await identityToRecipient(newKey),
+    await identityToRecipient(await generateX25519Identity()),
+  ];
+  const { manifest: renewed, isNew } = await pushCopy({ ...h1, recipients }, 'latest', options);
+  expect([isNew, renewed.sha256, renewed.id === old.id]).toEqual([true, old.sha256, false]);
+  const reordered = { ...h1, recipients: recipients.toReversed() };
+  expect(await pushCopy(reordered, 'latest', options)).toMatchObject({
+    isNew: false,
+    manifest: { id: renewed.id },
+  });
+
+  const h2 = await openHost('h2');
+  const fetch = (keys: string[], identities: string[]) =>
+    fetchCopy({ ...h2, recipients: keys }, { which: 'latest', identities }, options);
+  await expect(fetch(recipients, oldKeys)).rejects.toMatchObject({
+    code: 'IDENTITY_REJECTED',
+    message: expect.stringContaining(recipients.join(', ')) as string,
+    details: { proposals: [expect.stringContaining(`fetch ${old.id}`)] },
+  });
+  expect(await fetch(recipients, [newKey])).toMatchObject({ manifest: { id: renewed.id } });
+  expect(await fetch(h1.recipients, oldKeys)).toMatchObject({ manifest: { id: old.id } });
+});
+
+test.each([
+  ['damaged', 'manifest.json', 'no manifest'],
+  ['expired', 'expired.json', '{}'],
+])('a snapshot whose copy is %s gets another one', async (_name, file, text) => {
+  const { path, h1, copy } = await openStoreWithCopy();
+  await writeFile(join(path, 'snapshots', copy.id, file), text);
+  expect(await pushCopy(h1, 'latest', options)).toMatchObject({
+    isNew: true,
+    manifest: { sha256: copy.sha256 },
+  });
+  expect(await pushCopy(h1, 'latest', options)).toMatchObject({ isNew: false });
+});
+
+test('a copy with a date in the future is fetched only by its ID', async () => {
+  const { openHost, identities, h1, copy } = await openStoreWithCopy();
+  const clock = { ...systemClock, now: () => systemClock.now() + 2 * 3_600_000 };
+  const { id } = await h1.catalog.importFile(FIXTURE.replace('3.4.23', '3.6.16'), {}, options.signal);
+  await pushCopy({ ...h1, clock }, id, options);
+  expect(await pushCopy(h1, id, options)).toMatchObject({ isNew: false });
+  const h2 = await openHost('h2');
+  expect(await fetchCopy(h2, { which: 'latest', identities }, options)).toMatchObject({
+    manifest: { id: copy.id },
+  });
+  expect(await fetchCopy(h2, { which: id, identities }, options)).toMatchObject({ manifest: { id } });
 });
 
 test('a copy can be listed alone, whatever else is in the store', async () => {

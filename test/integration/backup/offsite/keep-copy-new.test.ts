@@ -1,10 +1,14 @@
 import { copyFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
 import { keepCopyNew, type CopyState } from '../../../../src/backup/offsite/keep-copy-new.ts';
+import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
+import { openClaim } from '../../../support/stores/offsite-host.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { silentLog } from '../../../support/silent-log.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -20,7 +24,7 @@ const remoteThread = await bundleRemoteThread();
 const { signal } = new AbortController();
 
 /** Two hosts with one clock, and a mounted directory for copies. */
-async function openHosts() {
+async function openHosts(agoMs = 0) {
   const mounted = await temporaryDirectory(MOUNTED);
   const [path, secretFile] = [join(mounted.path, 'copies'), join(mounted.path, 'secret')];
   await writeFile(secretFile, 'a secret that both hosts have', { mode: 0o600 });
@@ -28,10 +32,12 @@ async function openHosts() {
   onTestFinished(async () => {
     for (const each of [opened.h1, opened.h2, mounted]) await each[Symbol.asyncDispose]();
   });
-  const time = { nowMs: systemClock.now() };
+  const time = { nowMs: systemClock.now() - agoMs };
+  const since = { clock: { ...systemClock, now: () => time.nowMs } };
+  const claims = { h1: await openClaim(since), h2: await openClaim(since) };
 
   /** Runs until the host waits for the first time, and returns how long it would wait. */
-  const visit = async (self: 'h1' | 'h2', directory = path) => {
+  const visit = async (self: 'h1' | 'h2', { directory = path, recipients = [] as string[] } = {}) => {
     const stop = new AbortController();
     const state: CopyState = {};
     let waitMs = 0;
@@ -44,12 +50,13 @@ async function openHosts() {
       },
     };
     const context = {
+      ...claims[self],
       store: new RemoteCalls(remoteThread, { directory: { path: directory } }),
       catalog: opened[self].catalog,
       identity: { self, peers: [{ name: self === 'h1' ? 'h2' : 'h1', url: 'ws://[::1]:1' }], secretFile },
       lineage: () => 'unknown' as const,
       threadProgram: remoteThread,
-      recipients: [],
+      recipients,
       clock,
       log: silentLog,
     };
@@ -68,7 +75,7 @@ async function openHosts() {
 test('one host after the other keeps the copy new and marks old ones, and a store that fails is tried again', async () => {
   const { path, secretFile, time, visit, h1, h2 } = await openHosts();
   await h1.importFile(FIRST ?? '', {}, signal);
-  const failed = await visit('h1', '/lifeboat-test-without-mount');
+  const failed = await visit('h1', { directory: '/lifeboat-test-without-mount' });
   const storedAt = new Date(time.nowMs).toISOString();
   expect(failed.state).toEqual({
     waiting: {
@@ -185,3 +192,51 @@ test('the copy of an imported file has no date, is stored once, and is marked af
   expect((await visit('h1')).waitMs).toBe(5 * MINUTE_MS);
   expect(await readdir(join(path, 'snapshots', id))).toContain('booted.json');
 });
+
+const CLUSTER = { clusterId: '00000000000000aa', memberId: '0000000000000001' };
+
+/** Gives the host a snapshot of an idle cluster. */
+async function addSnapshot(catalog: Catalog, takenAtMs: number): Promise<SnapshotManifest> {
+  await using other = await openTestCatalog();
+  const imported = await other.catalog.importFile(FIRST ?? '', {}, signal);
+  const received = catalog.incomingPath(imported.id);
+  await copyFile(other.catalog.pathOf(imported.id), received);
+  const takenAt = new Date(takenAtMs).toISOString();
+  const manifest = { ...imported, ...CLUSTER, trigger: 'schedule' as const, takenAt };
+  return await catalog.adoptFile({ manifest, from: 'h2' }, received, signal);
+}
+
+test('an idle cluster gets a new copy for new keys at once, and one from each host every day', async () => {
+  const { path, time, visit, h1, h2 } = await openHosts(24 * 60 * MINUTE_MS);
+  for (const catalog of [h1, h2]) await addSnapshot(catalog, time.nowMs);
+  const recipients = [await identityToRecipient(await generateX25519Identity())];
+  const countAfter = async (...hosts: ('h1' | 'h2')[]) => {
+    for (const host of hosts) await visit(host, { recipients });
+    return (await readdir(join(path, 'snapshots'))).length;
+  };
+  await visit('h1');
+  expect(await countAfter('h1')).toBe(2);
+  time.nowMs += 22 * 60 * MINUTE_MS;
+  expect(await countAfter('h1', 'h2')).toBe(2);
+  time.nowMs += 2 * 60 * MINUTE_MS;
+  expect(await countAfter('h1', 'h2')).toBe(4);
+  expect(await countAfter('h1', 'h2')).toBe(4);
+});
+
+test.each(['takenAt', 'stored.at'])(
+  'a copy with a high revision and %s in the future stops no upload',
+  async (field) => {
+    const { path, secretFile, time, visit, h1 } = await openHosts();
+    const { id, revision } = await addSnapshot(h1, time.nowMs);
+    const [store, identity] = [
+      new RemoteCalls(remoteThread, { directory: { path } }),
+      { self: 'h2', peers: [], secretFile },
+    ];
+    const timeOf = (name: string): number => time.nowMs + (name === field ? 120 * MINUTE_MS : 0);
+    const clock = { ...systemClock, now: () => timeOf('stored.at') };
+    const takenAt = new Date(timeOf('takenAt')).toISOString();
+    await storeCopy({ store, identity, clock }, { ...CLUSTER, revision: revision + 1000, takenAt });
+    await visit('h1');
+    expect(await readdir(join(path, 'snapshots', id))).toContain('manifest.json');
+  },
+);

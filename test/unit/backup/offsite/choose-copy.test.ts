@@ -1,9 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  chooseCopy,
-  findHigherRevision,
-  findNewerUnusable,
-} from '../../../../src/backup/offsite/choose-copy.ts';
+import { chooseCopy, chooseLatest, findNewerUnusable } from '../../../../src/backup/offsite/choose-copy.ts';
 import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -14,6 +10,8 @@ const STORED: CopyManifest['stored'] = {
   by: 'h1',
   at: '2026-12-01T10:00:00.000Z',
 };
+
+const OWN = { lineage: () => 'own' as const, recipients: [] };
 
 function copyOf(changes: Parameters<typeof sampleManifest>[0], signatureProblem?: string) {
   const manifest = { ...sampleManifest(changes), stored: STORED };
@@ -26,8 +24,8 @@ test('the latest copy is verified and signed', () => {
     copyOf({ id: 'b' }, 'it is not signed'),
     copyOf({ id: 'c' }),
   ];
-  expect(chooseCopy({ copies, unusable: [] }, 'latest').id).toBe('c');
-  expect(() => chooseCopy({ copies: copies.slice(0, 2), unusable: [] }, 'latest')).toThrow(
+  expect(chooseLatest({ copies, unusable: [] }, OWN).id).toBe('c');
+  expect(() => chooseLatest({ copies: copies.slice(0, 2), unusable: [] }, OWN)).toThrow(
     'none of the 2 copies',
   );
   expect(() =>
@@ -35,13 +33,12 @@ test('the latest copy is verified and signed', () => {
   ).toThrow('the file is missing');
 });
 
-test('after the loss of all hosts, the copy of the lost cluster is named', () => {
-  const empty = copyOf({ id: 'empty', revision: 3 });
-  const lost = copyOf({ id: 'lost', revision: 9000 });
-  const forged = copyOf({ id: 'forged', revision: 10_000 }, 'it is not signed');
-  const listed = { copies: [empty, forged, lost], unusable: [] };
-  expect(findHigherRevision(listed, chooseCopy(listed, 'latest'))).toBe('lost');
-  expect(findHigherRevision(listed, lost.manifest)).toBeUndefined();
+test('the history of a host decides before the data of other clusters', () => {
+  const empty = copyOf({ id: 'empty', revision: 3, clusterId: 'new' });
+  const lost = copyOf({ id: 'lost', revision: 9000, clusterId: 'old', takenAt: '2026-01-01T00:00:00.000Z' });
+  const listed = { copies: [empty, lost], unusable: [] };
+  expect(chooseLatest(listed, OWN).id).toBe('empty');
+  expect(chooseLatest(listed, { ...OWN, lineage: () => 'foreign' }).id).toBe('lost');
 });
 
 test('a newer copy that is damaged or not signed is named, and names that are no ID are ignored', () => {
@@ -66,14 +63,14 @@ test('a disputed copy is fetched only by its ID', () => {
   const { id } = disputed.manifest;
   const listed = { copies: [disputed, copyOf({})], unusable: [] };
 
-  const latest = chooseCopy(listed, 'latest');
+  const latest = chooseLatest(listed, OWN);
 
   expect([latest.id, findNewerUnusable(listed, latest), chooseCopy(listed, id).id]).toEqual([
     sampleManifest().id,
     id,
     id,
   ]);
-  expect(() => chooseCopy({ copies: [disputed], unusable: [] }, 'latest')).toThrow(
+  expect(() => chooseLatest({ copies: [disputed], unusable: [] }, OWN)).toThrow(
     `lifeboat snapshot fetch ${id}`,
   );
 });

@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest';
+import { findNewestData, findOtherCluster } from '../../../../src/backup/offsite/clusters-in-store.ts';
+import type { OffsiteCopy } from '../../../../src/backup/offsite/list-copies.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
+
+const HOUR_MS = 3_600_000;
+const RAISED = 1_000_000_000;
+
+type Row = readonly [clusterId: string, hour: number, revision: number];
+
+/** Copies of 0.1.0, which have no record of their upload. The highest revision comes first. */
+function copiesOf(rows: readonly Row[]): OffsiteCopy[] {
+  return rows
+    .toSorted((a, b) => b[2] - a[2] || b[1] - a[1])
+    .map(([clusterId, hour, revision]) => {
+      const at = new Date(hour * HOUR_MS).toISOString();
+      const manifest = sampleManifest({ id: `${clusterId} ${hour}`, clusterId, revision, takenAt: at });
+      const stored = { sizeBytes: 1, sha256: '', encoding: ['zstd'] as ['zstd'], by: 'h1', at };
+      return { manifest: { ...manifest, stored }, storedAtMs: hour * HOUR_MS };
+    });
+}
+
+// prettier-ignore
+const STORIES: [string, Row[], string, string | undefined][] = [
+  ['a restored cluster replaces the one before it', [['a', 1, 100], ['b', 2, RAISED + 90]], 'b 2', undefined],
+  ['an empty new cluster does not', [['a', 1, RAISED + 100], ['empty', 2, 3]], 'a 1', undefined],
+  ['production wins over a practice restore', [['prod', 1, 10], ['drill', 2, RAISED + 11], ['prod', 3, 12]], 'prod 3', 'drill 2'],
+  ['also if that stored last', [['prod', 1, 10], ['drill', 2, RAISED + 11], ['prod', 3, 12], ['drill', 4, RAISED + 50]], 'prod 3', 'drill 4'],
+  ['also if that stored first', [['drill', 1, RAISED + 11], ['prod', 2, 12]], 'prod 2', undefined],
+  ['also after its own restore', [['prod', 1, 10], ['drill', 2, RAISED + 11], ['prod', 3, 12], ['next', 4, 2 * RAISED + 11]], 'next 4', 'drill 2'],
+  ['a member without quorum that still takes snapshots is no rival', [['a', 1, 100], ['b', 2, RAISED + 100], ['a', 3, 100]], 'b 2', undefined],
+  ['after a move, the cluster that went on wins', [['old', 1, 10], ['new', 2, RAISED + 10], ['old', 3, 11], ['new', 100, RAISED + 99]], 'new 100', undefined],
+];
+
+test.each(STORIES)('the newest data: %s', (_name, rows, newest, rival) => {
+  const found = findNewestData(copiesOf(rows));
+  expect([found?.copy.manifest.id, found?.rival?.manifest.id]).toEqual([newest, rival]);
+});
+
+test('two clusters that store at the same time find each other, until one has stopped for two days', () => {
+  // prettier-ignore
+  const copies = copiesOf([['prod', 1, 10], ['drill', 2, RAISED + 11], ['prod', 3, 12]]);
+  const otherOf = (id: string, hour: number, undoneIds: string[] = []) =>
+    findOtherCluster({ copies, storeNowMs: hour * HOUR_MS }, { id, undoneIds })?.clusterId;
+  expect([otherOf('prod', 4), otherOf('drill', 4)]).toEqual(['drill', 'prod']);
+  expect([otherOf('prod', 51), otherOf('prod', 4, ['drill']), otherOf('new', 4)]).toEqual([
+    undefined,
+    undefined,
+    undefined,
+  ]);
+});
+
+test('the cluster before a restore is no second one, also if its snapshot is stored late', () => {
+  // prettier-ignore
+  const [restored, old] = copiesOf([['a', 1, 100], ['b', 2, RAISED + 100]]) as [OffsiteCopy, OffsiteCopy];
+  const late = { ...old, storedAtMs: 3 * HOUR_MS };
+  const stored = { ...old.manifest.stored, at: new Date(late.storedAtMs).toISOString() };
+  const byCluster = (clusterId: string) => ({
+    ...late,
+    manifest: { ...old.manifest, stored },
+    upload: { recipients: [], clusterId },
+  });
+  const otherWith = (copy: OffsiteCopy) =>
+    findOtherCluster({ copies: [restored, copy], storeNowMs: 4 * HOUR_MS }, { id: 'b', undoneIds: [] })
+      ?.clusterId;
+  expect([old, late, byCluster('b'), byCluster('a')].map(otherWith)).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    'a',
+  ]);
+});
