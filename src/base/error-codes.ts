@@ -449,7 +449,7 @@ export const ERROR_CODES = {
   REMOTE_REFUSED: {
     retryable: false,
     exitStatus: 1,
-    hint: 'If the message names no other cause, check the credentials and their permissions for the bucket of `snapshots.offsite`. Agents need to list, read and write, but not to delete.',
+    hint: 'If the message names no other cause, check the credentials and their permissions for the bucket of `snapshots.offsite`. docs/offsite.md lists those that the agents need.',
   },
   REMOTE_REMOVAL_REFUSED: {
     retryable: false,
@@ -464,7 +464,7 @@ export const ERROR_CODES = {
   REMOTE_MISCONFIGURED: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Correct the key of `snapshots.offsite` that the message names, then check it with `lifeboat doctor`.',
+    hint: 'Correct what the message names: a key of `snapshots.offsite`, or a setting of the server or of a proxy. Then check it with `lifeboat doctor`.',
   },
   REMOTE_UNSUPPORTED: {
     retryable: false,

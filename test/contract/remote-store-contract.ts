@@ -217,6 +217,25 @@ export function describeRemoteStore({ kind, skipped, openFixture, hasConditions 
       );
     });
 
+    test('three hosts can check their access at the same time, and nothing piles up', async () => {
+      await using fixture = await openFixture();
+      const store = await fixture.open();
+      for (const id of ['a', 'b']) await store.putIfAbsent(`snapshots/${id}/data`, Buffer.from(id), signal);
+      const hosts = await Promise.all(Array.from({ length: 3 }, () => fixture.open()));
+      await Promise.all(hosts.map((host) => host.checkAccess(signal, { mayWrite: true })));
+      expect(await store.list('snapshots/', signal)).toHaveLength(2);
+      expect((await store.list('', signal)).length).toBeLessThanOrEqual(3);
+      await fixture.ageUnfinishedUploads?.(25);
+      expect(await store.removeUnfinishedUploads('', signal)).toEqual([]);
+    });
+
+    test('the check of a host that only reads stores nothing', async () => {
+      await using fixture = await openFixture();
+      const store = await fixture.open();
+      expect(await store.checkAccess(signal, { mayWrite: false })).toBeUndefined();
+      expect(await store.list('', signal)).toEqual([]);
+    });
+
     test('an aborted call ends with the reason', async () => {
       await using fixture = await openFixture();
       const aborted = AbortSignal.abort(new Error('no longer wanted'));

@@ -3,30 +3,21 @@ import { afterAll } from 'vitest';
 import { S3Store } from '../../src/backup/stores/s3-store.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
-import type { Habits } from '../support/stores/s3-front.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
-import { openS3Fixture, openTlsFixture } from '../support/stores/s3-store-fixture.ts';
+import { shareS3Servers } from '../support/stores/s3-store-fixture.ts';
 import { startSeaweedfs, whyNoSeaweedfs } from '../support/stores/seaweedfs.ts';
 import { describeRemoteStore } from './remote-store-contract.ts';
 
-describeRemoteStore({ kind: 'S3', skipped: whyNoS3Server(), openFixture: openS3Fixture });
+const open = shareS3Servers();
 
-const SERVERS: readonly (readonly [kind: string, habits?: Habits, hasProxy?: boolean])[] = [
-  ['S3 with a private CA'],
-  ['S3 without conditions, which cuts its lists', { noConditions: true, pageSize: 1 }],
-  ['S3 that forbids overwriting, with an empty last token', { onlyNew: true, emptyToken: true }],
-  ['S3 with only version 1 of lists, behind a proxy', { onlyOldLists: true, pageSize: 3 }, true],
-];
-
-for (const [kind, habits, hasProxy] of SERVERS) {
-  const hasConditions = habits?.noConditions !== true;
-  describeRemoteStore({
-    kind,
-    skipped: whyNoS3Server(),
-    openFixture: () => openTlsFixture(habits, hasProxy),
-    hasConditions,
-  });
-}
+// test/integration/backup/stores/each-habit.test.ts runs the suite with one habit at a time.
+describeRemoteStore({ kind: 'S3 with a private CA', skipped: whyNoS3Server(), openFixture: () => open({}) });
+describeRemoteStore({
+  kind: 'S3 with many habits at once, behind a proxy',
+  skipped: whyNoS3Server(),
+  openFixture: () =>
+    open({ habits: { onlyNew: true, needsMd5: true, onlyOldLists: true, pageSize: 3 }, hasProxy: true }),
+});
 
 // The same tests on a second server.
 if (RUNS_ALL) {

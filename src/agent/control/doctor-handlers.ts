@@ -69,7 +69,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       activeOperation: operations.boundBy,
       operationError: operations.known.unreadable(operations.boundBy ?? '')?.error,
       otherSnapshotUsers: () => catalog.otherUsers(),
-      offsiteAccess: offsite && ((signal) => offsite.context.store.checkAccess(signal)),
+      offsiteAccess: offsite && ((signal) => offsite.context.store.checkAccess(signal, { mayWrite: true })),
       settingsProblem: (signal) => settingsProblem(parts, signal),
       emptyStart: () => parts.emptyStart.assess(),
       audit: () => parts.audit.state,

@@ -1,6 +1,7 @@
 import { changeIn } from '../../base/directory-access.ts';
 import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
 import type {
+  AccessToCheck,
   FilesToList,
   FilesToPublish,
   FileToDownload,
@@ -68,9 +69,9 @@ export class RemoteCalls {
     return (await this.#run('time', {}, { signal })) as number;
   }
 
-  /** Checks that this host may store files. See `RemoteStore.checkAccess`. */
-  async checkAccess(signal: AbortSignal): Promise<StoreAccess> {
-    return (await this.#run('check-access', {}, { signal })) as StoreAccess;
+  /** Proves that fetches work, and with `mayWrite` uploads. See `RemoteStore.checkAccess`. */
+  async checkAccess(signal: AbortSignal, { mayWrite }: Without<AccessToCheck>): Promise<StoreAccess> {
+    return (await this.#run('check-access', { mayWrite }, { signal })) as StoreAccess;
   }
 
   async #run(job: string, params: object, options: ThreadOptions): Promise<unknown> {

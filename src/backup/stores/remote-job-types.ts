@@ -1,6 +1,6 @@
 import type { Throttle } from '../../base/threads/throttle.ts';
 import type { RemoteSettings } from './remote-settings.ts';
-import type { RemoteFile } from './remote-store.ts';
+import type { AccessOptions, RemoteFile } from './remote-store.ts';
 
 /** Parameters and results of `REMOTE_JOBS`, apart from the jobs, so that the agent does not load the AWS SDK. */
 export interface StoreJob {
@@ -35,6 +35,8 @@ export interface FileToDownload extends StoreJob {
   /** Can have the first part of the file, from an interrupted call. */
   readonly to: string;
 }
+
+export interface AccessToCheck extends StoreJob, AccessOptions {}
 
 /** What a host may do in a store. */
 export interface StoreAccess {

@@ -6,6 +6,7 @@ import type { OnBytes } from '../../base/hash-file.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { DirectoryStore } from './directory-store.ts';
 import type {
+  AccessToCheck,
   FilesToList,
   FilesToPublish,
   FilesToRemove,
@@ -63,15 +64,15 @@ export const REMOTE_JOBS = {
     const store = await openStore(job);
     for (const name of job.names) await store.remove(name, signal);
   },
-  'check-access': async (job: StoreJob): Promise<StoreAccess> => {
+  'check-access': async (job: AccessToCheck): Promise<StoreAccess> => {
     const store = await openStore(job);
-    const canRemove = await store.checkAccess(signal);
+    const canRemove = await store.checkAccess(signal, job);
     const keepsVersions = await store.keepsVersions(signal);
     return {
       location: store.location,
       canRemove,
       keepsVersions,
-      clockOffsetMs: await store.clockOffsetMs(signal),
+      clockOffsetMs: await store.clockOffsetMs(signal, job),
     };
   },
   time: async (job: StoreJob): Promise<number> =>

@@ -4,6 +4,9 @@ import type { Throttle } from '../../base/threads/throttle.ts';
 /** A host that uploads a file tries again much earlier. */
 export const UNFINISHED_UPLOAD_MS = 24 * 60 * 60 * 1000;
 
+/** No check of the access lasts this long. So one that began earlier was killed. */
+export const ABANDONED_PROBE_MS = 60_000;
+
 /** Dates from a clock that differs more from the one of the store are not usable. */
 export const MAX_CLOCK_OFFSET_MS = 5 * 60_000;
 
@@ -76,18 +79,33 @@ export interface RemoteStore {
    */
   removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]>;
 
-  /** Returns how far the clock of the store is ahead of the clock of this host, in milliseconds. */
-  clockOffsetMs(signal: AbortSignal): Promise<number>;
+  /**
+   * Returns how far the clock of the store is ahead of the clock of this host, in milliseconds.
+   *
+   * @param options - A directory tells its time only with a new file. Its result is 0 with
+   *   `mayWrite: false`, and on a read-only mount.
+   */
+  clockOffsetMs(signal: AbortSignal, options?: AccessOptions): Promise<number>;
 
   /**
-   * Checks that this host may list and store files, and stores none.
+   * Proves that this host can list and fetch copies. Reads only the beginning of the list.
    *
-   * @returns Whether this host may also remove files. `undefined` if the store does not say.
+   * With `mayWrite`, it also makes the requests of an upload. One small object stays in a bucket, and
+   * nothing in a directory. A later call removes what a killed one left. Several hosts can call it at once.
+   *
+   * @returns Whether this host may also remove files. `undefined` if the store does not say, and without `mayWrite`.
+   * @throws {AgentError} The error that an upload or a fetch would have. `REMOTE_UNAVAILABLE` with the
+   *   detail `isSendingPart: true` if small requests work, and the link is too slow for the check.
    */
-  checkAccess(signal: AbortSignal): Promise<boolean | undefined>;
+  checkAccess(signal: AbortSignal, options: AccessOptions): Promise<boolean | undefined>;
 
   /** Whether a replaced or removed file can be brought back. `undefined` if the store does not say. */
   keepsVersions(signal: AbortSignal): Promise<boolean | undefined>;
+}
+
+export interface AccessOptions {
+  /** If false, the call only reads: it changes nothing in the store, not even for a moment. */
+  readonly mayWrite: boolean;
 }
 
 export interface UploadOptions {

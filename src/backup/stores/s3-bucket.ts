@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { HeadObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import { HeadObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import type { S3Settings } from './remote-settings.ts';
 import { answerOf, explainS3Error, isUnsupported } from './s3-errors.ts';
 
@@ -81,6 +81,22 @@ export class S3Bucket {
       }
     }
     await write({});
+  }
+
+  /** Stores an object with one request. See `call`. */
+  async put(
+    name: string,
+    { content, md5 = contentMd5(content) }: { readonly content: Uint8Array; readonly md5?: string },
+    { signal, condition }: { readonly signal: AbortSignal; readonly condition: WriteCondition },
+  ): Promise<void> {
+    const command = new PutObjectCommand({
+      ...this.object(name),
+      ...this.encryption,
+      Body: content,
+      ContentMD5: md5,
+      ...condition,
+    });
+    await this.call(`store ${name}`, signal, (client, options) => client.send(command, options));
   }
 
   async #mayExist(name: string, signal: AbortSignal): Promise<boolean> {

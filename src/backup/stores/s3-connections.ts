@@ -113,7 +113,7 @@ function namingProxy(error: unknown, { url, setting }: ChosenProxy): unknown {
   const message = `${describeFailure(error)} (through the proxy ${url.origin} from ${setting})`;
   const code = systemCodeOf(error);
   // Only the proxy gets a connection from this host, so advice about the server would be wrong.
-  const isUnreachable = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN'].includes(code ?? '');
+  const isUnreachable = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(NET|HOST)UNREACH)$/.test(code ?? '');
   const name = isUnreachable ? PROXY_UNAVAILABLE : error.name;
   return Object.assign(new Error(message, { cause: error }), { name, code });
 }

@@ -1,27 +1,22 @@
 import { readFile, stat } from 'node:fs/promises';
-import {
-  AbortMultipartUploadCommand,
-  CreateMultipartUploadCommand,
-  DeleteObjectCommand,
-  GetBucketVersioningCommand,
-  PutObjectCommand,
-  type S3Client,
-} from '@aws-sdk/client-s3';
+import { DeleteObjectCommand, GetBucketVersioningCommand, type S3Client } from '@aws-sdk/client-s3';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { isRemoteName, requireFewFiles, requireRemoteName, sortedFiles } from './remote-name.ts';
 import type { S3Settings } from './remote-settings.ts';
 import {
   UNFINISHED_UPLOAD_MS,
+  type AccessOptions,
   type ByteRange,
   type RemoteFile,
   type RemoteStore,
   type UploadOptions,
 } from './remote-store.ts';
-import { contentMd5, S3Bucket, type WriteCondition } from './s3-bucket.ts';
+import { S3Bucket, type WriteCondition } from './s3-bucket.ts';
 import { openS3Client, SILENCE_TIMEOUT_MS } from './s3-client.ts';
-import { answerOf } from './s3-errors.ts';
+import { answerOf, withAdvice } from './s3-errors.ts';
 import { listedSize, listObjects, listUploads } from './s3-list.ts';
+import { probeBucket } from './s3-probe.ts';
 import { readObject } from './s3-read.ts';
 import { abortUpload, firstPartTime, uploadInParts, type FileToUpload } from './s3-upload.ts';
 import { watchServerClock } from './server-clock.ts';
@@ -32,8 +27,8 @@ import { watchServerClock } from './server-clock.ts';
  */
 const ONE_REQUEST_BYTES = 256 << 10;
 
-/** The longest list that an upload needs. Other programs can have any number of objects beside it. */
-const CHECKED_PREFIX = 'snapshots/';
+const DAMAGED_OBJECT =
+  'The bucket has a damaged object of this name. If a policy forbids overwriting, delete the object';
 
 /** Copies in a bucket of S3, or of a server with the same protocol. Only `remove` needs the permission to delete. */
 export class S3Store implements RemoteStore {
@@ -67,7 +62,9 @@ export class S3Store implements RemoteStore {
     // Not every server honours the condition.
     if ((await listedSize(this.#bucket, name, signal)) !== undefined) return false;
     try {
-      await this.#bucket.create(name, signal, (condition) => this.#put(name, content, { signal, condition }));
+      await this.#bucket.create(name, signal, (condition) =>
+        this.#bucket.put(name, { content }, { signal, condition }),
+      );
       return true;
     } catch (error) {
       const answer = answerOf(error);
@@ -127,7 +124,7 @@ export class S3Store implements RemoteStore {
     const removed: string[] = [];
     const action = 'list the unfinished uploads';
     const uploads = await listUploads({ bucket: this.#bucket, prefix, action, signal });
-    const storeNow = this.#clock.now() + (this.#clockOffsetMs() ?? 0);
+    const storeNow = this.#storeNowMs();
     for (const { Key = '', UploadId = '', Initiated } of uploads) {
       const upload = { name: Key.slice(this.#bucket.prefix.length), uploadId: UploadId };
       const isOld = (beganAt: Date): boolean => storeNow - beganAt.getTime() >= UNFINISHED_UPLOAD_MS;
@@ -144,28 +141,10 @@ export class S3Store implements RemoteStore {
     throw new AgentError('REMOTE_UNAVAILABLE', `${this.location}: the responses have no time`);
   }
 
-  /** An upload needs the same permission as an object, and leaves nothing when it is aborted. */
-  async checkAccess(signal: AbortSignal): Promise<boolean | undefined> {
-    await this.list(CHECKED_PREFIX, signal);
-    const object = this.#bucket.object('access-check');
-    await this.#bucket.call('upload', signal, async (client, options) => {
-      const begin = new CreateMultipartUploadCommand({ ...object, ...this.#bucket.encryption });
-      const { UploadId } = await client.send(begin, options);
-      await client.send(new AbortMultipartUploadCommand({ ...object, UploadId }), options);
-    });
-    try {
-      // There is no such object. The condition prevents a mark for a deleted object.
-      await this.#bucket.call('remove', signal, (client, options) =>
-        client.send(new DeleteObjectCommand({ ...object, IfMatch: '"none"' }), options),
-      );
-    } catch (error) {
-      const status = answerOf(error)?.status;
-      if (status === undefined) throw error;
-      if (status === 403) return false;
-      // Any other answer is about the condition, and says nothing about the permission.
-      return status === 404 || status === 412 ? true : undefined;
-    }
-    return true;
+  async checkAccess(signal: AbortSignal, { mayWrite }: AccessOptions): Promise<boolean | undefined> {
+    const storeNowMs = (): number => this.#storeNowMs();
+    const probe = { store: this, bucket: this.#bucket, clock: this.#clock, storeNowMs };
+    return await probeBucket(probe, { mayWrite, signal });
   }
 
   async keepsVersions(signal: AbortSignal): Promise<boolean | undefined> {
@@ -199,19 +178,8 @@ export class S3Store implements RemoteStore {
     }
   }
 
-  async #put(
-    name: string,
-    content: Uint8Array,
-    { signal, condition }: { readonly signal: AbortSignal; readonly condition: WriteCondition },
-  ): Promise<void> {
-    const command = new PutObjectCommand({
-      ...this.#bucket.object(name),
-      ...this.#bucket.encryption,
-      Body: content,
-      ContentMD5: contentMd5(content),
-      ...condition,
-    });
-    await this.#bucket.call(`store ${name}`, signal, (client, options) => client.send(command, options));
+  #storeNowMs(): number {
+    return this.#clock.now() + (this.#clockOffsetMs() ?? 0);
   }
 
   async #hasContent(name: string, content: Uint8Array, signal: AbortSignal): Promise<boolean> {
@@ -231,12 +199,13 @@ export class S3Store implements RemoteStore {
       }
       const content = await readFile(path);
       const put = (condition: WriteCondition): Promise<void> =>
-        this.#put(name, content, { signal, condition });
+        this.#bucket.put(name, { content }, { signal, condition });
       await (replaces ? put({}) : this.#bucket.create(name, signal, put));
       onBytes?.(sizeBytes);
     } catch (error) {
-      // Another host can have completed the same upload, or the response to this host was lost.
       const answer = answerOf(error);
+      if (replaces && answer?.name === 'AccessDenied') throw withAdvice(error, DAMAGED_OBJECT);
+      // Another host can have completed the same upload, or the response to this host was lost.
       const isEnded = answer?.name === 'NoSuchUpload' || answer?.status === 412;
       if (!isEnded || (await listedSize(this.#bucket, name, signal)) !== sizeBytes) throw error;
     }

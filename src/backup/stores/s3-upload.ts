@@ -14,11 +14,11 @@ import { AgentError, asAgentError, systemCodeOf } from '../../base/agent-error.t
 import { transferSteps, isThrottled, type Throttle } from '../../base/threads/throttle.ts';
 import type { UploadOptions } from './remote-store.ts';
 import type { S3Bucket, WriteCondition } from './s3-bucket.ts';
-import { answerOf } from './s3-errors.ts';
+import { answerOf, SIZE_LIMIT_ADVICE, withAdvice } from './s3-errors.ts';
 import { listUploads } from './s3-list.ts';
 
 /** S3 needs at least 5 MiB for each part but the last one. */
-const PART_BYTES = 8 << 20;
+export const PART_BYTES = 8 << 20;
 /** S3's limit. */
 const MAX_PARTS = 10_000;
 const PARTS_AT_ONCE = 2;
@@ -63,7 +63,8 @@ export async function uploadInParts(
   await using file = await open(path, 'r');
   const { size: sizeBytes } = await file.stat();
   const uploadId =
-    (await findUpload(bucket, name, options.signal)) ?? (await beginUpload(bucket, name, options.signal));
+    (await findUploads(bucket, name, options.signal))[0]?.uploadId ??
+    (await beginUpload(bucket, name, options.signal));
   const partBytes = Math.max(PART_BYTES, Math.ceil(sizeBytes / MAX_PARTS));
   const upload = {
     bucket,
@@ -85,16 +86,9 @@ async function completeUpload(
   { parts, replaces }: { readonly parts: CompletedPart[]; readonly replaces: boolean },
   signal: AbortSignal,
 ): Promise<void> {
-  const { bucket, name, uploadId } = upload;
-  const complete = async (condition: WriteCondition): Promise<void> => {
-    const command = new CompleteMultipartUploadCommand({
-      ...bucket.object(name),
-      ...condition,
-      UploadId: uploadId,
-      MultipartUpload: { Parts: parts },
-    });
-    await bucket.call(`complete ${name}`, signal, (client, call) => client.send(command, call));
-  };
+  const { bucket, name } = upload;
+  const complete = (condition: WriteCondition): Promise<void> =>
+    sendCompletion(upload, { parts, condition }, signal);
   try {
     await (replaces ? complete({}) : bucket.create(name, signal, complete));
   } catch (error) {
@@ -104,15 +98,37 @@ async function completeUpload(
   }
 }
 
-/** Returns the newest unfinished upload of this name. */
-async function findUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string | undefined> {
-  const { Key } = bucket.object(name);
-  const uploads = await listUploads({ bucket, prefix: name, action: `list the uploads of ${name}`, signal });
-  const began = (upload: { Initiated?: Date | undefined }): number => upload.Initiated?.getTime() ?? 0;
-  return uploads.filter((upload) => upload.Key === Key).toSorted((a, b) => began(b) - began(a))[0]?.UploadId;
+/** Asks the server to make an object of the parts. */
+export async function sendCompletion(
+  { bucket, name, uploadId }: Pick<Upload, 'bucket' | 'name' | 'uploadId'>,
+  { parts, condition }: { readonly parts: CompletedPart[]; readonly condition: WriteCondition },
+  signal: AbortSignal,
+): Promise<void> {
+  const command = new CompleteMultipartUploadCommand({
+    ...bucket.object(name),
+    ...condition,
+    UploadId: uploadId,
+    MultipartUpload: { Parts: parts },
+  });
+  await bucket.call(`complete ${name}`, signal, (client, call) => client.send(command, call));
 }
 
-async function beginUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string> {
+/** Returns the unfinished uploads of this name, the newest first. Some servers do not say when one began. */
+export async function findUploads(
+  bucket: S3Bucket,
+  name: string,
+  signal: AbortSignal,
+): Promise<{ readonly uploadId: string; readonly beganAtMs: number | undefined }[]> {
+  const { Key } = bucket.object(name);
+  const uploads = await listUploads({ bucket, prefix: name, action: `list the uploads of ${name}`, signal });
+  return uploads
+    .filter((upload) => upload.Key === Key)
+    .map(({ UploadId = '', Initiated }) => ({ uploadId: UploadId, beganAtMs: Initiated?.getTime() }))
+    .toSorted((a, b) => (b.beganAtMs ?? 0) - (a.beganAtMs ?? 0));
+}
+
+/** Returns the ID of a new upload. */
+export async function beginUpload(bucket: S3Bucket, name: string, signal: AbortSignal): Promise<string> {
   const { UploadId } = await bucket.call(`begin the upload of ${name}`, signal, (client, call) =>
     client.send(new CreateMultipartUploadCommand({ ...bucket.object(name), ...bucket.encryption }), call),
   );
@@ -176,7 +192,8 @@ export async function abortUpload(
   );
 }
 
-async function listParts(
+/** Returns the stored parts of an unfinished upload, by their numbers. */
+export async function listParts(
   { bucket, name, uploadId }: Pick<Upload, 'bucket' | 'name' | 'uploadId'>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<number, Part>> {
@@ -235,8 +252,8 @@ async function hashInSteps(
  * An MD5 takes longer than all other work, so only a server that refuses a part without it gets one. Buckets with
  * object lock do that.
  */
-async function sendPart(
-  upload: Upload,
+export async function sendPart(
+  upload: Pick<Upload, 'bucket' | 'name' | 'uploadId' | 'needsMd5' | 'throttle'>,
   part: { readonly number: number; readonly bytes: Buffer },
   signal: AbortSignal,
 ): Promise<string | undefined> {
@@ -253,15 +270,14 @@ async function sendPart(
     const action = `send part ${part.number} of ${name}`;
     return (await bucket.call(action, signal, (client, call) => client.send(command, call))).ETag;
   } catch (error) {
-    if (needsMd5 || !canBeRefusal(asAgentError(error))) throw error;
+    const { code, cause } = asAgentError(error);
+    // A server can close the connection with its refusal, while this host still sends.
+    const isClosed = ['ECONNRESET', 'EPIPE'].includes(systemCodeOf(cause) ?? '');
+    if (needsMd5 && isClosed) throw withAdvice(error, `Small requests work. ${SIZE_LIMIT_ADVICE}`);
+    if (needsMd5 || !(isClosed || code === 'REMOTE_REFUSED')) throw error;
     upload.needsMd5 = true;
     return await sendPart(upload, part, signal);
   }
-}
-
-/** A server can close the connection with its refusal, while this host still sends. */
-function canBeRefusal({ code, cause }: AgentError): boolean {
-  return code === 'REMOTE_REFUSED' || ['ECONNRESET', 'EPIPE'].includes(systemCodeOf(cause) ?? '');
 }
 
 /** Makes the command hash and send its part in steps. The SDK would do each of them at once. */

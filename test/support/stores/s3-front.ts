@@ -20,6 +20,12 @@ export interface Habits {
   onlyOldLists?: boolean;
   /** Leaves these objects out of lists, without a sign. */
   unlisted?: RegExp;
+  /** Refuses data without `Content-MD5`, as a bucket with object lock does. */
+  needsMd5?: boolean;
+  /** Answers 413 to a larger request, as nginx does. */
+  maxBodyBytes?: number;
+  /** For requests whose `METHOD URL` matches: an answer, no answer at all, or a closed connection. */
+  only?: readonly [request: RegExp, reaction: Answer | 'silence' | 'close'];
   /** Answers each request with this. */
   answer?: Answer;
 }
@@ -28,17 +34,24 @@ type Answer = readonly [status: number, body: string];
 
 export interface S3Front extends AsyncDisposable {
   readonly endpoint: string;
+  /** `METHOD URL` of each request. */
+  readonly requests: string[];
 }
 
-export function s3Error(status: number, code: string): Answer {
-  return [status, `<Error><Code>${code}</Code><Message>simulated by the test</Message></Error>`];
+export function s3Error(status: number, code: string, message = 'simulated by the test'): Answer {
+  return [status, `<Error><Code>${code}</Code><Message>${message}</Message></Error>`];
 }
 
 /** Starts a server on loopback that passes requests to an S3 server without TLS, and has the habits of others. */
 export async function startS3Front(port: number, habits: Habits, tls?: CertificateFiles): Promise<S3Front> {
+  const requests: string[] = [];
   const serve = (asked: IncomingMessage, response: ServerResponse): void => {
-    const answer = habits.answer ?? refusalOf(asked, habits);
+    const line = `${asked.method ?? ''} ${asked.url ?? ''}`;
+    requests.push(line);
+    const answer = habits.only?.[0].test(line) ? habits.only[1] : (habits.answer ?? refusalOf(asked, habits));
     if (answer === undefined) pass({ asked, response }, port, habits);
+    else if (answer === 'silence') asked.resume();
+    else if (answer === 'close') asked.destroy();
     else asked.resume().on('end', () => void response.writeHead(answer[0]).end(answer[1]));
   };
   const server =
@@ -48,6 +61,7 @@ export async function startS3Front(port: number, habits: Habits, tls?: Certifica
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {
     endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    requests,
     [Symbol.asyncDispose]: async () => {
       server.close().closeAllConnections();
       await once(server, 'close');
@@ -59,7 +73,10 @@ function refusalOf(asked: IncomingMessage, habits: Habits): Answer | undefined {
   const { method, headers, url = '' } = asked;
   const hasCondition = method !== 'GET' && ['if-none-match', 'if-match'].some((name) => name in headers);
   const creates = method === (url.includes('uploadId=') ? 'POST' : 'PUT');
+  const isTooLarge = Number(headers['content-length']) > (habits.maxBodyBytes ?? Infinity);
   const refusals = [
+    [true, isTooLarge, [413, '<html><body><h1>413 Request Entity Too Large</h1><hr></body></html>']],
+    [habits.needsMd5, method === 'PUT' && !('content-md5' in headers), s3Error(400, 'InvalidRequest')],
     [habits.noConditions, hasCondition, s3Error(501, 'NotImplemented')],
     [habits.onlyOldLists, url.includes('list-type=2'), s3Error(501, 'NotImplemented')],
     [habits.onlyNew, creates && headers['if-none-match'] !== '*', s3Error(403, 'AccessDenied')],

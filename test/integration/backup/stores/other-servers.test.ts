@@ -41,7 +41,7 @@ async function openBucket(habits: Habits) {
 describe.skipIf(skipped !== undefined)(`servers with other habits ${skipped ?? ''}`, () => {
   test('without conditions, it is unknown whether a host may delete', async () => {
     await using bucket = await openBucket({ noConditions: true });
-    expect(await bucket.store.checkAccess(signal)).toBeUndefined();
+    expect(await bucket.store.checkAccess(signal, { mayWrite: true })).toBeUndefined();
   });
 
   test('a list that cannot be continued is an error, also in the check for doctor', async () => {
@@ -51,7 +51,7 @@ describe.skipIf(skipped !== undefined)(`servers with other habits ${skipped ?? '
     habits.pageSize = 0;
     const incomplete = { code: 'REMOTE_LIST_INCOMPLETE' };
     await expect(bucket.store.list('', signal)).rejects.toMatchObject(incomplete);
-    await expect(bucket.store.checkAccess(signal)).rejects.toMatchObject(incomplete);
+    await expect(bucket.store.checkAccess(signal, { mayWrite: true })).rejects.toMatchObject(incomplete);
     habits.answer = [
       200,
       '<ListMultipartUploadsResult><IsTruncated>true</IsTruncated></ListMultipartUploadsResult>',
@@ -65,7 +65,7 @@ describe.skipIf(skipped !== undefined)(`servers with other habits ${skipped ?? '
     await bucket.upload(first);
     await expect(bucket.upload(randomBytes(size))).rejects.toThrow('status 412');
     expect(await bucket.has(first)).toBe(true);
-    expect(await unfinishedUploads(bucket.server).catch(() => [])).toEqual([]);
+    expect(await unfinishedUploads(bucket.server)).toEqual([]);
   });
 
   test.each(SIZES)('an upload of %i bytes replaces a truncated object, and a deleted one', async (size) => {
@@ -82,6 +82,12 @@ describe.skipIf(skipped !== undefined)(`servers with other habits ${skipped ?? '
     expect(await bucket.has(second)).toBe(true);
   });
 
+  test('a damaged object that a policy protects is named as the cause', async () => {
+    await using bucket = await openBucket({ onlyNew: true });
+    await bucket.upload(randomBytes(10));
+    await expect(bucket.upload(randomBytes(1000))).rejects.toThrow('has a damaged object of this name');
+  });
+
   test('the removal of a missing object succeeds, also if the server answers 404', async () => {
     await using bucket = await openBucket({ answer: s3Error(404, 'NoSuchKey') });
     await expect(bucket.store.remove('missing', signal)).resolves.toBeUndefined();
@@ -94,7 +100,12 @@ describe.skipIf(skipped !== undefined)(`servers with other habits ${skipped ?? '
     for (const [answer, code, text] of [
       [s3Error(400, 'ExpiredToken'), 'REMOTE_REFUSED', 'credentials have expired'],
       [s3Error(403, 'InvalidAccessKeyId'), 'REMOTE_REFUSED', 'does not know the access key'],
-      [s3Error(400, 'KMS.DisabledException'), 'REMOTE_REFUSED', '`kmsKeyId`'],
+      [s3Error(400, 'KMS.NotFoundException'), 'REMOTE_REFUSED', '`kmsKeyId`'],
+      [s3Error(400, 'KMS.DisabledException'), 'REMOTE_REFUSED', 'is disabled'],
+      [s3Error(400, 'KMS.KMSInvalidStateException'), 'REMOTE_REFUSED', 'cancel-key-deletion'],
+      [s3Error(403, 'InvalidObjectState'), 'REMOTE_REFUSED', 'is archived. Restore it'],
+      [s3Error(403, 'QuotaExceeded', 'Full.'), 'REMOTE_REFUSED', 'Full. The quota is used up'],
+      [s3Error(400, 'InvalidToken'), 'REMOTE_REFUSED', 'session token'],
       [s3Error(501, 'NotImplemented'), 'REMOTE_UNSUPPORTED', 'status 501'],
       [[200, ''], 'REMOTE_MISCONFIGURED', 'not a list of S3'],
       [[200, page], 'REMOTE_MISCONFIGURED', 'S3'],

@@ -135,19 +135,19 @@ describe.skipIf(skipped !== undefined)(`a bucket ${skipped ?? ''}`, () => {
     const settings = { ...server.settings, credentialsFile, prefix: 'prod' };
     const store = await S3Store.open(settings, systemClock);
 
-    expect(await store.checkAccess(signal)).toBe(false);
+    expect(await store.checkAccess(signal, { mayWrite: true })).toBe(false);
     await store.uploadFile('data', path, { signal });
     expect(await store.putIfAbsent('manifest.json', Buffer.from('x'), signal)).toBe(true);
     expect(await store.removeUnfinishedUploads('', signal)).toEqual([]);
-    expect(await store.list('', signal)).toHaveLength(2);
+    expect(await store.list('', signal)).toHaveLength(3);
     await expect(store.remove('data', signal)).rejects.toMatchObject({ code: 'REMOTE_REFUSED' });
     const other = await S3Store.open({ ...settings, prefix: 'other' }, systemClock);
     await expect(other.putIfAbsent('a', Buffer.from('x'), signal)).rejects.toMatchObject({
       code: 'REMOTE_REFUSED',
     });
     const root = await S3Store.open({ ...server.settings, prefix: 'prod' }, systemClock);
-    expect(await root.checkAccess(signal)).toBe(true);
-    expect(await root.list('', signal)).toHaveLength(2);
+    expect(await root.checkAccess(signal, { mayWrite: true })).toBe(true);
+    expect(await root.list('', signal)).toHaveLength(3);
   });
 
   test('each wrong setting has its own message', async () => {
