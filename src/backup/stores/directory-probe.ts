@@ -15,14 +15,20 @@ const MAX_LISTED_COPIES = 20;
 
 /** Lists some copies, and reads one of their files. Creates nothing. */
 export async function probeDirectoryReading(store: RemoteStore, signal: AbortSignal): Promise<void> {
-  const names: string[] = [];
-  let count = 0;
-  for await (const { name } of (await ifPresent(opendir(join(store.location, CHECKED_PREFIX)))) ?? []) {
-    const files = await store.list(`${CHECKED_PREFIX}${name}/`, signal);
-    names.push(...files.map((file) => file.name));
-    if ((count += 1) >= MAX_LISTED_COPIES) break;
+  const directories: string[] = [];
+  for await (const entry of (await ifPresent(opendir(join(store.location, CHECKED_PREFIX)))) ?? []) {
+    if (entry.isDirectory() && directories.push(`${CHECKED_PREFIX}${entry.name}/`) >= MAX_LISTED_COPIES)
+      break;
   }
-  await requireOneReadable(store, samplesOf(names), { signal });
+  const names: string[] = [];
+  for (const directory of directories) {
+    names.push(...(await store.list(directory, signal)).map(({ name }) => name));
+  }
+  const samples = samplesOf(names);
+  const [first] = directories;
+  // The directories are empty, or they belong to another user.
+  if (samples.length === 0 && first !== undefined) await ifPresent(readdir(join(store.location, first)));
+  await requireOneReadable(store, samples, { signal });
 }
 
 /**

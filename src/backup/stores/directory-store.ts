@@ -94,7 +94,9 @@ export class DirectoryStore implements RemoteStore {
   }
 
   async list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {
-    const files = (await this.#walk(prefix, signal)).filter(({ name }) => isRemoteName(name));
+    const files = (await this.#walk(signal)).filter(
+      ({ name }) => isRemoteName(name) && name.startsWith(prefix),
+    );
     return sortedFiles(files);
   }
 
@@ -118,9 +120,9 @@ export class DirectoryStore implements RemoteStore {
   async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {
     const storeNow = this.#clock.now() + (await this.clockOffsetMs(signal));
     const removed: string[] = [];
-    for (const { name, storedAtMs } of await this.#walk(prefix, signal)) {
+    for (const { name, storedAtMs } of await this.#walk(signal)) {
       const file = basename(name);
-      if (!file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
+      if (!name.startsWith(prefix) || !file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
       if (storeNow - storedAtMs < UNFINISHED_UPLOAD_MS) continue;
       await rm(join(this.location, name), { force: true });
       removed.push(join(dirname(name), file.slice(1, -PARTIAL_SUFFIX.length)));
@@ -132,12 +134,13 @@ export class DirectoryStore implements RemoteStore {
   async clockOffsetMs(signal: AbortSignal, options?: AccessOptions): Promise<number> {
     if (options?.mayWrite === false) return 0;
     return await this.#at('clock', signal, async () => {
+      await makeDirectoryBelow(this.location, this.location);
+      const probe = join(this.location, `.${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
       try {
-        return (await this.#timeOfNewFileMs()) - this.#clock.now();
-      } catch (error) {
-        // A read-only mount must serve fetches. Nothing there can be removed because of a wrong time.
-        if (systemCodeOf(error) === 'EROFS') return 0;
-        throw error;
+        await writeFile(probe, 'x', { flag: 'wx', mode: 0o600 });
+        return (await stat(probe)).mtimeMs - this.#clock.now();
+      } finally {
+        await rm(probe, { force: true });
       }
     });
   }
@@ -155,17 +158,6 @@ export class DirectoryStore implements RemoteStore {
     return Promise.resolve(false);
   }
 
-  async #timeOfNewFileMs(): Promise<number> {
-    await makeDirectoryBelow(this.location, this.location);
-    const probe = join(this.location, `.${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
-    try {
-      await writeFile(probe, 'x', { flag: 'wx', mode: 0o600 });
-      return (await stat(probe)).mtimeMs;
-    } finally {
-      await rm(probe, { force: true });
-    }
-  }
-
   async #at<T>(name: string, signal: AbortSignal, work: (path: string) => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     requireRemoteName(name);
@@ -177,19 +169,15 @@ export class DirectoryStore implements RemoteStore {
     }
   }
 
-  /**
-   * Returns the files with this prefix, also hidden ones. Opens no other directories, which can be
-   * unreadable, such as `lost+found`. Does not follow symbolic links.
-   */
-  async #walk(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {
+  /** Returns all files, also hidden ones. Does not follow symbolic links. */
+  async #walk(signal: AbortSignal): Promise<RemoteFile[]> {
     return await this.#at('all', signal, async () => {
       const files: RemoteFile[] = [];
-      const directories = await this.#directoryOf(prefix);
+      const directories = [''];
       for (let parent = directories.pop(); parent !== undefined; parent = directories.pop()) {
         signal.throwIfAborted();
         for (const entry of await entriesOf(join(this.location, parent))) {
           const name = join(parent, entry.name);
-          if (!name.startsWith(prefix)) continue;
           if (entry.isDirectory()) directories.push(name);
           if (entry.isFile()) files.push(...(await this.#describe(name)));
           requireFewFiles(files.length + directories.length, this.location);
@@ -197,17 +185,6 @@ export class DirectoryStore implements RemoteStore {
       }
       return files;
     });
-  }
-
-  /** Returns the deepest directory that the prefix names, or nothing if there is no such directory. */
-  async #directoryOf(prefix: string): Promise<string[]> {
-    let directory = '';
-    for (const part of prefix.split('/').slice(0, -1)) {
-      directory = join(directory, part);
-      if (!isRemoteName(part)) return [];
-      if ((await ifPresent(lstat(join(this.location, directory))))?.isDirectory() !== true) return [];
-    }
-    return [directory];
   }
 
   /** Returns nothing for a file that another host has removed. */

@@ -1,4 +1,6 @@
+import { buffer } from 'node:stream/consumers';
 import { AgentError } from '../../base/agent-error.ts';
+import { isRemoteName } from './remote-name.ts';
 import type { RemoteStore } from './remote-store.ts';
 
 /** Where the copies are. Other programs can have any number of files beside it. */
@@ -8,7 +10,8 @@ export const CHECKED_PREFIX = 'snapshots/';
 const RANGE = { startByte: 0, lengthBytes: 1024 } as const;
 
 /** Returns the first, the middle and the last name. Neighbours belong to one copy, which can be damaged. */
-export function samplesOf(names: readonly string[]): string[] {
+export function samplesOf(listed: readonly string[]): string[] {
+  const names = listed.filter((name) => isRemoteName(name));
   return [...new Set([names.at(-1), names[names.length >> 1], names[0]].flatMap((name) => name ?? []))];
 }
 
@@ -24,16 +27,17 @@ export async function requireOneReadable(
   names: readonly string[],
   { signal, isProof }: { readonly signal: AbortSignal; readonly isProof?: (error: AgentError) => boolean },
 ): Promise<void> {
-  let refusal: AgentError | undefined;
+  const refusals: AgentError[] = [];
   for (const name of names) {
     try {
-      for await (const _chunk of store.read(name, RANGE, signal));
+      await buffer(store.read(name, RANGE, signal));
       return;
     } catch (error) {
       if (!(error instanceof AgentError) || error.retryable) throw error;
       if (isProof?.(error) === true) return;
-      if (error.code !== 'REMOTE_FILE_UNKNOWN') refusal ??= error;
+      refusals.push(error);
     }
   }
+  const refusal = refusals.find(({ code }) => code !== 'REMOTE_FILE_UNKNOWN');
   if (refusal !== undefined) throw refusal;
 }

@@ -83,7 +83,7 @@ export interface RemoteStore {
    * Returns how far the clock of the store is ahead of the clock of this host, in milliseconds.
    *
    * @param options - A directory tells its time only with a new file. Its result is 0 with
-   *   `mayWrite: false`, and on a read-only mount.
+   *   `mayWrite: false`.
    */
   clockOffsetMs(signal: AbortSignal, options?: AccessOptions): Promise<number>;
 

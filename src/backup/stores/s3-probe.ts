@@ -3,7 +3,6 @@ import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { withTimeLimit } from '../../base/time-limit.ts';
 import { CHECKED_PREFIX, requireOneReadable, samplesOf } from './probe-reading.ts';
-import { isRemoteName } from './remote-name.ts';
 import type { AccessOptions, RemoteStore } from './remote-store.ts';
 import { contentMd5, type S3Bucket } from './s3-bucket.ts';
 import { answerOf, isAboutKms, isArchived, withAdvice } from './s3-errors.ts';
@@ -83,7 +82,7 @@ async function listSamples({ bucket, clock }: S3Probe, signal: AbortSignal): Pro
     endMs ??= clock.now() + LIST_LIMIT_MS;
     if (names.push(name) >= MAX_LISTED || clock.now() > endMs) break;
   }
-  return samplesOf(names.filter((name) => isRemoteName(name)));
+  return samplesOf(names);
 }
 
 async function storeAndRead(

@@ -27,9 +27,6 @@ import { watchServerClock } from './server-clock.ts';
  */
 const ONE_REQUEST_BYTES = 256 << 10;
 
-const DAMAGED_OBJECT =
-  'The bucket has a damaged object of this name. If a policy forbids overwriting, delete the object';
-
 /** Copies in a bucket of S3, or of a server with the same protocol. Only `remove` needs the permission to delete. */
 export class S3Store implements RemoteStore {
   readonly location: string;
@@ -203,11 +200,19 @@ export class S3Store implements RemoteStore {
       await (replaces ? put({}) : this.#bucket.create(name, signal, put));
       onBytes?.(sizeBytes);
     } catch (error) {
-      const answer = answerOf(error);
-      if (replaces && answer?.name === 'AccessDenied') throw withAdvice(error, DAMAGED_OBJECT);
+      const { name: answer, status } = answerOf(error) ?? {};
       // Another host can have completed the same upload, or the response to this host was lost.
-      const isEnded = answer?.name === 'NoSuchUpload' || answer?.status === 412;
-      if (!isEnded || (await listedSize(this.#bucket, name, signal)) !== sizeBytes) throw error;
+      const isEnded = answer === 'NoSuchUpload' || status === 412;
+      if (isEnded && (await listedSize(this.#bucket, name, signal)) === sizeBytes) return;
+      throw replaces ? explainFailedReplacement(error) : error;
     }
   }
+}
+
+function explainFailedReplacement(error: unknown): unknown {
+  if (answerOf(error)?.name !== 'AccessDenied') return error;
+  return withAdvice(
+    error,
+    'The bucket has a damaged object of this name. If a policy forbids overwriting, delete the object',
+  );
 }

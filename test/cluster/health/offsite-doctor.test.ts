@@ -27,7 +27,7 @@ test.skipIf(skipped !== undefined)(
     const { lab } = scene;
     const h1 = lab.host(0);
     const doctor = async () => {
-      const { stdout } = await lab.cli(h1, 'doctor', '--all', '--json');
+      const { stdout } = await lab.cli(h1, '-o', 'json', 'doctor', '--all');
       const { hosts } = JSON.parse(stdout) as ControlResult<'doctor'>;
       return hosts.map(({ checks }) => checks.find(({ id }) => id === 'snapshots.offsite'));
     };

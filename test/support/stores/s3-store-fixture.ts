@@ -36,7 +36,7 @@ export function shareS3Servers(): (route: Route) => Promise<S3Fixture> {
   afterAll(async () => {
     for (const opened of shared?.opened ?? []) await opened[Symbol.asyncDispose]();
   });
-  return async ({ habits, hasProxy = false }) => {
+  return async ({ habits, hasProxy }) => {
     if (shared === undefined) throw new Error('the S3 servers do not run');
     const { caFile, certificate } = shared;
     const server = habits === undefined ? shared.withTls : shared.plain;

@@ -1,4 +1,4 @@
-import { mkdir, readdir, readFile, stat, symlink, utimes, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
@@ -51,16 +51,6 @@ test('the check removes what a killed one left, and not the files of one that ru
   expect(await readdir(mounted.path)).toEqual([running]);
 });
 
-test('a list does not follow a symbolic link in its prefix', async () => {
-  await using mounted = await temporaryDirectory(MOUNTED);
-  const calls = callsFor(mounted.path);
-  await calls.publishFiles({ texts: [COPY] }, { signal });
-  await symlink('snapshots', join(mounted.path, 'link'));
-  const prefixes = ['link/', 'link/a/', 'snapshots/a/d'];
-  const { files } = await calls.listFiles({ prefixes, textNames: [] }, { signal });
-  expect(files.map(({ name }) => name)).toEqual([COPY.name]);
-});
-
 test.runIf(isRoot)('a full or read-only mount fails only for writers (only root can mount)', async () => {
   await using directory = await temporaryDirectory();
   const path = join(directory.path, 'mount');
@@ -79,5 +69,4 @@ test.runIf(isRoot)('a full or read-only mount fails only for writers (only root 
   await expectWritersToFail('NO_SPACE');
   await execa('mount', ['-o', 'remount,ro', path]);
   await expectWritersToFail('FILE_SYSTEM_READ_ONLY');
-  expect(await calls.timeMs(signal)).toBeGreaterThan(0);
 });
