@@ -8,10 +8,12 @@ import { pathExists, removeIfEmpty } from '../../base/files/directories.ts';
 import { PARTIAL_SUFFIX, renameDurably, syncDirectory, writeDurably } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { continueCopy } from './continue-copy.ts';
+import { probeDirectoryReading, probeDirectoryWriting } from './directory-probe.ts';
 import { makeDirectoryBelow, requireMounted, requireNoLink } from './mounted-directory.ts';
 import { isRemoteName, requireFewFiles, requireRemoteName, sortedFiles } from './remote-name.ts';
 import {
   UNFINISHED_UPLOAD_MS,
+  type AccessOptions,
   type ByteRange,
   type RemoteFile,
   type RemoteStore,
@@ -129,7 +131,8 @@ export class DirectoryStore implements RemoteStore {
   }
 
   /** The file server sets the time of a new file. */
-  async clockOffsetMs(signal: AbortSignal): Promise<number> {
+  async clockOffsetMs(signal: AbortSignal, options?: AccessOptions): Promise<number> {
+    if (options?.mayWrite === false) return 0;
     return await this.#at('clock', signal, async () => {
       await makeDirectoryBelow(this.location, this.location);
       const probe = join(this.location, `.${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
@@ -142,10 +145,13 @@ export class DirectoryStore implements RemoteStore {
     });
   }
 
-  async checkAccess(signal: AbortSignal): Promise<boolean> {
-    // Writes a file and removes it.
-    await this.clockOffsetMs(signal);
-    return true;
+  async checkAccess(signal: AbortSignal, { mayWrite }: AccessOptions): Promise<boolean | undefined> {
+    return await this.#at('all', signal, async () => {
+      await probeDirectoryReading(this, signal);
+      if (!mayWrite) return undefined;
+      await probeDirectoryWriting(this.location, (path) => new DirectoryStore(path, this.#clock), signal);
+      return true;
+    });
   }
 
   keepsVersions(): Promise<boolean> {
