@@ -213,11 +213,13 @@ snapshots:
   #    kmsKeyId: alias/etcd-backups
   #  # Public keys of age, from `age-keygen`. The agents cannot decrypt the copies. Keep the secret keys
   #  # outside of the cluster. Without them, the copies are lost, so use two. `none` sends plain copies.
+  #  # Do not mix post-quantum keys (age1pq1…, age1tagpq1…) with classic ones.
   #  encryptTo:
   #    - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
   #  everyMinutes: 30
-  #  # Slow down uploads while clients write to etcd, so that their writes are not delayed.
-  #  throttle: true
+  #  # Uploads have the lowest priority. `true` also slows them down while clients write to etcd: they
+  #  # then take about six minutes for each GiB.
+  #  throttle: false
   #  # These rules count the copies of all hosts together. `lifeboat snapshot prune --offsite` removes the
   #  # copies that no rule keeps. Default: the rules below, without `within`.
   #  keep: { last: 12, hourly: 24, daily: 7, weekly: 4, monthly: 12, within: 2d }

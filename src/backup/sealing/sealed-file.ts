@@ -1,11 +1,11 @@
 import { rm } from 'node:fs/promises';
 import { PARTIAL_SUFFIX, renameDurably } from '../../base/files/durable-file.ts';
 import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
-import type { FileToOpen, FileToSeal, SealedFile } from './sealing-jobs.ts';
+import type { FileToHash, FileToOpen, FileToSeal, SealedFile } from './sealing-jobs.ts';
 
 /**
- * Compresses a snapshot, and encrypts it to the recipients of the operator, in a worker thread. This
- * host cannot decrypt the result: see `CopyEncoding`.
+ * Compresses a snapshot, and encrypts it to the recipients of the operator, in a worker thread with
+ * the lowest priority. This host cannot decrypt the result: see `CopyEncoding`.
  *
  * @param file - An existing file at `to` is replaced. `to` appears completely, or not at all. After a
  *   power failure, it can be damaged.
@@ -23,6 +23,20 @@ export async function sealFile(
     const job = { job: 'seal-file', params: { ...file, to } satisfies FileToSeal };
     return (await runInThread(program, job, options)) as SealedFile;
   });
+}
+
+/**
+ * Returns the SHA-256 of a file of `sealFile`, from a worker thread with the lowest priority.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE` if the file is shorter, the other codes of the file system, and
+ *   `THREAD_DIED`. Rejects with the reason of an aborted signal.
+ */
+export async function hashSealed(
+  program: ThreadProgram,
+  file: FileToHash,
+  signal: AbortSignal,
+): Promise<string> {
+  return (await runInThread(program, { job: 'hash-sealed', params: file }, { signal })) as string;
 }
 
 /**

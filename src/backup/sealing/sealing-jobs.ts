@@ -2,6 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { takeLowestPriority } from '../../base/threads/lowest-priority.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { isThrottled, type Throttle } from '../../base/threads/throttle.ts';
 import type { CopyEncoding } from '../../formats/offsite/copy-manifest.ts';
@@ -25,6 +26,11 @@ export interface SealedFile extends HashedBytes {
   readonly encoding: CopyEncoding;
 }
 
+export interface FileToHash {
+  readonly path: string;
+  readonly sizeBytes: number;
+}
+
 export interface FileToOpen {
   readonly from: string;
   /** The expected content of `from`. */
@@ -44,6 +50,7 @@ const THROTTLED_SYNC_BYTES = 8 << 20;
 /** The jobs that run in worker threads. They block. `to` must not exist, and an incomplete file can remain there. */
 export const SEALING_JOBS = {
   'seal-file': (file: FileToSeal, onBytes) => withCodes(sealFile(file, onBytes)),
+  'hash-sealed': hashSealed,
   'open-sealed': (file: FileToOpen, onBytes) => withCodes(openSealed(file, onBytes)),
 } as const satisfies Record<string, RunJob>;
 
@@ -51,12 +58,14 @@ async function sealFile(
   { from, content, to, recipients, throttle }: FileToSeal,
   onBytes: OnBytes,
 ): Promise<SealedFile> {
+  const header = recipients.length === 0 ? undefined : await makeHeader(recipients);
+  takeLowestPriority();
   // A file that a power failure damaged is made again.
   using target = new HashedFile(to, { isSynced: false });
   const hash = createHash('sha256');
   const blocks = readBlocks({ path: from, endByte: content.sizeBytes, blockBytes: SEAL_BLOCK_BYTES });
   const frames = compressFrames(hashed(blocks, hash, onBytes), throttle);
-  const parts = recipients.length === 0 ? frames : encrypt(await makeHeader(recipients), frames);
+  const parts = header === undefined ? frames : encrypt(header, frames);
   for (const part of parts) {
     target.append(part);
     if (isThrottled(throttle)) target.syncAfter(THROTTLED_SYNC_BYTES);
@@ -72,6 +81,18 @@ async function sealFile(
 function* encrypt({ bytes, fileKey }: AgeHeader, frames: Iterable<Buffer>): Generator<Buffer> {
   yield bytes;
   yield* encryptPayload(fileKey, frames);
+}
+
+function hashSealed({ path, sizeBytes }: FileToHash): string {
+  takeLowestPriority();
+  const hash = createHash('sha256');
+  try {
+    for (const block of readBlocks({ path, endByte: sizeBytes, blockBytes: SEAL_BLOCK_BYTES }))
+      hash.update(block);
+  } catch (error) {
+    throw withFileSystemCode(error);
+  }
+  return hash.digest('hex');
 }
 
 async function openSealed(file: FileToOpen, onBytes: OnBytes): Promise<void> {

@@ -1,8 +1,7 @@
-import { constants } from 'node:fs';
+import { constants, fdatasyncSync, readSync, writeSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
-import { atPath } from '../../base/file-system-error.ts';
-import { writeFully } from '../../base/files/write-fully.ts';
+import { atPath, atPathSync } from '../../base/file-system-error.ts';
 import { transferSteps } from '../../base/threads/throttle.ts';
 import type { UploadOptions } from './remote-store.ts';
 
@@ -13,6 +12,8 @@ const SYNC_INTERVAL_BYTES = 32 << 20;
 /**
  * Copies a file to `to` and syncs it, but not the directory. Writes only the parts that differ, so
  * that it continues after a crash. After a power failure, a part can have any bytes.
+ *
+ * Blocks, so that the work has the priority of the worker thread: see `takeLowestPriority`.
  *
  * @param to - An unfinished copy of the same file, or a new name. Remains after an error.
  * @throws {AgentError} `COPY_TORN` if the file shrinks during the copy. Errors of the file system. Rejects with the reason
@@ -28,15 +29,17 @@ export async function continueCopy(from: string, to: string, options: UploadOpti
   for (let position = 0; position < sizeBytes; position += CHUNK_BYTES) {
     options.signal.throwIfAborted();
     const bytes = chunk.subarray(0, Math.min(CHUNK_BYTES, sizeBytes - position));
-    if ((await atPath(from, readAt(source, bytes, position))) < bytes.length) {
+    if (atPathSync(from, () => readAt(source, bytes, position)) < bytes.length) {
       throw new AgentError('COPY_TORN', `${from} shrank during the copy`);
     }
-    if (position >= presentBytes || !(await hasBytes(target, found, { position, bytes }))) {
+    if (position >= presentBytes || !hasBytes(target, found, { position, bytes })) {
       await atPath(to, writeInSteps(target, { position, bytes }, options));
       unsyncedBytes += bytes.length;
     }
     if (unsyncedBytes >= SYNC_INTERVAL_BYTES) {
-      await atPath(to, target.datasync());
+      atPathSync(to, () => {
+        fdatasyncSync(target.fd);
+      });
       unsyncedBytes = 0;
     }
     options.onBytes?.(position + bytes.length);
@@ -45,20 +48,20 @@ export async function continueCopy(from: string, to: string, options: UploadOpti
   await atPath(to, target.sync());
 }
 
-async function hasBytes(
+function hasBytes(
   file: FileHandle,
   buffer: Buffer,
   { position, bytes }: { readonly position: number; readonly bytes: Buffer },
-): Promise<boolean> {
+): boolean {
   const found = buffer.subarray(0, bytes.length);
-  return (await readAt(file, found, position)) === bytes.length && found.equals(bytes);
+  return readAt(file, found, position) === bytes.length && found.equals(bytes);
 }
 
 /** Returns fewer bytes than the buffer has only at the end of the file. */
-async function readAt(file: FileHandle, buffer: Buffer, position: number): Promise<number> {
+function readAt(file: FileHandle, buffer: Buffer, position: number): number {
   let filled = 0;
   while (filled < buffer.length) {
-    const { bytesRead } = await file.read(buffer, filled, buffer.length - filled, position + filled);
+    const bytesRead = readSync(file.fd, buffer, filled, buffer.length - filled, position + filled);
     if (bytesRead === 0) break;
     filled += bytesRead;
   }
@@ -72,7 +75,8 @@ async function writeInSteps(
 ): Promise<void> {
   let writtenBytes = 0;
   for await (const step of transferSteps(bytes, throttle)) {
-    await writeFully(file, step, position + writtenBytes);
-    writtenBytes += step.length;
+    for (const end = writtenBytes + step.length; writtenBytes < end;) {
+      writtenBytes += writeSync(file.fd, bytes, writtenBytes, end - writtenBytes, position + writtenBytes);
+    }
   }
 }

@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
  * Slows down a running job in another thread. While the throttle is on, the job works in steps of less
  * than a millisecond, and pauses after each one. Shared memory: pass it in the parameters of the job.
  *
- * A low priority is not enough. It has no effect between control groups, and Linux lets a running thread
- * continue for some milliseconds. That doubles the latency of etcd's slowest writes (docs/benchmarks.md).
+ * For `throttle: true`. A low priority has no effect between control groups, and Linux lets a running
+ * thread continue for some milliseconds. etcd's slowest writes wait for that (docs/benchmarks.md).
  */
 export interface Throttle {
   readonly state: Int32Array;

@@ -64,7 +64,10 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     const s3 = { ...server.settings, endpoint: proxy.url };
     scene = await openHealthyScene({
       hosts: 2,
-      configure: (config) => ({ ...config, snapshots: { copies: 0, offsite: { s3, encryptTo: 'none' } } }),
+      configure: (config) => ({
+        ...config,
+        snapshots: { copies: 0, offsite: { s3, encryptTo: 'none', throttle: true } },
+      }),
     });
     h1 = scene.lab.host(0);
     for (let count = 0; count < DATABASE_MIB; count += 1) await putRandom(h1, `key-${count}`);

@@ -77,7 +77,7 @@ const recipient = z.string().check(({ value, issues }) => {
 
 const recipientOrNone = z.string().check(({ value, issues }) => {
   if (value === 'none') return;
-  const message = /^(age|ssh)/i.test(value)
+  const message = /^(age|ssh|sk-|ecdsa-)/i.test(value)
     ? recipientProblem(value)
     : 'must be a list of public keys, or `none`';
   if (message !== undefined) issues.push({ code: 'custom', input: value, message });
@@ -87,7 +87,7 @@ const encryptTo = z
   .union([z.array(recipient).min(1, 'must have a recipient, or be `none`'), recipientOrNone])
   .transform((recipients) => (recipients === 'none' ? [] : [recipients].flat()))
   .describe(
-    'The public keys of age (`age1…`) that can decrypt the copies. The agents cannot. Without the secret key, the copies are lost, so use two keys. `none` sends plain copies: whoever can read them has all keys and values of etcd.',
+    'The public keys of age that can decrypt the copies: classic ones (`age1…`, `age1tag1…`) or post-quantum ones (`age1pq1…`, `age1tagpq1…`), but not both. The agents cannot decrypt them. Without the secret key, the copies are lost, so use two keys. `none` sends plain copies: whoever can read them has all keys and values of etcd.',
   );
 
 /** Copies of snapshots that survive all hosts of the cluster. */
@@ -106,9 +106,9 @@ export const offsiteSection = z
       ),
     throttle: z
       .boolean()
-      .default(true)
+      .default(false)
       .describe(
-        'Slow down uploads while clients write to etcd, so that their writes are not delayed. An upload then takes about six minutes for each GiB of the snapshot on a host with two cores. Hosts with idle cores do not need it.',
+        'Also slow down uploads while clients write to etcd. Uploads always have the lowest priority. On a host with two cores, the throttle saves the slowest writes a few milliseconds, and an upload takes about six minutes for each GiB of the snapshot.',
       ),
     keep: keepPolicy
       .describe(

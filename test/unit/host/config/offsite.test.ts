@@ -22,7 +22,7 @@ test('a bucket and recipients are enough', () => {
     s3: { bucket: 'backups', pathStyle: false },
     encryptTo: [RECIPIENT],
     everyMinutes: 30,
-    throttle: true,
+    throttle: false,
     keep: { last: 12, hourly: 24, daily: 7, weekly: 4, monthly: 12 },
   });
   expect(offsite('{directory: {path: /mnt/copies}, encryptTo: none, keep: 5}')?.keep).toEqual({ last: 5 });
