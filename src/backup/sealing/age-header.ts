@@ -1,7 +1,11 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { MAX_SETTINGS_BYTES } from '../../base/files/input-file.ts';
+import { DECRYPT_BY_HAND } from './read-identities.ts';
 
-/** Enough for 30 recipients, also if their keys are hybrid. */
-export const MAX_HEADER_BYTES = 64 << 10;
+/** Enough for all recipients that fit into a configuration file. */
+export const MAX_HEADER_BYTES = 2 * MAX_SETTINGS_BYTES;
+/** The types of the header's entries for `age1tag1…` and `age1tagpq1…`. */
+const HARDWARE_STANZAS = ['p256tag', 'mlkem768p256tag'];
 
 export interface AgeHeader {
   readonly bytes: Buffer;
@@ -13,11 +17,23 @@ export interface AgeHeader {
  * Makes the header of a file in the age format. Only the recipients can read the file key from it.
  *
  * @param recipients - Checked with `recipientProblem`.
+ * @throws {AgentError} `CONFIG_INVALID` if a recipient has the right form, but contains no usable key.
  */
 export async function makeHeader(recipients: readonly string[]): Promise<AgeHeader> {
+  try {
+    return await encryptFileKey(recipients);
+  } catch (cause) {
+    const message = `age cannot encrypt to a recipient in \`snapshots.offsite.encryptTo\`: ${messageOf(cause)}`;
+    throw new AgentError('CONFIG_INVALID', `${message}. Use recipients that \`age-keygen -y FILE\` prints`, {
+      cause,
+    });
+  }
+}
+
+async function encryptFileKey(recipients: readonly string[]): Promise<AgeHeader> {
   const { Encrypter } = await import('age-encryption');
   const encrypter = new Encrypter();
-  for (const recipient of recipients) encrypter.addRecipient(recipient);
+  for (const recipient of new Set(recipients)) encrypter.addRecipient(recipient);
   let fileKey = new Uint8Array();
   encrypter.addRecipient({
     wrapFileKey: (key) => {
@@ -42,9 +58,10 @@ export async function openHeader(start: Buffer, identities: readonly string[]): 
   for (const identity of identities) decrypter.addIdentity(identity);
   // Called only if none of the others fits.
   decrypter.addIdentity({
-    unwrapFileKey: (stanzas: readonly unknown[]) => {
+    unwrapFileKey: (stanzas: readonly { readonly args: readonly string[] }[]) => {
       const found = `the copy is encrypted to ${stanzas.length} recipient(s), and none of the ${identities.length} secret key(s) belongs to one of them`;
-      throw new AgentError('IDENTITY_REJECTED', found);
+      const hasHardware = stanzas.some(({ args: [type = ''] }) => HARDWARE_STANZAS.includes(type));
+      throw new AgentError('IDENTITY_REJECTED', hasHardware ? `${found}. ${DECRYPT_BY_HAND}` : found);
     },
   });
   const bytes = start.subarray(0, headerSizeOf(start));

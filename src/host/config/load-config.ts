@@ -8,6 +8,7 @@ import { withTodaysKeys } from './former-keys.ts';
 import { readUsedIdentity, withIdentity } from './own-identity.ts';
 import type { Problem } from './problem.ts';
 import { readEtcdFile } from './read-etcd-file.ts';
+import { checkRecipients } from './recipient-checks.ts';
 import { readYaml, type Place, type YamlText } from './yaml-text.ts';
 
 /** More problems mean that it is the wrong file. */
@@ -21,8 +22,13 @@ export interface ConfigChecks {
   readonly etcdFile?: unknown;
   /** The own key of this host and the agents that it knows. Used if `mesh` has neither peers nor a way to authenticate them. */
   readonly identity?: OwnIdentity;
-  /** Receives `file:line:column warning` for each former key in a valid file. */
-  readonly onFormerKey?: (warning: string) => void;
+  /**
+   * Only warn of a mixture of post-quantum and classic recipients that an earlier release accepted. An
+   * upgrade must not stop the snapshots or a restore for it. Default: it is an error.
+   */
+  readonly toleratesMixture?: boolean;
+  /** Receives `file:line:column warning` for a valid file, for example for each former key. */
+  readonly onWarning?: (warning: string) => void;
 }
 
 /**
@@ -50,17 +56,19 @@ function configOf(yaml: YamlText, fileName: string, checks: ConfigChecks): Confi
   const parsed = configSchema.safeParse(raw);
   const issues = parsed.error?.issues ?? [];
   const sections = validSections(raw);
+  const recipients = checkRecipients(sections, checks);
   const problems = [
     ...explainIssues(issues, raw),
     ...crossProblems(sections, checks),
     ...scheduleProblems(sections, checks),
+    ...recipients.problems,
   ]
     .map(asWritten)
     .concat(conflicts);
   if (parsed.success && problems.length === 0) {
-    for (const warning of warnings) {
+    for (const warning of [...warnings, ...recipients.warnings]) {
       const { line, col } = yaml.placeOf(warning);
-      checks.onFormerKey?.(`${fileName}:${line}:${col} ${warning.message}`);
+      checks.onWarning?.(`${fileName}:${line}:${col} ${warning.message}`);
     }
     return withIdentity(completeConfig(parsed.data), checks.identity);
   }

@@ -2,11 +2,13 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Decrypter } from 'age-encryption';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 import { readIdentities } from '../../../../src/backup/sealing/read-identities.ts';
 import { openSealed, sealFile } from '../../../../src/backup/sealing/sealed-file.ts';
 import { createThrottle, setThrottle } from '../../../../src/base/threads/throttle.ts';
+import { makeRecipients, toBech32 } from '../../../support/age-recipients.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
 
@@ -60,6 +62,54 @@ test.each([1, 65_536, 4 << 20, 9_000_000])(
     }
   },
 );
+
+test.each([
+  { kind: 'classic', hardware: 'tag', entries: ['p256tag', 'X25519'] },
+  { kind: 'hybrid', hardware: 'hybridTag', entries: ['mlkem768p256tag', 'mlkem768x25519'] },
+] as const)(
+  'a copy for a $kind key and one in hardware opens with the first',
+  async ({ kind, hardware, entries }) => {
+    const { directory, bytes, ...file } = await prepare(100_000);
+    const { recipients: all, identities } = await makeRecipients();
+    const recipients = [all[hardware], all[kind], all[kind]];
+    const sealed = await sealFile(remoteThread, { ...file, recipients }, options);
+    const sealedBytes = await readFile(file.to);
+    const [header = ''] = sealedBytes.toString('latin1').split('\n--- ');
+    expect(header.match(/(?<=^-> )\S+/gm)).toEqual(entries);
+
+    const decrypter = new Decrypter();
+    decrypter.addIdentity(identities[kind]);
+    const input = await decrypter.decrypt(sealedBytes);
+    const { stdout } = await execa(sealed.encoding[0], ['-dc'], { input, encoding: 'buffer' });
+    expect(Buffer.compare(stdout, bytes)).toBe(0);
+
+    const request = { from: file.to, sealed, to: join(directory, 'opened'), content: file.content };
+    await expect(openSealed(remoteThread, { ...request, identities: [] }, options)).rejects.toThrow(
+      /Only age can use a key in hardware.*snapshot import/,
+    );
+    await openSealed(remoteThread, { ...request, identities: [identities[kind]] }, options);
+    expect(Buffer.compare(await readFile(request.to), bytes)).toBe(0);
+  },
+);
+
+test('opens a copy whose header is larger than a chunk', async () => {
+  const { directory, bytes, ...file } = await prepare(100_000);
+  const { recipient, identities } = await makeKey(directory, 'key');
+  const others = Array.from({ length: 700 }, () => toBech32('age', randomBytes(32)));
+  const sealed = await sealFile(remoteThread, { ...file, recipients: [recipient, ...others] }, options);
+  const to = join(directory, 'opened');
+  await openSealed(remoteThread, { from: file.to, sealed, to, content: file.content, identities }, options);
+  expect(Buffer.compare(await readFile(to), bytes)).toBe(0);
+});
+
+test('names the setting if a recipient has the right form, but no usable key', async () => {
+  const { from, to, content } = await prepare(1);
+  const recipients = [toBech32('age', Buffer.alloc(32))];
+  await expect(sealFile(remoteThread, { from, to, content, recipients }, options)).rejects.toMatchObject({
+    code: 'CONFIG_INVALID',
+    message: expect.stringContaining('snapshots.offsite.encryptTo') as string,
+  });
+});
 
 test('without recipients, only compresses', async () => {
   const { bytes, ...file } = await prepare(5_000_000);

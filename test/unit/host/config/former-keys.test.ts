@@ -10,13 +10,11 @@ const SCHEDULE = "  schedule: {cron: '20 3 * * 0'}\n";
 
 test("former keys give the same settings as today's, and a warning with the place of each", () => {
   const warnings: string[] = [];
-  const onFormerKey = (warning: string): void => void warnings.push(warning);
+  const onWarning = (warning: string): void => void warnings.push(warning);
   const former = `${SMALLEST}drill:\n${SCHEDULE}restore: {tool: /bin/etcdutl, peerGraceSeconds: 7}\n`;
   const todays = `${SMALLEST}testRestore:\n${SCHEDULE}restore: {peerGraceSeconds: 7}\n`;
 
-  expect(parseConfig(former, 'c.yaml', { onFormerKey })).toEqual(
-    parseConfig(todays, 'c.yaml', { onFormerKey }),
-  );
+  expect(parseConfig(former, 'c.yaml', { onWarning })).toEqual(parseConfig(todays, 'c.yaml', { onWarning }));
   expect(warnings).toEqual([
     'c.yaml:4:1 `drill` is a former name: use `testRestore`',
     expect.stringMatching(/^c\.yaml:6:11 `restore\.tool` is ignored, because .*: remove it$/),
