@@ -31,6 +31,8 @@ export interface BenchmarkResult {
   readonly peakRssMib?: number;
   /** Of what it is compared with. */
   readonly theirPeakRssMib?: number;
+  /** Figures without a limit, printed below the table. */
+  readonly remark?: string;
 }
 
 export function ratiosOf({ pairs }: BenchmarkResult): number[] {

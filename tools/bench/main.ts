@@ -9,7 +9,7 @@ import { benchmarkPage } from './page-benchmark.ts';
 import { benchmarkRestore } from './restore-benchmark.ts';
 import { benchmarkStage } from './stage-benchmark.ts';
 import { benchmarkNoWait, benchmarkSave } from './save-benchmark.ts';
-import { benchmarkUpload } from './upload-benchmark.ts';
+import { benchmarkBusyUpload, benchmarkUpload } from './upload-benchmark.ts';
 import { benchmarkVerify } from './verify-benchmark.ts';
 
 const LARGE_FACTOR = 4;
@@ -39,6 +39,7 @@ function benchmarksOf({ sizeMib, rounds }: BenchOptions): Record<string, Benchma
     'restore-stage': (directory) => benchmarkStage({ sizeMib, rounds, directory, say }),
     page: (directory) => benchmarkPage({ sizeMib, rounds, directory, say }),
     upload: (directory) => benchmarkUpload({ sizeMib, rounds, directory, say }),
+    'upload-busy': (directory) => benchmarkBusyUpload({ sizeMib, rounds, directory, say }),
     restore: (directory) => benchmarkRestore({ sizeMib, rounds, directory, say }),
   };
 }

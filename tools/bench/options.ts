@@ -16,7 +16,7 @@ const QUICK = { sizeMib: 128, rounds: 3 } as const;
 
 export const USAGE = `npm run bench -- [options]
   --only NAME    snapshot-save, snapshot-save-no-wait, snapshot-save-large, snapshot-verify,
-                 snapshot-verify-small, restore-stage, page, upload or restore
+                 snapshot-verify-small, restore-stage, page, upload, upload-busy or restore
   --size-mib N   size of the database (default ${FULL.sizeMib}; the large one has four times as much)
   --rounds N     paired rounds (default ${FULL.rounds})
   --quick        ${QUICK.sizeMib} MiB and ${QUICK.rounds} rounds

@@ -1,83 +1,67 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectEtcd } from '../../src/etcd/client/client.ts';
+import { timed } from './paired-rounds.ts';
 
 const PUT_EACH_MS = 5;
 const VALUE = 'x'.repeat(256);
-const TURN_MS = 1000;
+
+export interface PutLoad {
+  /** The 99th percentile of the latencies. */
+  readonly slowestMs: number;
+  readonly putsPerSecond: number;
+}
 
 /** Puts small values while `work` runs. Returns the 99th percentile of their latencies, in milliseconds. */
 export async function slowestPutsDuring(endpoint: string, work: () => Promise<unknown>): Promise<number> {
-  const latencies: number[] = [];
-  await putDuring(endpoint, work, () => latencies);
-  return percentile(latencies, 0.99);
+  const { slowestMs } = await putDuring(endpoint, work, async (put) => {
+    await sleep(Math.max(0, PUT_EACH_MS - (await put())));
+  });
+  return slowestMs;
 }
 
-interface PutsInTurns {
-  /** The 99th percentile of the latencies while the process runs. */
-  readonly runningMs: number;
-  /** The same while it is suspended. */
-  readonly suspendedMs: number;
-  /** The duration of the work, without the time in which the process was suspended. */
-  readonly workMs: number;
+/** Begins 200 puts a second while `work` runs, also if earlier ones still wait: as many clients would do. */
+export async function steadyPutsDuring(endpoint: string, work: () => Promise<unknown>): Promise<PutLoad> {
+  let dueMs = performance.now();
+  return await putDuring(endpoint, work, async (put) => {
+    // `putDuring` throws a failure at the end.
+    for (; dueMs <= performance.now(); dueMs += PUT_EACH_MS) put().catch(() => undefined);
+    await sleep(Math.max(0, dueMs - performance.now()));
+  });
 }
 
-/**
- * Like `slowestPutsDuring`, and suspends the process that does the work for every other second. On a shared machine,
- * the latency changes from minute to minute by more than the work changes it. Short turns give both sides the same noise.
- */
-export async function slowestPutsInTurns(
-  endpoint: string,
-  pid: number,
-  work: () => Promise<unknown>,
-): Promise<PutsInTurns> {
-  const running: number[] = [];
-  const suspended: number[] = [];
-  let turns = 0;
-  const ended = new AbortController();
-  const switching = (async () => {
-    while (await sleep(TURN_MS, true, { signal: ended.signal }).catch(() => false)) {
-      turns += 1;
-      process.kill(pid, turns % 2 === 0 ? 'SIGCONT' : 'SIGSTOP');
-    }
-  })();
-  try {
-    await putDuring(endpoint, work, () => (turns % 2 === 0 ? running : suspended));
-  } finally {
-    ended.abort();
-    await switching;
-    process.kill(pid, 'SIGCONT');
-  }
-  return {
-    runningMs: percentile(running, 0.99),
-    suspendedMs: percentile(suspended, 0.99),
-    workMs: (turns * TURN_MS) / 2,
-  };
-}
-
-/** @param latenciesNow - Returns the list for the latency of a put that begins now. */
+/** @param step - Repeated until the work ends. Its `put` returns the latency. */
 async function putDuring(
   endpoint: string,
   work: () => Promise<unknown>,
-  latenciesNow: () => number[],
-): Promise<void> {
+  step: (put: () => Promise<number>) => Promise<void>,
+): Promise<PutLoad> {
   const etcd = connectEtcd({ endpoint, requestTimeoutMs: 60_000 });
   const { signal } = new AbortController();
   const ended = new AbortController();
-  const putting = (async () => {
-    for (let next = 0; !ended.signal.aborted; next += 1) {
-      const latencies = latenciesNow();
-      const startedMs = performance.now();
-      await etcd.put({ key: `latency/${next % 100}`, value: VALUE }, signal);
-      const tookMs = performance.now() - startedMs;
-      latencies.push(tookMs);
-      await sleep(Math.max(0, PUT_EACH_MS - tookMs));
-    }
-  })();
+  const puts: Promise<number>[] = [];
+  const put = (): Promise<number> => {
+    const key = `latency/${puts.length % 100}`;
+    const latency = timed(() => etcd.put({ key, value: VALUE }, signal));
+    puts.push(latency);
+    return latency;
+  };
   try {
-    await work();
+    const tookMs = await timed(() =>
+      Promise.all([
+        work().finally(() => {
+          ended.abort();
+        }),
+        (async () => {
+          while (!ended.signal.aborted) await step(put);
+        })(),
+      ]),
+    );
+    return {
+      slowestMs: percentile(await Promise.all(puts), 0.99),
+      putsPerSecond: (puts.length * 1000) / tookMs,
+    };
   } finally {
     ended.abort();
-    await putting;
     etcd.close();
   }
 }

@@ -31,7 +31,10 @@ export function formatTable(results: readonly BenchmarkResult[]): string {
   );
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join(' | ')} |\n`;
-  return [line(HEAD), line(widths.map((width) => '-'.repeat(width))), ...rows.map(line)].join('');
+  const remarks = results.flatMap(({ name, remark }) =>
+    remark === undefined ? [] : [`\n${name}: ${remark}\n`],
+  );
+  return [line(HEAD), line(widths.map((width) => '-'.repeat(width))), ...rows.map(line), ...remarks].join('');
 }
 
 function rowOf(result: BenchmarkResult): string[] {

@@ -12,10 +12,10 @@ import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { fillDatabase, LARGE_DATABASE_FLAGS } from './fill-database.ts';
 import { objectValue } from './object-values.ts';
 import { packagedNode } from './packaged-node.ts';
-import { measurePairs, timed, type Pair } from './paired-rounds.ts';
+import { measurePairs, median, timed, type Pair } from './paired-rounds.ts';
 import { totalMs, withCpuTimes } from './process-cpu.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
-import { slowestPutsInTurns } from './put-latency.ts';
+import { steadyPutsDuring, type PutLoad } from './put-latency.ts';
 import { settleDisk } from './save-benchmark.ts';
 import { openTools, whyNoTools, type UploadTools } from './upload-tools.ts';
 
@@ -23,8 +23,10 @@ import { openTools, whyNoTools, type UploadTools } from './upload-tools.ts';
 const PLAIN_LIMITS = { rclone: 0.8, aws: 1 } as const;
 /** Ours also compares the SHA-256 of the snapshot, and keeps the encrypted file until the upload has ended. */
 const ENCRYPTED_LIMIT = 1.8;
-/** The slowest puts of other clients, compared with those without an upload. */
-const PUTS_LIMIT = 1.2;
+/** With 200 puts a second, compared with an idle cluster. */
+const BUSY_LIMIT = 2;
+/** The time for which the puts are measured without an upload. */
+const CONTROL_MS = 10_000;
 const RSS_LIMIT_MIB = 280;
 const LARGE_FACTOR = 4;
 const OBJECTS = { smallestBytes: 1024, largestBytes: 16 * 1024, makeValue: objectValue } as const;
@@ -33,9 +35,12 @@ const OTHER = 'other-tool';
 const { signal } = new AbortController();
 
 /** What the measurements need. */
-interface Bench extends BenchmarkRun {
+interface Uploads extends BenchmarkRun {
   readonly lab: LabCluster;
   readonly store: RemoteCalls;
+}
+
+interface Bench extends Uploads {
   readonly tools: UploadTools;
 }
 
@@ -62,9 +67,7 @@ export async function benchmarkUpload(benchmark: BenchmarkRun): Promise<readonly
   const bench = { ...benchmark, lab, store, tools };
   const { sizeMib, rounds } = benchmark;
   const snapshot = await saveSnapshot(bench, sizeMib);
-  // The agent begins with an upload of its own.
-  while ((await store.listFiles({ prefixes: ['snapshots/'], textNames: [] }, { signal })).files.length < 2)
-    await sleep(100);
+  await untilFirstCopy(store);
   const results = [
     await comparePlain(bench, 'rclone', snapshot),
     await comparePlain(bench, 'aws', snapshot),
@@ -72,8 +75,31 @@ export async function benchmarkUpload(benchmark: BenchmarkRun): Promise<readonly
   ];
   const large = await saveSnapshot(bench, sizeMib * LARGE_FACTOR);
   results.push(await compareEncrypted(bench, { name: 'upload-encrypted-large', snapshot: large, rounds: 1 }));
+  return results;
+}
+
+/** Uploads a snapshot while a client writes to etcd. Needs no other tools. */
+export async function benchmarkBusyUpload(benchmark: BenchmarkRun): Promise<readonly BenchmarkResult[]> {
+  const missing = whyNoS3Server();
+  if (missing !== undefined) {
+    benchmark.say(`upload-busy: skipped: ${missing}`);
+    return [];
+  }
+  await using server = await startS3Server(undefined, MOUNTED);
+  const recipient = await identityToRecipient(await generateX25519Identity());
+  await using lab = await startUploadingLab(benchmark.directory, server, recipient);
+  const store = new RemoteCalls(await bundleRemoteThread(), { s3: server.settings });
+  const bench = { ...benchmark, lab, store };
+  const snapshot = await saveSnapshot(bench, benchmark.sizeMib);
+  await untilFirstCopy(store);
   await makeWay(server.pid);
-  return [...results, await comparePuts(bench, snapshot)];
+  return [await compareWithIdle(bench, snapshot)];
+}
+
+/** The agent begins with an upload of its own. */
+async function untilFirstCopy(store: RemoteCalls): Promise<void> {
+  while ((await store.listFiles({ prefixes: ['snapshots/'], textNames: [] }, { signal })).files.length < 2)
+    await sleep(100);
 }
 
 /** Gives the server the lowest priority. Otherwise etcd would wait for a process that runs on another machine in reality. */
@@ -98,7 +124,7 @@ async function startUploadingLab(
   return lab;
 }
 
-async function saveSnapshot({ lab, say }: Bench, sizeMib: number): Promise<Snapshot> {
+async function saveSnapshot({ lab, say }: Uploads, sizeMib: number): Promise<Snapshot> {
   say(`upload: filling a database of ${sizeMib} MiB`);
   await fillDatabase(lab.host(0).clientUrl, sizeMib, OBJECTS);
   const { manifest, path } = await lab.json<{ manifest: { id: string }; path: string }>(
@@ -191,8 +217,8 @@ async function push(
   return { tookMs, peakMib };
 }
 
-async function pushSnapshot(lab: LabCluster, { id }: Snapshot, flags: readonly string[] = []): Promise<void> {
-  const { exitCode, stdout, stderr } = await lab.cli(lab.host(0), 'snapshot', 'push', id, ...flags);
+async function pushSnapshot(lab: LabCluster, { id }: Snapshot): Promise<void> {
+  const { exitCode, stdout, stderr } = await lab.cli(lab.host(0), 'snapshot', 'push', id);
   if (exitCode !== 0 || !stdout.startsWith('stored')) throw new Error(`snapshot push: ${stdout}${stderr}`);
 }
 
@@ -204,27 +230,47 @@ async function removeCopies(store: RemoteCalls): Promise<void> {
   );
 }
 
-/**
- * The 99th percentile of the latency of other clients during an upload, and while the upload is suspended. An upload at
- * full speed comes first. It shows that the measurement can find a delay.
- */
-async function comparePuts({ lab, say, store }: Bench, snapshot: Snapshot): Promise<BenchmarkResult> {
-  const host = lab.host(0);
-  const measure = async (what: string, ...flags: string[]): Promise<Pair> => {
+/** `snapshot push` while a client writes, against the same command on an idle cluster. */
+async function compareWithIdle(bench: Uploads, snapshot: Snapshot): Promise<BenchmarkResult> {
+  const { lab, rounds, say, store } = bench;
+  const name = 'upload-busy';
+  const { clientUrl } = lab.host(0);
+  const loads: { readonly during: PutLoad; readonly without: PutLoad }[] = [];
+  const prepare = async (): Promise<void> => {
     await removeCopies(store);
     await settleDisk();
-    const { runningMs, suspendedMs, workMs } = await slowestPutsInTurns(
-      host.clientUrl,
-      lab.agentPid(host),
-      () => pushSnapshot(lab, snapshot, flags),
-    );
-    const latencies = `${runningMs.toFixed(1)} ms against ${suspendedMs.toFixed(1)} ms`;
-    say(`upload-puts: ${what}: ${latencies}; the upload took ${Math.round(workMs / 1000)} s`);
-    return { oursMs: runningMs, theirsMs: suspendedMs };
   };
-  await measure('with --full-speed, not counted', '--full-speed');
-  // One upload has hundreds of turns, and takes twelve minutes with them.
-  return { name: 'upload-puts', limit: PUTS_LIMIT, pairs: [await measure('throttled')] };
+  const results = await measurePairs(
+    rounds,
+    {
+      ours: async (round) => {
+        await prepare();
+        const without = await steadyPutsDuring(clientUrl, () => sleep(CONTROL_MS));
+        let tookMs = 0;
+        const during = await steadyPutsDuring(clientUrl, async () => {
+          tookMs = await timed(() => pushSnapshot(lab, snapshot));
+        });
+        if (round > 0) loads.push({ during, without });
+        say(`${name}: round ${round}: ${putsText([{ during, without }])}`);
+        return tookMs;
+      },
+      theirs: async () => {
+        await prepare();
+        return await timed(() => pushSnapshot(lab, snapshot));
+      },
+    },
+    (round, ours, theirs) => {
+      say(`${name}: round ${round}: ${Math.round(ours)} ms against ${Math.round(theirs)} ms`);
+    },
+  );
+  return { name, limit: BUSY_LIMIT, pairs: pairsOf(results), remark: putsText(loads) };
+}
+
+function putsText(loads: readonly { readonly during: PutLoad; readonly without: PutLoad }[]): string {
+  const rate = median(loads.map(({ during }) => during.putsPerSecond)).toFixed(0);
+  const duringMs = median(loads.map(({ during }) => during.slowestMs)).toFixed(1);
+  const withoutMs = median(loads.map(({ without }) => without.slowestMs)).toFixed(1);
+  return `${rate} puts a second; their 99th percentile is ${duringMs} ms with the upload, and ${withoutMs} ms without it`;
 }
 
 function pairsOf(results: readonly { readonly ours: number; readonly theirs: number }[]): Pair[] {
