@@ -5,7 +5,7 @@ const CHARACTERS = 'qpzry9x8gf2tvdw0s3jn54khce6mua7l';
 const GENERATORS = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3];
 const CHECKSUM_CHARACTERS = 6;
 
-export interface RecipientKind {
+interface RecipientKind {
   readonly keyBytes: number;
   readonly isPostQuantum: boolean;
   /** Only for keys in hardware: the size of the point of P-256 with which the key ends. */

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { PARTIAL_SUFFIX, renameDurably } from '../../base/files/durable-file.ts';
 import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
-import type { FileToHash, FileToOpen, FileToSeal, SealedFile } from './sealing-jobs.ts';
+import type { SealedToHash, FileToOpen, FileToSeal, SealedFile } from './sealing-jobs.ts';
 
 /**
  * Compresses a snapshot, and encrypts it to the recipients of the operator, in a worker thread with
@@ -33,7 +33,7 @@ export async function sealFile(
  */
 export async function hashSealed(
   program: ThreadProgram,
-  file: FileToHash,
+  file: SealedToHash,
   signal: AbortSignal,
 ): Promise<string> {
   return (await runInThread(program, { job: 'hash-sealed', params: file }, { signal })) as string;

@@ -26,7 +26,7 @@ export interface SealedFile extends HashedBytes {
   readonly encoding: CopyEncoding;
 }
 
-export interface FileToHash {
+export interface SealedToHash {
   readonly path: string;
   readonly sizeBytes: number;
 }
@@ -83,7 +83,7 @@ function* encrypt({ bytes, fileKey }: AgeHeader, frames: Iterable<Buffer>): Gene
   yield* encryptPayload(fileKey, frames);
 }
 
-function hashSealed({ path, sizeBytes }: FileToHash): string {
+function hashSealed({ path, sizeBytes }: SealedToHash): string {
   takeLowestPriority();
   const hash = createHash('sha256');
   try {
