@@ -40,7 +40,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   ],
   'snapshot push': [
     ['Store a copy of the latest snapshot off-site', 'snapshot push'],
-    ['Do it as fast as possible, even if this delays etcd', 'snapshot push --full-speed'],
+    ['Do it without the throttle, if the configuration turns it on', 'snapshot push --full-speed'],
   ],
   'snapshot fetch': [
     ['Fetch the newest copy to an empty host', 'snapshot fetch latest --identity-file backup.key'],

@@ -100,9 +100,9 @@ export class Session {
     return this.#options.config ?? this.surroundings.configFile ?? DEFAULT_CONFIG;
   }
 
-  /** Reads `configFile`, and warns of former keys in it. Throws the errors of `loadConfig`. */
+  /** Reads `configFile`, and prints its warnings. Throws the errors of `loadConfig`. */
   async readConfig(checks: ConfigChecks = {}): Promise<Config> {
-    return await readConfig(this.configFile, { ...checks, onFormerKey: this.#warn });
+    return await readConfig(this.configFile, { toleratesMixture: true, ...checks, onWarning: this.#warn });
   }
 
   /** The start of a command line for the same agent, for the next commands that are shown. */

@@ -3,7 +3,8 @@ import { validateCron } from '../../backup/schedule/validate-cron.ts';
 import type { Clock } from '../../base/clock.ts';
 import { createLogger } from '../../base/log/logger.ts';
 import type { Config } from '../../host/config/config-schema.ts';
-import { loadConfig } from '../../host/config/load-config.ts';
+import { loadConfig, type ConfigChecks } from '../../host/config/load-config.ts';
+import { isMixture } from '../../host/config/recipient-checks.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 
 /** A configuration as the agent read it, with the log that it configures. */
@@ -34,7 +35,7 @@ export class ConfigInForce implements ReadConfig {
   /** @throws {AgentError} The errors of `loadConfig`. */
   static async read(file: ConfigFile): Promise<ConfigInForce> {
     const nowMs = file.clock.now();
-    return new ConfigInForce(file, await readConfig(file.configFile), nowMs);
+    return new ConfigInForce(file, await readConfig(file.configFile, { toleratesMixture: true }), nowMs);
   }
 
   get config(): Config {
@@ -59,7 +60,8 @@ export class ConfigInForce implements ReadConfig {
     const { configFile, clock } = this.#file;
     const nowMs = clock.now();
     try {
-      const found = await readConfig(configFile);
+      const toleratesMixture = isMixture(config.snapshots.offsite?.encryptTo ?? []);
+      const found = await readConfig(configFile, { toleratesMixture });
       const { logLevel } = found.config.agent;
       const changed = changedSections(config, found.config);
       const needRestart = settingsForRestart(config, found.config);
@@ -85,11 +87,12 @@ export class ConfigInForce implements ReadConfig {
   }
 }
 
-async function readConfig(configFile: string): Promise<ReadConfig> {
+async function readConfig(configFile: string, checks: ConfigChecks): Promise<ReadConfig> {
   const warnings: string[] = [];
   const config = await loadConfig(configFile, {
+    ...checks,
     scheduleProblem: validateCron,
-    onFormerKey: (warning) => {
+    onWarning: (warning) => {
       warnings.push(warning);
     },
   });

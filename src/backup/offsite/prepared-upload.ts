@@ -2,7 +2,6 @@ import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readTextIfPresent, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
 import { sizeOf } from '../../base/files/if-present.ts';
-import { hashFile } from '../../base/hash-file.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import {
   formatCopyManifest,
@@ -13,7 +12,7 @@ import {
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { signText } from '../../mesh/agent-signature.ts';
 import { canBeLatest } from '../catalog/grade.ts';
-import { sealFile } from '../sealing/sealed-file.ts';
+import { hashSealed, sealFile } from '../sealing/sealed-file.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
@@ -44,7 +43,11 @@ export async function prepareUpload(
   const earlier = await readPrepared(path);
   if (earlier?.id === manifest.id) {
     // A power failure can have damaged it: see `sealFile`.
-    const { sha256: found } = await hashFile(path, options.signal);
+    const found = await hashSealed(
+      threadProgram,
+      { path, sizeBytes: earlier.stored.sizeBytes },
+      options.signal,
+    );
     if (found === earlier.stored.sha256) return { path, copy: earlier };
   }
   await catalog.requireSpace(manifest.sizeBytes);

@@ -3,6 +3,7 @@ import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';
 import { atPath } from '../../base/file-system-error.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { takeLowestPriority } from '../../base/threads/lowest-priority.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { DirectoryStore } from './directory-store.ts';
 import type {
@@ -45,6 +46,7 @@ export const REMOTE_JOBS = {
     const store = await openStore(job);
     if (job.data !== undefined) {
       const { name, path, throttle } = job.data;
+      takeLowestPriority();
       await store.uploadFile(name, path, { signal, onBytes, throttle });
     }
     const stored: boolean[] = [];

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { readSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import {
@@ -148,7 +149,7 @@ async function sendParts(upload: Upload, { signal, onBytes }: UploadOptions): Pr
     const buffer = Buffer.allocUnsafeSlow(Math.min(upload.partBytes, upload.sizeBytes));
     while (next <= count) {
       const number = next++;
-      const bytes = await readPart(upload, buffer, number);
+      const bytes = readPart(upload, buffer, number);
       const etag =
         (await etagIfEqual(upload, stored.get(number), bytes)) ??
         (await sendPart(upload, { number, bytes }, either));
@@ -214,12 +215,13 @@ export async function listParts(
   return parts;
 }
 
-async function readPart(upload: Upload, buffer: Buffer, number: number): Promise<Buffer> {
+/** Blocks, so that the work has the priority of the worker thread: see `takeLowestPriority`. */
+function readPart(upload: Upload, buffer: Buffer, number: number): Buffer {
   const start = (number - 1) * upload.partBytes;
   const length = Math.min(upload.partBytes, upload.sizeBytes - start);
   let filled = 0;
   while (filled < length) {
-    const { bytesRead } = await upload.file.read(buffer, filled, length - filled, start + filled);
+    const bytesRead = readSync(upload.file.fd, buffer, filled, length - filled, start + filled);
     if (bytesRead === 0) throw new AgentError('COPY_TORN', `the file of ${upload.name} shrank`);
     filled += bytesRead;
   }

@@ -8,7 +8,7 @@ import { formatFields, indent } from '../terminal/table.ts';
 /** Prints the settings in the configuration file. Throws the errors of `loadConfig`. */
 export async function checkConfig(session: Session): Promise<void> {
   const file = session.configFile;
-  const config = await session.readConfig({ scheduleProblem: validateCron });
+  const config = await session.readConfig({ scheduleProblem: validateCron, toleratesMixture: false });
   const unseen = uncheckedSettings(config, await readEtcdFile(config.supervisor));
   session.print({ file, valid: true, config, ...(unseen === undefined ? {} : { notCompared: unseen }) }, () =>
     configText(file, config, unseen),

@@ -2,9 +2,11 @@ import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
+import { isRecoveryFile } from '../../host/identity/recovery-file.ts';
 import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/config-init.ts';
 import { configPathFor } from '../host/config-path.ts';
 import { readConfig } from '../read-config.ts';
@@ -65,7 +67,9 @@ async function existing(
     meshTls,
   }: { readonly name: string | undefined; readonly meshTls: ReturnType<typeof certificatesOf> },
 ): Promise<ChosenConfig> {
-  const config = await readConfig(path, { identity: FUTURE_IDENTITY });
+  // `readConfig` explains why a file is unreadable.
+  const toleratesMixture = await readInputText(path, MAX_SETTINGS_BYTES).then(isRecoveryFile, () => false);
+  const config = await readConfig(path, { identity: FUTURE_IDENTITY, toleratesMixture });
   const { agent, mesh } = config;
   if (name !== undefined && name !== agent.name) {
     const keys = dirname(identityFiles(agent.stateDir).keyFile);

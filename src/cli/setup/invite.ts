@@ -43,7 +43,7 @@ export async function invite(
 }
 
 async function findMissing({ configFile }: Session, signal: AbortSignal): Promise<string[]> {
-  return await hostsWithoutAgent(await readConfig(configFile), signal);
+  return await hostsWithoutAgent(await readConfig(configFile, { toleratesMixture: true }), signal);
 }
 
 /** Returns the hosts of the members of etcd that no known agent belongs to. Empty if etcd is not found on this host. */

@@ -21,7 +21,7 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .command('push')
     .description('Store an encrypted copy of a snapshot off-site')
     .argument('[id]', 'snapshot ID, or latest', 'latest')
-    .option('--full-speed', 'do not slow down while clients write to etcd')
+    .option('--full-speed', 'ignore `snapshots.offsite.throttle: true`')
     .action((id: string, options: { fullSpeed?: true }, command: Command) =>
       run(command, async (session) => {
         const whole = await wholeId(session, 'snapshots', id);

@@ -11,6 +11,10 @@ export function recoveryPathOf(name: string): string {
   return `${CONFIG_DIRECTORY}/recovery-${name}.yaml`;
 }
 
+export function isRecoveryFile(config: string): boolean {
+  return config.startsWith(FIRST_LINE);
+}
+
 /** Whether a recovery file has this configuration, and the present certificate of each of these agents. */
 export function isUpToDate(recovery: string, config: string, agents: readonly KnownAgent[]): boolean {
   const saved = formerAgentsIn(recovery) ?? '';
@@ -48,5 +52,5 @@ export function formerAgentsIn(config: string): string | undefined {
 /** Removes what `recoveryText` added, if the configuration was a recovery file. */
 function withoutComments(config: string): string {
   const own = config.replace(AGENTS_BLOCK, '');
-  return (own.startsWith(FIRST_LINE) ? own.replace(/^(#.*\n)+\n/, '') : own).trimEnd();
+  return (isRecoveryFile(own) ? own.replace(/^(#.*\n)+\n/, '') : own).trimEnd();
 }
