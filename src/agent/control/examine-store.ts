@@ -1,4 +1,5 @@
 import { lookAtStore } from '../../backup/offsite/look-at-store.ts';
+import { asAgentError } from '../../base/agent-error.ts';
 import type { StoreFacts } from '../../health/doctor/context.ts';
 import type { Offsite } from '../agent-parts.ts';
 
@@ -20,5 +21,13 @@ export async function examineStore({ context, state }: Offsite, signal: AbortSig
   }
   const look = findings.current;
   const mayWrite = look === undefined ? claim.file.location === location : look.isReadOnly !== true;
-  return { ...(await store.checkAccess(signal, { mayWrite })), mayWrite, look, waiting: state.waiting };
+  const known = { mayWrite, look, waiting: state.waiting };
+  try {
+    return { ...(await store.checkAccess(signal, { mayWrite })), ...known };
+  } catch (error) {
+    // A link can be too slow for the time limit of a check, and fast enough for the uploads.
+    const { details, message } = asAgentError(error);
+    if (details['isSendingPart'] !== true || claim.file.uploadedAt === undefined) throw error;
+    return { ...(await store.checkAccess(signal, { mayWrite: false })), ...known, slowLink: message };
+  }
 }

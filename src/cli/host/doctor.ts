@@ -20,7 +20,7 @@ import { stepLines } from './problem-text.ts';
 export function addDoctorCommand(program: Command, run: RunInSession): void {
   program
     .command('doctor')
-    .description('Check that snapshots and restores will work on this host (read-only)')
+    .description('Check that snapshots and restores will work on this host')
     .option('--all', 'check every host of the cluster')
     .action((options: { readonly all?: boolean }, command: Command) =>
       run(command, async (session) => {

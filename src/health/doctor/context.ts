@@ -93,6 +93,8 @@ export interface StoreFacts extends StoreAccess {
   readonly mayWrite: boolean;
   /** Missing until the agent has listed the copies. */
   readonly look?: LastLook | undefined;
+  /** Why the check could not send a whole part, although this host has stored copies. */
+  readonly slowLink?: string;
   /** Why the agent's own last attempt failed. */
   readonly waiting?: CopyState['waiting'] | undefined;
 }

@@ -14,7 +14,7 @@ import { problemSteps } from './problem-checks.ts';
 const STEP_TIMEOUT_MS = 25_000;
 
 /**
- * Checks everything that a snapshot or a restore needs on this host. Changes nothing. A check that cannot run is
+ * Checks everything that a snapshot or a restore needs on this host. Writes only test files. A check that cannot run is
  * reported as failed; only an aborted `signal` throws.
  */
 export async function examineHost(context: DoctorContext, signal: AbortSignal): Promise<HostReport> {

@@ -49,10 +49,15 @@ interface Risk {
   readonly hint: string;
 }
 
-function risksOfCopies({ location, look, mayWrite }: OffsiteFacts): Risk[] {
+function risksOfCopies({ location, look, mayWrite, slowLink }: OffsiteFacts): Risk[] {
   const { markedCount = 0, futureIds = [] } = look ?? {};
   const more = futureIds.length > 1 ? ` and ${futureIds.length - 1} more are` : ' is';
   return [
+    {
+      applies: slowLink !== undefined,
+      found: slowLink ?? '',
+      hint: 'Uploads have no such time limit. Check that the copies are new enough: `lifeboat status`.',
+    },
     {
       applies: mayWrite && markedCount > MAX_MARKED_COPIES,
       found: `${formatCount(markedCount)} copies in ${location} are marked as expired, and nobody removes them`,

@@ -33,6 +33,7 @@ test.each([
   [{ look: undefined }, 'has not listed'],
   [{ look: { ...LOOK, markedCount: 1001 } }, '1,001 copies'],
   [{ look: { ...LOOK, futureIds: ['a', 'b'] } }, 'a and 1 more'],
+  [{ slowLink: 'a part took too long' }, 'took too long'],
   [{ isSigned: false }, 'cannot sign'],
   [{ clockOffsetMs: -3_600_000 }, 'differ by'],
 ])('%o is a warning', (change, found) => {
