@@ -118,6 +118,8 @@ mesh:
       url: wss://host2.example.org:7400
     - name: host3.example.org
       url: wss://host3.example.org:7400
+  # Former agents that this host never knew. It trusts their off-site copies. They cannot connect.
+  #formerPeers: [host0.example.org]
   tls:
     caFile: /etc/etcd-lifeboat/pki/ca.pem
     certFile: /etc/etcd-lifeboat/pki/host1.pem

@@ -1,10 +1,12 @@
 import type { Log } from '../base/log/log.ts';
 import { AgentList } from '../mesh/invitation/agent-list.ts';
-import { AgentExchange } from '../mesh/invitation/exchange-agents.ts';
+import { ListExchange } from '../mesh/list-exchange.ts';
 import type { AgentOptions } from './agent-options.ts';
-import type { LocalParts } from './open-local-parts.ts';
+import type { AgentParts } from './agent-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
+
+const TIMEOUT_MS = 10_000;
 
 /**
  * Opens the list of agents that this host knows by their keys. Returns `undefined` if the configuration names the peers,
@@ -12,12 +14,13 @@ import type { ShutdownStack } from './shutdown-stack.ts';
  */
 export async function openAgentList(
   { config, log, reload }: Pick<AgentOptions, 'config' | 'log' | 'reload'>,
-  { audit, clock }: Pick<LocalParts, 'audit' | 'clock'>,
+  { audit, clock, signerList }: Pick<AgentParts, 'audit' | 'clock' | 'signerList'>,
   opened: ShutdownStack,
 ): Promise<AgentList | undefined> {
   if (config.mesh.tls?.isPinned !== true) return undefined;
   const { name: self, stateDir } = config.agent;
-  const list = await AgentList.open({ self, stateDir, audit, clock, log, onChange: reload });
+  const signers = () => signerList.signers;
+  const list = await AgentList.open({ self, stateDir, signers, audit, clock, log, onChange: reload });
   opened.onClose('list of agents', () => list.close());
   return list;
 }
@@ -27,7 +30,7 @@ export function openAgentExchange(
   list: AgentList | undefined,
   methods: PeerMethods,
   log: Log,
-): AgentExchange | undefined {
+): ListExchange | undefined {
   if (list === undefined) return undefined;
   methods.serve({
     'agents.exchange': async (peer, { agents }) => {
@@ -35,5 +38,10 @@ export function openAgentExchange(
       return { agents: list.text };
     },
   });
-  return new AgentExchange({ list, call: methods.call, log });
+  const exchangeWith = async (peer: string, signal: AbortSignal): Promise<void> => {
+    const limits = { timeoutMs: TIMEOUT_MS, signal };
+    const { agents } = await methods.call(peer, 'agents.exchange', { agents: list.text }, limits);
+    await list.learn(peer, agents);
+  };
+  return new ListExchange({ noun: 'agents', text: () => list.text, exchangeWith, log });
 }

@@ -11,11 +11,14 @@ import type { AgentParts, Offsite } from './agent-parts.ts';
 import { keepPolicyOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
-type Parts = Pick<AgentParts, 'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'log'>;
+type Parts = Pick<
+  AgentParts,
+  'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'signerList' | 'log'
+>;
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export function openOffsite(
-  { config, catalog, clock, etcd, history, operations, log }: Parts,
+  { config, catalog, clock, etcd, history, operations, signerList, log }: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Offsite | undefined {
@@ -31,7 +34,7 @@ export function openOffsite(
     );
   const context = {
     store: openStore(undefined),
-    identity: { self: agent.name, ...mesh },
+    identity: { self: agent.name, ...mesh, signers: () => signerList.signers },
     lineage: (manifest) => history.relationOf(manifest),
     recipients: offsite.encryptTo,
     ...(offsite.throttle

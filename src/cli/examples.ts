@@ -120,7 +120,10 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Start etcd on this host', 'member start'],
     ['Create a new cluster although an agent does not answer', 'member start --new-cluster'],
   ],
-  'member forget': [['Remove the agent of a host that left the cluster', 'member forget h3']],
+  'member forget': [
+    ['Remove the agent of a host that left the cluster', 'member forget h3'],
+    ['Also distrust the off-site copies that it stored in the last 3 days', 'member forget h3 --distrust 3d'],
+  ],
   'member unfence': [['Lift the fence of a restore that never took place', `member unfence ${RESTORE}`]],
   'member rejoin': [['Rejoin the cluster after a restore that left this host out', 'member rejoin']],
   'member replace': [['Replace the lost member etcd-3 with this host', 'member replace etcd-3']],

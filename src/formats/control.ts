@@ -337,6 +337,30 @@ export const CONTROL_METHODS = {
     params: z.strictObject({ name: agentName, requestedBy: z.string().max(256) }),
     result: z.object({ name: agentName }),
   },
+  /**
+   * Like `mesh.forget`, and also ends the trust in what the agent stored off-site after a time. Without `after`, trusts
+   * all of it again. `formerKeys`: only for the keys before its present one; the agent stays a peer.
+   */
+  'mesh.distrust': {
+    params: z.strictObject({
+      name: agentName,
+      after: isoTime.optional(),
+      formerKeys: z.boolean(),
+      requestedBy: z.string().max(256),
+    }),
+    result: z.object({
+      name: agentName,
+      after: isoTime.optional(),
+      /** How the agents know each other. */
+      mesh: z.enum(['keys', 'ca', 'secret']),
+      /** Whether an agent with this name can still connect. */
+      isPeer: z.boolean(),
+      /** Whether each other host has the decision. */
+      hosts: z
+        .array(z.object({ name: agentName, state: z.enum(['stored', 'unreachable', 'outdated', 'differs']) }))
+        .max(64),
+    }),
+  },
   /** Starts etcd on this host. `newCluster`: also without data, although it is unknown whether the host had data. */
   'member.start': {
     params: z.strictObject({ newCluster: z.boolean(), requestedBy: z.string().max(256) }),

@@ -36,6 +36,7 @@ import {
   promiseRequest,
 } from './restore-messages.ts';
 import { agentList } from './new-host.ts';
+import { signers } from './signers.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 
 const nothing = z.object({});
@@ -81,6 +82,7 @@ export const PEER_METHODS = {
   'restore.outcome': { since: 1, params: outcomeRequest, result: outcomeResponse },
   'restore.promise': { since: 1, params: promiseRequest, result: participantReport },
   'restore.request': { since: 1, params: operatorRequest, result: nothing },
+  'signers.exchange': { since: 2, params: signers, result: signers },
   'snapshot.manifest': { since: 1, params: manifestRequest, result: snapshotManifest },
   /** The newest verified snapshots of the current cluster on the host, newest first. */
   'snapshot.newest': {

@@ -7,11 +7,11 @@ type Method = 'mesh.invite' | 'mesh.forget';
 
 /** Handles `lifeboat invite` and `lifeboat member forget`. */
 export function inviteHandler({ agentList }: Pick<AgentParts, 'agentList'>): Pick<ControlHandlers, Method> {
-  const required = (): AgentList => {
+  const required = (advice = ''): AgentList => {
     if (agentList !== undefined) return agentList;
     throw new AgentError(
       'CONFIG_INVALID',
-      'the agents of this cluster do not know each other by their keys. Their peers are those in `mesh.peers`',
+      `the agents of this cluster do not know each other by their keys. Their peers are those in \`mesh.peers\`${advice}`,
     );
   };
   return {
@@ -20,7 +20,9 @@ export function inviteHandler({ agentList }: Pick<AgentParts, 'agentList'>): Pic
       return await required().invite(permission, requestedBy);
     },
     'mesh.forget': async ({ name, requestedBy }) => {
-      await required().forget(name, requestedBy);
+      await required(
+        `. Remove ${name} there on all hosts, and reload the agents. Its off-site copies stay trusted, unless you use --distrust`,
+      ).forget(name, requestedBy);
       return { name };
     },
   };

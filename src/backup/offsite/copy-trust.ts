@@ -1,5 +1,8 @@
 import { textToSign, type AgentSignature } from '../../formats/offsite/copy-manifest.ts';
-import { findSignatureProblem } from '../../mesh/agent-signature.ts';
+import { parseStoreMarker } from '../../formats/offsite/store-marker.ts';
+import { endOfTrust, NO_SIGNERS } from '../../host/identity/signers.ts';
+import type { MeshIdentity } from '../../mesh/agent-signature.ts';
+import { readSignatureCheck, type SignatureCheck } from '../../mesh/signature-check.ts';
 import type { StoreContext } from './offsite-context.ts';
 
 /** A file of the store that a host signed: a manifest, a mark or a record. */
@@ -17,23 +20,51 @@ export interface CopyTrust {
   /** Returns why nothing proves that a host of this cluster made the file. */
   findSignatureProblem(file: SignedFile): Promise<string | undefined>;
   /**
-   * Returns why an operator no longer trusts what a host stored at this time.
+   * Returns why an operator no longer trusts what a host stored at this time. A host always trusts its own present key:
+   * otherwise one message of a peer could end the trust in all copies.
    *
    * @param storedAtMs - By the clock of the store, which no host can set.
+   * @param signature - Of the file. Without it, a new host counts as the distrusted one whose name it has.
    */
-  findDistrust(by: string, storedAtMs: number): string | undefined;
+  findDistrust(by: string, storedAtMs: number, signature?: AgentSignature): string | undefined;
 }
 
-/** @throws {AgentError} `FILE_UNREADABLE` or `CONFIG_INVALID` if this host cannot check signatures. */
-export function readCopyTrust({ identity }: Pick<StoreContext, 'identity'>): Promise<CopyTrust> {
-  return Promise.resolve({
-    fingerprint: JSON.stringify(identity),
-    findSignatureProblem: async ({ document, by, at }) => {
-      if (document.signature === undefined) return 'it is not signed';
-      const signed = { text: textToSign(document), by, atMs: Date.parse(at) };
-      const problem = await findSignatureProblem(signed, document.signature, identity);
-      return problem === undefined ? undefined : `wrong signature: ${problem}`;
+/**
+ * @param marker - The text of the `StoreMarker`. If a trusted host signed it, the hosts in it are trusted, too.
+ * @throws {AgentError} `FILE_UNREADABLE` or `CONFIG_INVALID` if this host cannot check signatures.
+ */
+export async function readCopyTrust(
+  { identity }: Pick<StoreContext, 'identity'>,
+  marker?: string,
+): Promise<CopyTrust> {
+  const signers = identity.signers?.() ?? NO_SIGNERS;
+  const own = await readSignatureCheck(identity);
+  const check = own.withNames(findVouchedHosts(own, identity, marker));
+  return {
+    fingerprint: check.fingerprint,
+    findSignatureProblem: (file) => Promise.resolve(findProblem(check, file)),
+    findDistrust: (by, storedAtMs, signature) => {
+      if (signers.distrusted.length === 0) return undefined;
+      const signer = check.signerOf(by, signature);
+      const after = endOfTrust(signers, signer);
+      if (after === undefined || storedAtMs <= Date.parse(after) || check.isSelf(signer)) return undefined;
+      return `an operator distrusts what ${by} stored after ${after}, and the store received it at ${new Date(storedAtMs).toISOString()}`;
     },
-    findDistrust: () => undefined,
-  });
+  };
+}
+
+function findProblem(check: SignatureCheck, { document, by, at }: SignedFile): string | undefined {
+  if (document.signature === undefined) return 'it is not signed';
+  const signed = { text: textToSign(document), by, atMs: Date.parse(at) };
+  const problem = check.findProblem(signed, document.signature);
+  return problem === undefined ? undefined : `wrong signature: ${problem}`;
+}
+
+function findVouchedHosts(check: SignatureCheck, identity: MeshIdentity, text: string | undefined): string[] {
+  const parsed = text === undefined ? undefined : parseStoreMarker(text);
+  if (parsed?.ok !== true) return [];
+  const { by, at, hosts } = parsed.manifest;
+  // A distrusted host can have replaced the marker at any time.
+  const isDistrusted = endOfTrust(identity.signers?.() ?? NO_SIGNERS, { name: by }) !== undefined;
+  return isDistrusted || findProblem(check, { document: parsed.manifest, by, at }) !== undefined ? [] : hosts;
 }

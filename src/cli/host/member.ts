@@ -6,6 +6,7 @@ import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { formatFields, indent } from '../terminal/table.ts';
+import { forgetAgent, type ForgetOptions } from './forget.ts';
 
 interface StartOptions {
   readonly newCluster?: boolean;
@@ -61,27 +62,15 @@ export function addMemberCommands(program: Command, run: RunInSession): void {
     .command('forget')
     .description('Remove the agent of a host that left the cluster from the peers of all agents')
     .argument('<name>', 'name of the agent, as in `lifeboat status`')
+    .option(
+      '--distrust [time]',
+      'distrust the off-site copies that it stored after this time: 2026-11-23T15:00Z, 3d, now; never to undo',
+    )
+    .option('--former-keys', 'with --distrust: only the keys that it had before; the agent stays a peer')
     .option('--yes', 'do not prompt')
-    .action((name: string, options: Pick<StartOptions, 'yes'>, command: Command) =>
+    .action((name: string, options: ForgetOptions, command: Command) =>
       run(command, (session) => forgetAgent(session, name, options)),
     );
-}
-
-async function forgetAgent(
-  session: Session,
-  name: string,
-  { yes }: Pick<StartOptions, 'yes'>,
-): Promise<number> {
-  const { requestedBy } = session.surroundings;
-  const consequences = {
-    action: `Remove the agent ${name} from the peers of all agents`,
-    hosts: `all except ${name}`,
-    lost: 'nothing. To come back, the host needs a token',
-  };
-  await confirmChange(session, { consequences, question: 'Remove this agent?', yes });
-  const result = await session.call('mesh.forget', { name, requestedBy });
-  session.print(result, () => [`${name} is no longer a peer`]);
-  return 0;
 }
 
 async function startMember(session: Session, { newCluster = false, yes }: StartOptions): Promise<number> {

@@ -3,6 +3,7 @@ import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.t
 import { formatAgents } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
+import { readSigners } from '../../host/identity/signers-file.ts';
 import { carryOutSetup, type SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import { compareFile } from '../../host/install/compare-file.ts';
 import type { InstallFile } from '../../host/install/install-layout.ts';
@@ -177,7 +178,7 @@ async function waitForPeers(session: Session, signal: AbortSignal): Promise<stri
 }
 
 /**
- * Writes what a new host needs to take the place of this one: the configuration, and the certificates of the agents. It
+ * Writes what a new host needs to take the place of this one: the configuration, and who signed the copies. It
  * contains no secrets.
  */
 async function writeRecoveryFile(
@@ -186,10 +187,11 @@ async function writeRecoveryFile(
 ): Promise<{ path: string; isNew: boolean }> {
   const { name, stateDir } = config.agent;
   const agents = formatAgents((await readIdentity(stateDir))?.agents ?? []);
+  const text = await readInputText(path, MAX_SETTINGS_BYTES);
   const file: InstallFile = {
     path: recoveryPathOf(name),
     mode: 0o644,
-    content: { text: recoveryText(name, await readInputText(path, MAX_SETTINGS_BYTES), agents) },
+    content: { text: recoveryText(name, text, agents, await readSigners(stateDir)) },
   };
   const isNew = (await compareFile(file, signal)) !== 'same';
   if (isNew) await writeInstallFile(file, signal);

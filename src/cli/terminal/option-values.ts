@@ -2,6 +2,8 @@ import { AgentError } from '../../base/agent-error.ts';
 import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 
 const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+const AGE = /^(\d{1,6}) ?([smhd]|min|(?:second|minute|hour|day)s?)(?: ago)?$/;
+const TIME = /^(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))(?:$|[Tt ]\d)/;
 
 /**
  * Parses a duration: `90s`, `30m`, `12h` or `14d`.
@@ -18,18 +20,20 @@ export function givenDurationMs(option: string, text: string): number {
 }
 
 /**
- * Parses an ISO 8601 time, or an age such as `12h`.
+ * Parses an ISO 8601 time, `now`, or an age such as `12h` or `3 days ago`. A time without a zone is local, and a date
+ * alone is midnight in UTC.
  *
  * @returns Milliseconds since the epoch.
  * @throws {AgentError} `USAGE` for anything else.
  */
 export function givenTimeMs(option: string, text: string, nowMs: number): number {
-  if (/^\d{4}-\d\d-\d\d/.test(text)) {
-    const timeMs = Date.parse(text);
-    if (!Number.isNaN(timeMs)) return timeMs;
-  } else if (/^\d{1,6}[smhd]$/.test(text)) {
-    return nowMs - givenDurationMs(option, text);
-  }
+  if (text === 'now') return nowMs;
+  const [, count, unit] = AGE.exec(text) ?? [];
+  if (count !== undefined) return nowMs - givenDurationMs(option, `${count}${unit?.[0] ?? ''}`);
+  const date = TIME.exec(text)?.[1];
+  const timeMs = Date.parse(text);
+  // `Date.parse` takes February 30 for a day in March.
+  if (date !== undefined && !Number.isNaN(timeMs) && new Date(date).toJSON().startsWith(date)) return timeMs;
   throw new AgentError(
     'USAGE',
     `${option} ${text}: must be a time like 2026-11-23T15:00:00Z, or how long ago: 12h, 7d`,

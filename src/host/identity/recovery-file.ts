@@ -1,9 +1,16 @@
+import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
+import { formatTooNew } from '../../base/files/state-file.ts';
+import { parseStoredJson } from '../../base/stored-json.ts';
+import { signersFile, type Signers } from '../../formats/signers.ts';
 import type { KnownAgent } from './known-agents.ts';
+import { missingIn, NO_SIGNERS } from './signers.ts';
 
-// The reader finds its parts by these two texts, so they must never change.
+// The reader finds its parts by these texts, so they must never change.
 const FIRST_LINE = '# Recovery file of ';
 const AGENTS = '# Certificates of all agents. They show who signed the copies outside of the hosts:';
+const SIGNERS = '# Hosts that signed copies, and those that are distrusted: ';
+const SIGNERS_LINE = new RegExp(`^${SIGNERS}(.*)\\r?\\n`, 'm');
 /** Ends at the last certificate, because an operator can add settings below it. */
 const AGENTS_BLOCK = new RegExp(`${AGENTS}\\n((?:# .*\\n)*# -----END CERTIFICATE-----)`);
 
@@ -11,19 +18,34 @@ export function recoveryPathOf(name: string): string {
   return `${CONFIG_DIRECTORY}/recovery-${name}.yaml`;
 }
 
-/** Whether a recovery file has this configuration, and the present certificate of each of these agents. */
-export function isUpToDate(recovery: string, config: string, agents: readonly KnownAgent[]): boolean {
+/**
+ * Whether a recovery file has this configuration, all certificates of these agents, and all facts about these signers.
+ *
+ * @throws {AgentError} The errors of `signersIn`.
+ */
+export function isUpToDate(
+  recovery: string,
+  config: string,
+  agents: readonly KnownAgent[],
+  signers: Signers = NO_SIGNERS,
+): boolean {
   const saved = formerAgentsIn(recovery) ?? '';
-  const hasAgents = agents.every(({ certificates: [present] }) => saved.includes(present));
-  return hasAgents && withoutComments(recovery) === withoutComments(config);
+  const hasAgents = agents.every(({ certificates }) => certificates.every((pem) => saved.includes(pem)));
+  const savedSigners = signersIn(recovery, 'the recovery file') ?? NO_SIGNERS;
+  const hasSigners =
+    signers.names.every((name) => savedSigners.names.includes(name)) &&
+    missingIn(savedSigners, signers).length === 0;
+  return hasAgents && hasSigners && withoutComments(recovery) === withoutComments(config);
 }
 
 /** The result is a valid configuration: everything else is in comments. */
-export function recoveryText(name: string, config: string, agents: string): string {
+export function recoveryText(name: string, config: string, agents: string, signers?: Signers): string {
   const head = [
     `${FIRST_LINE}${name}. Store it off-site. It contains no secrets.`,
     '# If the host is lost: install etcd and etcd-lifeboat on a new one, copy this file to',
     `# ${CONFIG_DIRECTORY}/config.yaml, and run \`lifeboat init\`. See "All hosts are gone" in docs/runbook.md.`,
+    // In the head, because 0.1.0 takes no line of it for a part of the configuration.
+    ...(signers === undefined ? [] : [`${SIGNERS}${JSON.stringify({ version: 1, ...signers })}`]),
     '',
   ];
   const lines =
@@ -45,8 +67,26 @@ export function formerAgentsIn(config: string): string | undefined {
   return AGENTS_BLOCK.exec(config)?.[1]?.replaceAll(/^# /gm, '').concat('\n');
 }
 
+/**
+ * Returns the signers that `recoveryText` added to a configuration.
+ *
+ * @param path - For the error.
+ * @throws {AgentError} `CONFIG_INVALID`, `FORMAT_TOO_NEW`. Without the line, a distrusted host would be trusted.
+ */
+export function signersIn(config: string, path: string): Signers | undefined {
+  const text = SIGNERS_LINE.exec(config)?.[1];
+  if (text === undefined) return undefined;
+  const found = parseStoredJson(text, signersFile, 'line');
+  if (found.state === 'read') return { names: found.value.names, distrusted: found.value.distrusted };
+  if (found.state === 'newer') throw formatTooNew(path, found.problem);
+  throw new AgentError(
+    'CONFIG_INVALID',
+    `${path}: the comment "${SIGNERS.trimEnd()}" is damaged (${found.problem}). Copy it from another recovery file. Or remove it, and repeat each \`lifeboat member forget --distrust\``,
+  );
+}
+
 /** Removes what `recoveryText` added, if the configuration was a recovery file. */
 function withoutComments(config: string): string {
-  const own = config.replace(AGENTS_BLOCK, '');
+  const own = config.replace(AGENTS_BLOCK, '').replace(SIGNERS_LINE, '');
   return (own.startsWith(FIRST_LINE) ? own.replace(/^(#.*\n)+\n/, '') : own).trimEnd();
 }

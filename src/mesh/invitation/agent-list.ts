@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { Invitation, NewHostRequest } from '../../formats/new-host.ts';
+import type { Signers } from '../../formats/signers.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import {
   fingerprintOf,
@@ -15,12 +16,15 @@ import {
   type KnownAgent,
 } from '../../host/identity/known-agents.ts';
 import { readIdentity, requireIntactKey, writeAgents } from '../../host/identity/own-identity.ts';
+import { endOfTrust, NO_SIGNERS } from '../../host/identity/signers.ts';
 import { Invitations } from './invitations.ts';
 import { formatToken } from './token-text.ts';
 
 interface AgentListOptions {
   readonly self: string;
   readonly stateDir: string;
+  /** The present content of the `SignerList`. */
+  readonly signers?: () => Signers;
   readonly audit: Pick<AuditLog, 'append'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -70,6 +74,15 @@ export class AgentList {
     return formatAgents(this.#agents);
   }
 
+  /** Of all agents, also former ones. */
+  get names(): string[] {
+    return this.#agents.map(({ name }) => name);
+  }
+
+  find(name: string | undefined): KnownAgent | undefined {
+    return this.#agents.find((agent) => agent.name === name);
+  }
+
   /**
    * Issues a token for one new host.
    *
@@ -80,7 +93,7 @@ export class AgentList {
     requestedBy: string,
   ): Promise<IssuedToken> {
     const { name, replacesKey } = permission;
-    if (replacesKey && this.#find(name)?.url === undefined)
+    if (replacesKey && this.find(name)?.url === undefined)
       throw new AgentError('PEER_UNKNOWN', `${name ?? ''} is not a known agent, so it has no key to replace`);
     const event = { event: 'agent-key', action: 'invited', replacesKey, by: requestedBy } as const;
     await this.#options.audit.append({ ...event, ...(name === undefined ? {} : { agent: name }) });
@@ -123,7 +136,7 @@ export class AgentList {
    */
   async forget(name: string, requestedBy: string): Promise<void> {
     await this.#changes.run(async () => {
-      if (name === this.#options.self || this.#find(name)?.url === undefined)
+      if (name === this.#options.self || this.find(name)?.url === undefined)
         throw new AgentError('PEER_UNKNOWN', `${name} is not a peer of this agent`);
       const event = { event: 'agent-key', action: 'forgotten', agent: name, by: requestedBy } as const;
       await this.#options.audit.append(event);
@@ -142,6 +155,8 @@ export class AgentList {
     }
     await this.#changes.run(async () => {
       const { audit, log, self } = this.#options;
+      // The link of a forgotten host stays open until running work has ended. It must not make itself a peer again.
+      if (this.find(peer)?.url === undefined) return;
       const { agents, isChanged, refused } = mergeAgents(this.#agents, offered, self);
       if (refused.length > 0)
         log.error({ peer, refused }, 'a peer knows other keys for these agents; the known keys stay');
@@ -150,16 +165,13 @@ export class AgentList {
       if (problem !== undefined)
         throw new AgentError('FRAME_INVALID', `cannot use the list of agents from ${peer}: ${problem}`);
       for (const { name, certificates } of agents) {
-        const [certificate] = certificates;
-        if (this.#find(name)?.certificates[0] === certificate) continue;
-        const certificateSha256 = fingerprintOf(certificate);
-        await audit.append({
-          event: 'agent-key',
-          action: 'learned',
-          agent: name,
-          certificateSha256,
-          by: peer,
-        });
+        const known = this.find(name)?.certificates;
+        // A former certificate cannot connect, but it can sign copies.
+        const isNew = (pem: string, index: number): boolean =>
+          index === 0 ? known?.[0] !== pem : known?.includes(pem) !== true;
+        const event = { event: 'agent-key', action: 'learned', agent: name, by: peer } as const;
+        for (const pem of certificates.filter(isNew))
+          await audit.append({ ...event, certificateSha256: fingerprintOf(pem) });
       }
       await this.#replace(agents);
     });
@@ -170,10 +182,13 @@ export class AgentList {
   }
 
   #problemOf({ name, url, certificate }: NewHost, { replacesKey, usedBy }: Invitation): string | undefined {
-    const known = this.#find(name);
+    const known = this.find(name);
     if (name === this.#options.self) return `${name} is the name of the host that you ask`;
     if (usedBy !== undefined && isRevoked(known, certificate))
       return 'the token was used, and the host was removed or replaced afterwards';
+    const signers = this.#options.signers?.() ?? NO_SIGNERS;
+    if (endOfTrust(signers, { name, certificateSha256: fingerprintOf(certificate) }) !== undefined)
+      return `an operator distrusts this key of ${name}. For a new key, remove the directory \`identity\` from the state directory, and join with a new token`;
     if (known?.url !== undefined && known.certificates[0] !== certificate && !replacesKey) {
       return `another host has joined as ${name}. If it was replaced, run \`lifeboat invite ${name} --replace-key\``;
     }
@@ -182,12 +197,8 @@ export class AgentList {
     return listProblem(updateAgent(this.#agents, { name, url, certificate }));
   }
 
-  #find(name: string | undefined): KnownAgent | undefined {
-    return this.#agents.find((agent) => agent.name === name);
-  }
-
   #own(): KnownAgent {
-    const own = this.#find(this.#options.self);
+    const own = this.find(this.#options.self);
     if (own === undefined) throw new Error('the list lacks this host, although `open` found it');
     return own;
   }

@@ -37,6 +37,11 @@ export const meshSection = z
       .describe(
         'All other agents of this etcd cluster. Do not list this agent. Without `peers`, `tls` and `secretFile`, the agent uses its own key and learns its peers: docs/security.md.',
       ),
+    formerPeers: listOrOne(z.array(agentName()).max(1000, 'must contain at most 1000 names'))
+      .exactOptional()
+      .describe(
+        'With `tls`: names of former agents whose off-site copies this host trusts. They cannot connect. The agents remember their peers, so you need this only for a name that `lifeboat snapshot list --offsite` asks for.',
+      ),
     tls: tls.exactOptional(),
     secretFile: absolutePath()
       .exactOptional()
