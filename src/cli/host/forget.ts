@@ -101,7 +101,7 @@ function stepsToLockOut({ name, mesh, isPeer }: Result): string[] {
     ca: [`Give a new host another name. The certificate of ${name} stays valid, and so does the distrust.`],
     secret: [
       `With the shared secret, ${name} can connect and sign under any name. Replace \`mesh.secretFile\` on all hosts.`,
-      'Before that, fetch the copies that you need: no earlier copy is trusted with a new secret.',
+      'First fetch the copies that you need: the new secret trusts none of them, and needs a new `prefix` or `path`.',
     ],
   };
   const remove = `Remove ${name} from \`mesh.peers\` on all hosts, and reload the agents. Until then, it can start a restore.`;

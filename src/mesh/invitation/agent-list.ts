@@ -51,11 +51,14 @@ export class AgentList {
   readonly #options: AgentListOptions;
   readonly #invitations: Invitations;
   readonly #changes = new OneAtATime();
+  /** The list from which the mesh has its peers. */
+  readonly #opened: readonly KnownAgent[];
   #agents: readonly KnownAgent[];
 
   private constructor(options: AgentListOptions, invitations: Invitations, agents: readonly KnownAgent[]) {
     this.#options = options;
     this.#invitations = invitations;
+    this.#opened = agents;
     this.#agents = agents;
   }
 
@@ -155,8 +158,9 @@ export class AgentList {
     }
     await this.#changes.run(async () => {
       const { audit, log, self } = this.#options;
-      // The link of a forgotten host stays open until running work has ended. It must not make itself a peer again.
-      if (this.find(peer)?.url === undefined) return;
+      // The link of a forgotten or replaced host stays open until running work has ended. It must not undo the change.
+      const linked = this.#opened.find(({ name }) => name === peer);
+      if (linked !== undefined && isRevoked(this.find(peer), linked.certificates[0])) return;
       const { agents, isChanged, refused } = mergeAgents(this.#agents, offered, self);
       if (refused.length > 0)
         log.error({ peer, refused }, 'a peer knows other keys for these agents; the known keys stay');

@@ -47,7 +47,7 @@ function flood(hosts: readonly LabHost[]): Disposable {
   };
 }
 
-test('a hostile peer stops no etcd, and strangers on the network do not prevent a restore', async () => {
+test('the false report of one peer stops no etcd, and strangers on the network do not prevent a restore', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const [h1, h2, h3] = threeOf(scene);
   await putKeys(h1, 300);

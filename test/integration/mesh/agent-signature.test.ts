@@ -6,7 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { AgentSignature } from '../../../src/formats/offsite/copy-manifest.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { identityFiles } from '../../../src/host/identity/own-identity.ts';
-import { findSignatureProblem, signText, type MeshIdentity } from '../../../src/mesh/agent-signature.ts';
+import { signText, type MeshIdentity } from '../../../src/mesh/agent-signature.ts';
+import { readSignatureCheck, type SignedText } from '../../../src/mesh/signature-check.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
@@ -35,6 +36,10 @@ async function sign(text: string, identity: MeshIdentity): Promise<AgentSignatur
   const signature = await signText(text, identity);
   if (signature === undefined) throw new Error('no signature');
   return signature;
+}
+
+async function findSignatureProblem(signed: SignedText, signature: AgentSignature, identity: MeshIdentity) {
+  return (await readSignatureCheck(identity)).findProblem(signed, signature);
 }
 
 const signedBy = (by: string, atMs = Date.now()) => ({ text: TEXT, by, atMs });

@@ -166,6 +166,20 @@ test('a host that left the cluster is forgotten on all hosts, and comes back onl
   expect(parseAgents(h1.list.text)[1]).toMatchObject({ url: h2.url, version: 3 });
 });
 
+test('a forgotten host cannot make itself a peer again over the link that is still open', async () => {
+  await using h1 = await makeFirstHost();
+  await using h2 = await makeHost('h2');
+  await h2.join(h1.address, (await h1.list.invite(ANY_HOST, 'root')).token);
+  await h1.open();
+  const raised = h1.list.text.replace(`${h2.url} 1`, `${h2.url} 9`);
+  await h1.list.forget('h2', 'root');
+
+  await h1.list.learn('h2', raised);
+
+  expect(h1.list.find('h2')).toMatchObject({ version: 2 });
+  expect(h1.list.find('h2')?.url).toBeUndefined();
+});
+
 test('a new host sends nothing to a host that did not issue its token', async () => {
   await using h1 = await makeFirstHost();
   await using other = await makeFirstHost();

@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { formerAgentsIn, isUpToDate, recoveryText } from '../../../../src/host/identity/recovery-file.ts';
+import {
+  formerAgentsIn,
+  isUpToDate,
+  recoveryText,
+  signersIn,
+} from '../../../../src/host/identity/recovery-file.ts';
 
 const CONFIG = '# Configuration of this host\n\nagent:\n  name: h1\n';
 const AGENTS = 'agent h1 wss://h1:7400 1\n-----BEGIN CERTIFICATE-----\nAbC+/=\n-----END CERTIFICATE-----\n';
@@ -31,4 +36,26 @@ test('a recovery file is out of date after a change of the settings, and after a
   expect(isUpToDate(text, text, [h1])).toBe(true);
   expect(isUpToDate(text, `${CONFIG}snapshots: {}\n`, [h1])).toBe(false);
   expect(isUpToDate(text, CONFIG, [h1, { ...h1, name: 'h2', certificates: ['another'] }])).toBe(false);
+});
+
+const DISTRUST = { name: 'h3', after: '2026-11-23T15:00:00.000Z', serial: 1 };
+const SIGNERS = { names: ['h1', 'h3'], distrusted: [DISTRUST] };
+
+test('a recovery file has the former and the distrusted hosts once, in a comment of its head', () => {
+  const text = recoveryText('h1', CONFIG, AGENTS, SIGNERS);
+  expect(signersIn(text, 'config.yaml')).toEqual(SIGNERS);
+  expect(signersIn(text.replaceAll('\n', '\r\n'), 'config.yaml')).toEqual(SIGNERS);
+  expect(signersIn(CONFIG, 'config.yaml')).toBeUndefined();
+  expect(text.slice(text.indexOf('\n\n'))).not.toContain('h3');
+  expect(formerAgentsIn(text)).toBe(AGENTS);
+  expect(recoveryText('h1', text, AGENTS, SIGNERS)).toBe(text);
+  expect(() => signersIn(text.replace('"serial"', ''), 'config.yaml')).toThrow(/^config.yaml: .* is damaged/);
+});
+
+test('a recovery file is out of date after a distrust or its correction, and if it lacks a former host', () => {
+  const text = recoveryText('h1', CONFIG, '', SIGNERS);
+  expect(isUpToDate(text, CONFIG, [], SIGNERS)).toBe(true);
+  expect(isUpToDate(recoveryText('h1', CONFIG, ''), CONFIG, [], { ...SIGNERS, names: [] })).toBe(false);
+  expect(isUpToDate(text, CONFIG, [], { names: [], distrusted: [{ name: 'h3', serial: 2 }] })).toBe(false);
+  expect(isUpToDate(text, CONFIG, [], { ...SIGNERS, names: ['h0'] })).toBe(false);
 });
