@@ -1,4 +1,4 @@
-import { listCopies } from '../../backup/offsite/list-copies.ts';
+import { listCopyIds } from '../../backup/offsite/list-copies.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { IdKind } from '../../formats/control.ts';
@@ -26,11 +26,8 @@ const LISTS: Readonly<Record<IdKind, ListIds>> = {
     ]);
     return [...own, ...others.flatMap(({ snapshots }) => snapshots.map(({ id }) => id))];
   },
-  copies: async ({ offsite }, signal) => {
-    if (offsite === undefined) return [];
-    const { copies, unusable } = await listCopies(offsite.context, signal);
-    return [...copies.map(({ manifest }) => manifest.id), ...unusable.map(({ id }) => id)];
-  },
+  copies: async ({ offsite }, signal) =>
+    offsite === undefined ? [] : await listCopyIds(offsite.context, signal),
   operations: operationIds,
 };
 

@@ -133,7 +133,9 @@ class SlotCounter {
   /** Like `rulesFor`, and takes the slots. */
   take(manifest: SnapshotManifest): string[] {
     const rules = this.rulesFor(manifest);
-    for (const rule of SLOT_RULES) this.#taken.get(rule)?.add(SLOT_OF[rule](manifest));
+    for (const rule of SLOT_RULES) {
+      if (rules.includes(rule)) this.#taken.get(rule)?.add(SLOT_OF[rule](manifest));
+    }
     return rules;
   }
 }

@@ -65,9 +65,15 @@ export function laterStatesFirst<T extends { readonly manifest: SnapshotManifest
     return JSON.stringify([classOf(item), isComparable ? [clusterId, revision] : id]);
   };
   const groups = new Map<string, T[]>();
-  for (const item of sorted) groups.set(groupOf(item), [...(groups.get(groupOf(item)) ?? []), item]);
-  const queues = new Map([...groups].map(([key, group]) => [key, sortByState(group)]));
-  return sorted.map((item) => queues.get(groupOf(item))?.shift() ?? item);
+  for (const item of sorted) {
+    const key = groupOf(item);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [item]);
+    else group.push(item);
+  }
+  // An idle cluster has thousands of copies in one group, and a busy one thousands of groups.
+  for (const [key, group] of groups) if (group.length > 1) groups.set(key, sortByState(group).reverse());
+  return sorted.map((item) => groups.get(groupOf(item))?.pop() ?? item);
 }
 
 function sortByState<T extends { readonly manifest: SnapshotManifest }>(group: readonly T[]): T[] {

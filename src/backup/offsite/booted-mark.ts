@@ -25,17 +25,14 @@ export async function markBooted(
   await store.publishFiles({ texts: [{ name: nameIn(id, BOOTED_NAME), text }] }, { signal });
 }
 
-/** Returns the manifest with the grade `booted` if the text is a mark for it from a host of this cluster. */
-export async function withBootedMark(
-  manifest: CopyManifest,
-  { text, storedAtMs }: { readonly text: string | undefined; readonly storedAtMs: number },
+/** Returns what a mark says, if a host of this cluster signed it. */
+export async function readBootedMark(
+  text: string,
   trust: CopyTrust,
-): Promise<CopyManifest> {
-  const parsed = text === undefined ? undefined : parseManifestAs(bootedMark, text);
-  if (parsed?.ok !== true || parsed.manifest.bootedSha256 !== manifest.sha256) return manifest;
-  const { by, at } = parsed.manifest;
-  const problem =
-    (await trust.findSignatureProblem({ document: parsed.manifest, by, at })) ??
-    trust.findDistrust(by, storedAtMs);
-  return problem === undefined ? { ...manifest, grade: 'booted' } : manifest;
+): Promise<{ readonly bootedSha256: string; readonly by: string } | undefined> {
+  const parsed = parseManifestAs(bootedMark, text);
+  if (!parsed.ok) return undefined;
+  const { bootedSha256, by, at } = parsed.manifest;
+  const problem = await trust.findSignatureProblem({ document: parsed.manifest, by, at });
+  return problem === undefined ? { bootedSha256, by } : undefined;
 }

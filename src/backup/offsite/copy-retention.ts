@@ -1,3 +1,4 @@
+import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import {
@@ -18,8 +19,9 @@ import {
   MARK_NAMES,
   nameIn,
   PIN_NAME,
+  recordNameOf,
 } from './copy-names.ts';
-import type { OffsiteCopies, OffsiteCopy } from './list-copies.ts';
+import type { OffsiteCopy } from './list-copies.ts';
 
 const DAY_MS = 86_400_000;
 /** How long a copy stays after it was marked. */
@@ -29,6 +31,8 @@ export const MARKED_MS = DAY_MS;
  * The date of an object is the start of its upload.
  */
 const LEFTOVER_MS = 2 * DAY_MS;
+/** A decision for so many copies needs a few MiB. */
+const CHUNK_COPIES = 1000;
 
 export interface CopyRules extends Pick<SnapshotOrder, 'lineage'> {
   readonly keep: KeepPolicy;
@@ -36,6 +40,19 @@ export interface CopyRules extends Pick<SnapshotOrder, 'lineage'> {
 
 export interface CopyDecision extends Omit<KeepDecision, 'manifest'> {
   readonly copy: OffsiteCopy;
+}
+
+/** What `prune` shows of a copy, and needs to remove it. */
+export type CopyFacts = Pick<
+  CopyManifest,
+  'id' | 'takenAt' | 'kind' | 'method' | 'grade' | 'revision' | 'sha256' | 'sizeBytes' | 'stored'
+>;
+
+/** A `CopyDecision` without most of the manifest. */
+export interface Verdict extends Omit<CopyDecision, 'copy'> {
+  readonly copy: { readonly manifest: CopyFacts } & {
+    readonly [K in 'expiredAtMs' | 'pinReason' | 'bootedMark']?: OffsiteCopy[K] | undefined;
+  };
 }
 
 /**
@@ -50,16 +67,40 @@ export interface CopyDecision extends Omit<KeepDecision, 'manifest'> {
  * A false revision, or that of an earlier cluster with the same ID, can make all copies of the present
  * data look old. So the rules also apply to the times of the uploads, which no host can set, and the
  * last verified copy that each host stored stays.
+ *
+ * A copy that is dated in the future or archived has no effect on the others. It stays, unless it was
+ * marked before it was archived.
  */
-export function decideCopies(copies: readonly OffsiteCopy[], { keep, lineage }: CopyRules): CopyDecision[] {
+export function decideCopies(copies: readonly OffsiteCopy[], rules: CopyRules): CopyDecision[] {
   const trusted = copies.filter(({ signatureProblem }) => signatureProblem === undefined);
-  const byId = new Map(trusted.map((copy) => [copy.manifest.id, copy]));
-  const lastOfHosts = findLastOfHosts(trusted);
+  const dated = trusted.filter(({ isFutureDated }) => !isFutureDated);
+  const readable = dated.filter(({ isArchived }) => !isArchived);
+  const archived = readable.length === dated.length ? [] : applyRules(dated, rules);
+  return [
+    ...applyRules(readable, rules),
+    ...archived
+      .filter(({ copy }) => copy.isArchived)
+      .map(({ copy, isKept }) => keptIf(copy, isKept || copy.expiredAtMs === undefined, 'archived')),
+    ...trusted
+      .filter(({ isFutureDated }) => isFutureDated)
+      .map((copy) => keptIf(copy, true, 'dated in the future')),
+  ];
+}
+
+function keptIf(copy: OffsiteCopy, isKept: boolean, reason: string): CopyDecision {
+  return { copy, isKept, reasons: isKept ? [reason] : [] };
+}
+
+function applyRules(copies: readonly OffsiteCopy[], { keep, lineage }: CopyRules): CopyDecision[] {
+  const byId = new Map(copies.map((copy) => [copy.manifest.id, copy]));
+  const lastOfHosts = findLastOfHosts(copies);
   const lines = new Map<string, OffsiteCopy[]>();
-  for (const copy of trusted) {
+  for (const copy of copies) {
     const isOwn = ['own', 'discarded'].includes(lineage(copy.manifest));
-    const line = isOwn ? 'own' : (copy.manifest.clusterId ?? 'unknown');
-    lines.set(line, [...(lines.get(line) ?? []), copy]);
+    const name = isOwn ? 'own' : (copy.manifest.clusterId ?? 'unknown');
+    const line = lines.get(name) ?? [];
+    line.push(copy);
+    lines.set(name, line);
   }
   return [...lines.values()].flatMap((line) => {
     const ordered = newestFirst(
@@ -100,9 +141,52 @@ function findLastOfHosts(trusted: readonly OffsiteCopy[]): Set<OffsiteCopy> {
   return new Set(last.values());
 }
 
-function pinOf({ manifest, pinReason }: OffsiteCopy): (readonly [id: string, reason: string])[] {
-  const reason = pinReason === undefined ? uncountedReason(manifest) : `pinned: ${pinReason}`;
+function pinOf({ manifest, pinReason, bootedMark }: OffsiteCopy): (readonly [id: string, reason: string])[] {
+  const unknown = bootedMark === 'unreadable' ? `${BOOTED_NAME} cannot be read` : undefined;
+  const reason = pinReason === undefined ? (uncountedReason(manifest) ?? unknown) : `pinned: ${pinReason}`;
   return reason === undefined ? [] : [[manifest.id, reason]];
+}
+
+/**
+ * `decideCopies` for any number of trusted copies. With fewer copies, the rules keep more of the others. So
+ * what they do not keep in a part of the list, they do not keep in the whole, and its manifest can go.
+ */
+export class RetentionFold {
+  readonly #rules: CopyRules;
+  readonly #chunkCopies: number;
+  readonly #expired: Verdict[] = [];
+  #open: OffsiteCopy[] = [];
+  #keptCount = 0;
+
+  constructor(rules: CopyRules, chunkCopies = CHUNK_COPIES) {
+    this.#rules = rules;
+    this.#chunkCopies = chunkCopies;
+  }
+
+  /** @param copy - In the order of the IDs, which is that of the dates. */
+  add(copy: OffsiteCopy): void {
+    // The chunks grow with the kept copies. Otherwise, rules that keep all would take quadratic time.
+    if (this.#open.push(copy) < 2 * this.#keptCount + this.#chunkCopies) return;
+    const decisions = decideCopies(this.#open, this.#rules);
+    this.#open = decisions.filter(({ isKept }) => isKept).map((each) => each.copy);
+    this.#keptCount = this.#open.length;
+    for (const each of decisions.toReversed()) if (!each.isKept) this.#expired.push(verdictOf(each));
+  }
+
+  /** Returns the decisions for the last chunk and the kept copies, then the earlier ones. Each newest first. */
+  end(): Verdict[] {
+    return [...decideCopies(this.#open, this.#rules).map(verdictOf), ...this.#expired.toReversed()];
+  }
+}
+
+function verdictOf({ copy, isKept, reasons }: CopyDecision): Verdict {
+  return { copy: briefOf(copy), isKept, reasons };
+}
+
+export function briefOf({ manifest, expiredAtMs, pinReason, bootedMark }: OffsiteCopy): Verdict['copy'] {
+  const { id, takenAt, kind, method, grade, revision, sha256, sizeBytes, stored } = manifest;
+  const facts = { id, takenAt, kind, method, grade, revision, sha256, sizeBytes, stored };
+  return { manifest: facts, expiredAtMs, pinReason, bootedMark };
 }
 
 /**
@@ -110,12 +194,12 @@ function pinOf({ manifest, pinReason }: OffsiteCopy): (readonly [id: string, rea
  *
  * @param storeNowMs - By the clock of the store, as the time of the mark.
  */
-export function isRemovable({ isKept, copy }: CopyDecision, storeNowMs: number): boolean {
+export function isRemovable({ isKept, copy }: Verdict, storeNowMs: number): boolean {
   return !isKept && copy.expiredAtMs !== undefined && storeNowMs - copy.expiredAtMs >= MARKED_MS;
 }
 
 /** Returns the copies that must exist while others are removed: the newest verified and the newest booted ones. */
-export function findGuards(decisions: readonly CopyDecision[]): OffsiteCopy[] {
+export function findGuards(decisions: readonly Verdict[]): Verdict['copy'][] {
   return decisions
     .filter(({ reasons }) => reasons.includes(NEWEST_VERIFIED) || reasons.includes(NEWEST_BOOTED))
     .map(({ copy }) => copy);
@@ -127,23 +211,15 @@ export function findGuards(decisions: readonly CopyDecision[]): OffsiteCopy[] {
  *
  * A copy that is absent needs no question: with fewer copies, the rules keep more of the others.
  */
-export function findAssumedAbsent(
-  decisions: readonly CopyDecision[],
-  listed: Pick<OffsiteCopies, 'copies' | 'files'>,
-  storeNowMs: number,
-): string[] {
-  const namesIn = (copies: readonly CopyDecision[], file: string): string[] =>
-    copies.map(({ copy }) => nameIn(copy.manifest.id, file));
-  const removable = decisions.filter((each) => isRemovable(each, storeNowMs));
-  // With a pin, a kept copy would leave its place to another one.
-  const kept = removable.length === 0 ? [] : decisions.filter(({ isKept }) => isKept);
-  const assumed = new Set([
-    ...namesIn([...removable, ...kept], PIN_NAME),
-    ...namesIn(removable, BOOTED_NAME),
-    ...findLeftovers(listed, storeNowMs).map((name) => manifestNameOf(name.split('/')[1] ?? '')),
-  ]);
-  for (const { name } of listed.files) assumed.delete(name);
-  return [...assumed];
+export function* findAssumedAbsent(decisions: readonly Verdict[], storeNowMs: number): Iterable<string> {
+  if (!decisions.some((each) => isRemovable(each, storeNowMs))) return;
+  for (const decision of decisions) {
+    const { manifest, pinReason, bootedMark } = decision.copy;
+    const goes = isRemovable(decision, storeNowMs);
+    // With a pin, a kept copy would leave its place to another one.
+    if ((goes || decision.isKept) && pinReason === undefined) yield nameIn(manifest.id, PIN_NAME);
+    if (goes && bootedMark === undefined) yield nameIn(manifest.id, BOOTED_NAME);
+  }
 }
 
 /**
@@ -152,8 +228,8 @@ export function findAssumedAbsent(
  * @returns Why the copy must stay. `undefined` if it can be removed.
  */
 export function whyNotNow(
-  { manifest }: OffsiteCopy,
-  guards: readonly OffsiteCopy[],
+  { manifest }: Verdict['copy'],
+  guards: readonly Verdict['copy'][],
   files: readonly Pick<RemoteFile, 'name' | 'sizeBytes'>[],
 ): string | undefined {
   const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
@@ -173,20 +249,22 @@ export function whyNotNow(
  * uploads that another host won.
  */
 export function findLeftovers(
-  { copies, files }: Pick<OffsiteCopies, 'copies' | 'files'>,
+  { copies, files }: { readonly copies: readonly OffsiteCopy[]; readonly files: readonly RemoteFile[] },
   storeNowMs: number,
 ): string[] {
   const names = new Set(files.map(({ name }) => name));
   const trusted = copies.filter(({ signatureProblem }) => signatureProblem === undefined);
-  const dataNames = new Map(trusted.map(({ manifest }) => [manifest.id, dataNameOf(manifest)]));
+  const ownNames = new Map(
+    trusted.map(({ manifest }) => [manifest.id, [dataNameOf(manifest), recordNameOf(manifest)]]),
+  );
   return files
     .filter(({ name, storedAtMs }) => {
       const [, id = '', file = ''] = name.split('/');
       if (storeNowMs - storedAtMs < LEFTOVER_MS) return false;
-      const isData = /^[0-9a-f]{16}\.db\./.test(file);
+      const isOfUpload = /^[0-9a-f]{16}\.(db\.|json$)/.test(file);
       // A newer release can have other files. An unreadable manifest can belong to any file.
-      if (!names.has(manifestNameOf(id))) return isData || MARK_NAMES.includes(file);
-      return isData && dataNames.has(id) && dataNames.get(id) !== name;
+      if (!names.has(manifestNameOf(id))) return isOfUpload || MARK_NAMES.includes(file);
+      return isOfUpload && ownNames.get(id)?.includes(name) === false;
     })
     .map(({ name }) => name);
 }

@@ -1,27 +1,18 @@
-import type { UnusableText } from '../../base/stored-json.ts';
-import { parseCopyManifest, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
-import { pinReasonIn } from '../../formats/offsite/copy-pin.ts';
-import { parseUploadRecord, type UploadRecord } from '../../formats/offsite/upload-record.ts';
+import { mapInBatches } from '../../base/batches.ts';
+import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import type { UploadRecord } from '../../formats/offsite/upload-record.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
-import type { RemoteFile } from '../stores/remote-store.ts';
-import { withBootedMark } from './booted-mark.ts';
-import {
-  BOOTED_NAME,
-  COPIES_PREFIX,
-  dataNameOf,
-  EXPIRED_NAME,
-  MANIFEST_NAME,
-  manifestNameOf,
-  MARKER_NAME,
-  nameIn,
-  PIN_NAME,
-  recordNameOf,
-} from './copy-names.ts';
+import type { RemoteCalls } from '../stores/remote-calls.ts';
+import { CALLS_AT_ONCE } from '../stores/store-session.ts';
+import { fileIn, withDirectories, type CopyDirectory } from './copy-directories.ts';
+import { EXPIRED_NAME, MANIFEST_NAME } from './copy-names.ts';
+import { CopyReader, isLive } from './copy-reader.ts';
 import { MARKED_MS } from './copy-retention.ts';
-import { readCopyTrust, type CopyTrust } from './copy-trust.ts';
+import { readCopyTrust } from './copy-trust.ts';
 import type { StoreContext } from './offsite-context.ts';
+import { SeenFiles } from './seen-files.ts';
 
 export interface OffsiteCopy {
   /** Its grade includes a later test restore: see `markBooted`. */
@@ -43,12 +34,17 @@ export interface OffsiteCopy {
   readonly isFutureDated?: true;
   /** Its stored file is in an archive. Only a list of one ID has such a copy, so that a fetch can try it. */
   readonly isArchived?: true;
+  /** Set if the store has the mark of a test restore, valid or not. */
+  readonly bootedMark?: 'read' | 'unreadable';
 }
 
 export interface OffsiteCopies {
   /** Best first, as for a restore. */
   readonly copies: readonly OffsiteCopy[];
-  /** Copies with an unreadable manifest, or without their stored file. */
+  /**
+   * At most one row for each ID. The states are `damaged`, `newer`, `unreadable` and `archived`. With
+   * `unreadable-mark`, only a pin, a mark or the record cannot be read, and the copy is also in `copies`.
+   */
   readonly unusable: readonly UnusableSnapshot[];
   /** The text of the `StoreMarker`. `undefined` if no cluster has used the store. */
   readonly marker?: string | undefined;
@@ -60,8 +56,6 @@ export interface OffsiteCopies {
   readonly markedCount: number;
   /** The time of the oldest of these marks, by the clock of the store. */
   readonly oldestMarkAtMs?: number | undefined;
-  /** All files in the directories of snapshots. */
-  readonly files: readonly RemoteFile[];
 }
 
 /** Whether a host of this cluster made the copy. */
@@ -74,125 +68,127 @@ export function isUsable(copy: OffsiteCopy): boolean {
   return isTrusted(copy) && canBeLatest(copy.manifest) && !copy.isFutureDated && !copy.isArchived;
 }
 
+type ListContext = Omit<StoreContext, 'clock'>;
+
+interface Selection {
+  /** Lists only this copy. */
+  readonly id?: string | undefined;
+  /** Whether to read a copy that is marked as expired and not pinned. */
+  readonly readsMarked: (id: string) => boolean;
+  /** See `ReaderOptions`. */
+  readonly readsAgain: boolean;
+}
+
+interface Listed extends OffsiteCopies {
+  /** The last one of the copies that were left out. IDs sort by time. */
+  readonly lastSkippedId: string | undefined;
+}
+
+const seenInStores = new WeakMap<RemoteCalls, SeenFiles>();
+
 /**
- * Lists the off-site copies of the cluster, and checks their signatures. Does not read
- * the stored files.
+ * Lists the off-site copies of the cluster, and checks their signatures. Reads all small files, but not
+ * the stored files. A file that cannot be read is a row in `unusable`.
  *
  * @param id - Lists only this copy. So it can be fetched from a bucket that others filled with files.
- * @throws {AgentError} The errors of `RemoteCalls` and `findSignatureProblem`.
+ * @throws {AgentError} The errors of `RemoteCalls` and `readCopyTrust`, also if no manifest can be read for
+ *   lack of a permission.
  */
 export async function listCopies(
-  { store, identity, lineage }: Omit<StoreContext, 'clock'>,
+  context: ListContext,
   signal: AbortSignal,
   id?: string,
 ): Promise<OffsiteCopies> {
-  const textNames = [MANIFEST_NAME, PIN_NAME, BOOTED_NAME];
-  const prefix = id === undefined ? COPIES_PREFIX : nameIn(id, '');
-  const wanted = { prefixes: [prefix], textNames, alsoRead: [MARKER_NAME] };
-  const { files, texts } = await store.listFiles(wanted, { signal });
-  const storeNowMs = await store.timeMs(signal);
-  const trust = await readCopyTrust({ identity });
-  const alsoRead = files.map(({ name }) => name).filter((name) => /\/[0-9a-f]{16}\.json$/.test(name));
-  const records = (await store.listFiles({ prefixes: [], textNames: [], alsoRead }, { signal })).texts;
-  const byName = new Map(files.map((file) => [file.name, file]));
-  const copies: OffsiteCopy[] = [];
-  const unusable: UnusableSnapshot[] = [];
-  for (const [name, text] of texts) {
-    if (!name.endsWith(`/${MANIFEST_NAME}`)) continue;
-    const copyId = name.slice(COPIES_PREFIX.length, -MANIFEST_NAME.length - 1);
-    const read = readCopy(name, text, byName);
-    if ('problem' in read) unusable.push({ id: copyId, state: 'damaged', ...read });
-    else {
-      const marks = marksOf(copyId, { byName, texts });
-      const bootedName = nameIn(copyId, BOOTED_NAME);
-      const booted = { text: texts.get(bootedName), storedAtMs: byName.get(bootedName)?.storedAtMs ?? 0 };
-      const { by, at } = read.stored;
-      const signatureProblem =
-        (await trust.findSignatureProblem({ document: read, by, at })) ??
-        trust.findDistrust(by, marks.storedAtMs);
-      const isFuture = Math.max(Date.parse(at), Date.parse(read.takenAt)) > storeNowMs + 3_600_000;
-      copies.push({
-        manifest: await withBootedMark(read, booted, trust),
-        ...(signatureProblem === undefined ? {} : { signatureProblem }),
-        ...(isFuture ? { isFutureDated: true } : {}),
-        ...(await uploadOf(read, records.get(recordNameOf(read)), trust)),
-        ...marks,
-      });
+  return await list(context, { id, readsMarked: () => true, readsAgain: true }, signal);
+}
+
+/**
+ * Like `listCopies`, for uploads and plans. Only counts the copies that are marked and not pinned, and
+ * reads no file that this agent has seen. So it needs a request for 1,000 files, and very few more.
+ */
+export async function listLiveCopies(context: ListContext, signal: AbortSignal): Promise<OffsiteCopies> {
+  return await list(context, { readsMarked: () => false, readsAgain: false }, signal);
+}
+
+/**
+ * Like `listCopies`, for `latest`. Leaves out the marked copies that are older than the best usable one.
+ * Later ones matter if the copy that replaced them is lost.
+ */
+export async function listCopiesForLatest(context: ListContext, signal: AbortSignal): Promise<OffsiteCopies> {
+  const live = await list(context, { readsMarked: () => false, readsAgain: true }, signal);
+  const bestId = live.copies.find(isUsable)?.manifest.id ?? '';
+  if ((live.lastSkippedId ?? '') <= bestId) return live;
+  return await list(context, { readsMarked: (id) => id > bestId, readsAgain: false }, signal);
+}
+
+/**
+ * Returns the IDs of all copies, also of unusable ones. Reads no file.
+ *
+ * @throws {AgentError} The errors of `RemoteCalls`.
+ */
+export async function listCopyIds(
+  { store }: Pick<StoreContext, 'store'>,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const idsIn = async (directories: AsyncIterable<CopyDirectory>): Promise<string[]> => {
+    const ids: string[] = [];
+    for await (const directory of directories) {
+      const isUnreadable = directory.files.some(({ problem }) => problem !== undefined);
+      if (isUnreadable || fileIn(directory, MANIFEST_NAME) !== undefined) ids.push(directory.id);
+    }
+    return ids.reverse();
+  };
+  return await store.inSession(signal, (session) => withDirectories(session, idsIn));
+}
+
+async function list(context: ListContext, selection: Selection, signal: AbortSignal): Promise<Listed> {
+  const { store, lineage } = context;
+  const { id, readsAgain } = selection;
+  const trust = await readCopyTrust(context);
+  const known = seenInStores.get(store);
+  const seen = known?.fingerprint === trust.fingerprint ? known : new SeenFiles(trust.fingerprint);
+  seenInStores.set(store, seen);
+  const listed = await store.inSession(signal, async (session) => {
+    const read = (directories: AsyncIterable<CopyDirectory>): Promise<Listed> =>
+      readAll(directories, new CopyReader({ session, trust, seen, readsAgain }), selection);
+    if (id !== undefined) return await withDirectories(session, read, id);
+    if (!readsAgain) await seen.retryFailures(session);
+    return await seen.keepOnlyUsed(() => withDirectories(session, read));
+  });
+  return { ...listed, copies: rankCandidates(listed.copies, lineage) };
+}
+
+async function readAll(
+  directories: AsyncIterable<CopyDirectory>,
+  reader: CopyReader,
+  { id, readsMarked }: Selection,
+): Promise<Listed> {
+  const marked = { markedCount: 0, oldestMarkAtMs: undefined as number | undefined };
+  let lastSkippedId: string | undefined;
+  async function* select(): AsyncIterable<CopyDirectory> {
+    for await (const directory of directories) {
+      const mark = isLive(directory) ? undefined : fileIn(directory, EXPIRED_NAME);
+      if (mark === undefined || readsMarked(directory.id)) yield directory;
+      else lastSkippedId = directory.id;
+      if (mark === undefined || fileIn(directory, MANIFEST_NAME) === undefined) continue;
+      if ((await reader.storeNowMs()) - mark.storedAtMs < MARKED_MS) continue;
+      marked.markedCount += 1;
+      marked.oldestMarkAtMs = Math.min(marked.oldestMarkAtMs ?? Infinity, mark.storedAtMs);
     }
   }
-  const marks = copies
-    .flatMap(({ expiredAtMs, pinReason }) => (pinReason === undefined ? (expiredAtMs ?? []) : []))
-    .filter((atMs) => storeNowMs - atMs >= MARKED_MS)
-    .sort((a, b) => a - b);
+  const copies: OffsiteCopy[] = [];
+  const unusable: UnusableSnapshot[] = [];
+  for await (const found of mapInBatches(select(), CALLS_AT_ONCE, (each) => reader.read(each))) {
+    if (found.copy !== undefined && (!found.copy.isArchived || id !== undefined)) copies.push(found.copy);
+    if (found.unusable !== undefined) unusable.push(found.unusable);
+  }
+  const marker = await reader.finish();
   return {
-    copies: rankCandidates(copies, lineage),
+    copies,
     unusable,
-    marker: texts.get(MARKER_NAME),
-    storeNowMs,
-    markedCount: marks.length,
-    oldestMarkAtMs: marks[0],
-    files,
+    ...(marker && ('text' in marker ? { marker: marker.text } : { markerProblem: marker.failure.message })),
+    storeNowMs: await reader.storeNowMs(),
+    ...marked,
+    lastSkippedId,
   };
-}
-
-/** Like `listCopies`, for uploads and plans. Only counts the copies that are marked and not pinned. */
-export async function listLiveCopies(
-  context: Omit<StoreContext, 'clock'>,
-  signal: AbortSignal,
-): Promise<OffsiteCopies> {
-  const listed = await listCopies(context, signal);
-  const copies = listed.copies.filter(
-    (copy) => copy.expiredAtMs === undefined || copy.pinReason !== undefined,
-  );
-  return { ...listed, copies };
-}
-
-/** Like `listLiveCopies`, with the marked copies that can be better for a restore than the live ones. */
-export async function listCopiesForLatest(
-  context: Omit<StoreContext, 'clock'>,
-  signal: AbortSignal,
-): Promise<OffsiteCopies> {
-  return await listCopies(context, signal);
-}
-
-function marksOf(
-  id: string,
-  { byName, texts }: { byName: ReadonlyMap<string, RemoteFile>; texts: ReadonlyMap<string, string> },
-): Pick<OffsiteCopy, 'storedAtMs' | 'expiredAtMs' | 'pinReason'> {
-  const expired = byName.get(nameIn(id, EXPIRED_NAME));
-  const pinName = nameIn(id, PIN_NAME);
-  return {
-    storedAtMs: byName.get(manifestNameOf(id))?.storedAtMs ?? 0,
-    ...(expired === undefined ? {} : { expiredAtMs: expired.storedAtMs }),
-    ...(byName.has(pinName) ? { pinReason: pinReasonIn(texts.get(pinName) ?? '') } : {}),
-  };
-}
-
-function readCopy(
-  name: string,
-  text: string,
-  byName: ReadonlyMap<string, RemoteFile>,
-): CopyManifest | { readonly problem: string; readonly state?: UnusableText['state'] } {
-  const parsed = parseCopyManifest(text);
-  if (!parsed.ok) return { state: parsed.state, problem: parsed.problem };
-  const { manifest } = parsed;
-  if (manifestNameOf(manifest.id) !== name) return { problem: `the manifest belongs to ${manifest.id}` };
-  const dataName = dataNameOf(manifest);
-  const sizeBytes = byName.get(dataName)?.sizeBytes;
-  if (sizeBytes === undefined) return { problem: `${dataName} is missing` };
-  if (sizeBytes === manifest.stored.sizeBytes) return manifest;
-  return { problem: `${dataName} has ${sizeBytes} bytes, expected ${manifest.stored.sizeBytes}` };
-}
-
-async function uploadOf(
-  { stored }: CopyManifest,
-  text: string | undefined,
-  trust: CopyTrust,
-): Promise<Pick<OffsiteCopy, 'upload'>> {
-  const parsed = text === undefined ? undefined : parseUploadRecord(text);
-  if (parsed?.ok !== true) return {};
-  const { by, at, storedSha256, recipients, clusterId } = parsed.manifest;
-  if (by !== stored.by || storedSha256 !== stored.sha256) return {};
-  if ((await trust.findSignatureProblem({ document: parsed.manifest, by, at })) !== undefined) return {};
-  return { upload: { recipients, ...(clusterId === undefined ? {} : { clusterId }) } };
 }

@@ -1,11 +1,16 @@
+import { inBatches } from '../../base/batches.ts';
 import type { Log } from '../../base/log/log.ts';
 import { formatDuration } from '../../base/units.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { MAX_CLOCK_OFFSET_MS } from '../stores/remote-store.ts';
+import { CALLS_AT_ONCE } from '../stores/store-session.ts';
 import { EXPIRED_NAME, nameIn } from './copy-names.ts';
 import { decideCopies } from './copy-retention.ts';
 import type { OffsiteCopies } from './list-copies.ts';
 import type { StoreContext } from './offsite-context.ts';
+
+/** The length of a line in the log is limited. */
+const MAX_LOGGED = 100;
 
 /**
  * Marks the copies that no rule keeps. Removes nothing, because hosts should not have the permission:
@@ -28,15 +33,21 @@ export async function markExpired(
     .filter(({ isKept, copy }) => !isKept && copy.expiredAtMs === undefined)
     .map(({ copy }) => copy.manifest.id);
   if (expired.length === 0) return [];
-  const offsetMs = Math.abs((await store.timeMs(signal)) - clock.now());
-  if (offsetMs > MAX_CLOCK_OFFSET_MS) {
-    const difference = formatDuration(offsetMs);
-    log.warn({ difference }, 'expired copies are not marked, because the clock of this host is wrong');
-    return [];
-  }
-  const text = `${JSON.stringify({ by: identity.self, at: new Date(clock.now()).toISOString() })}\n`;
-  const texts = expired.map((id) => ({ name: nameIn(id, EXPIRED_NAME), text }));
-  await store.publishFiles({ texts }, { signal });
-  log.info({ expired }, 'marked expired off-site copies');
-  return expired;
+  return await store.inSession(signal, async (session) => {
+    const offsetMs = Math.abs((await session.timeMs()) - clock.now());
+    if (offsetMs > MAX_CLOCK_OFFSET_MS) {
+      const difference = formatDuration(offsetMs);
+      log.warn({ difference }, 'expired copies are not marked, because the clock of this host is wrong');
+      return [];
+    }
+    const text = `${JSON.stringify({ by: identity.self, at: new Date(clock.now()).toISOString() })}\n`;
+    for await (const ids of inBatches(expired, CALLS_AT_ONCE)) {
+      await Promise.all(ids.map((id) => session.putIfAbsent(nameIn(id, EXPIRED_NAME), text)));
+    }
+    log.info(
+      { expired: expired.slice(0, MAX_LOGGED), count: expired.length },
+      'marked expired off-site copies',
+    );
+    return expired;
+  });
 }

@@ -1,22 +1,20 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import { collect, mapInBatches } from '../../base/batches.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
-import type { RemoteCalls } from '../stores/remote-calls.ts';
-import { requireOwnStore } from './claim-store.ts';
-import { COPIES_PREFIX, dataNameOf, manifestNameOf, MARK_NAMES, nameIn, PIN_NAME } from './copy-names.ts';
+import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
 import {
-  decideCopies,
-  findAssumedAbsent,
-  findGuards,
-  findLeftovers,
-  isRemovable,
-  MARKED_MS,
-  whyNotNow,
-  type CopyDecision,
-} from './copy-retention.ts';
-import { isTrusted, listCopies, type OffsiteCopy } from './list-copies.ts';
+  COPIES_PREFIX,
+  dataNameOf,
+  manifestNameOf,
+  MARK_NAMES,
+  nameIn,
+  PIN_NAME,
+  recordNameOf,
+} from './copy-names.ts';
+import { isRemovable, MARKED_MS, whyNotNow, type CopyFacts, type Verdict } from './copy-retention.ts';
 import type { StoreContext } from './offsite-context.ts';
-import { removeFiles } from './remove-files.ts';
+import { planPrune, type PrunePlan } from './plan-prune.ts';
+import { removeInSession } from './remove-files.ts';
 
 /** The length of a message is limited. */
 const MAX_NAMED = 50;
@@ -25,10 +23,12 @@ export interface PruneRequest {
   readonly keep: KeepPolicy;
   /** Only decides. */
   readonly dryRun: boolean;
-  /** Called after each removal. */
-  readonly onRemoved: (manifest: CopyManifest) => Promise<void>;
+  /** Called after each removal, one call at a time. */
+  readonly onRemoved: (manifest: CopyFacts) => Promise<void>;
   /** Called for each file that belongs to no copy, after its removal. A dry run finds no unfinished uploads. */
   readonly onLeftover?: (leftover: Leftover) => void;
+  /** For the copies that are to be removed. */
+  readonly onProgress?: (done: number, total: number) => void;
 }
 
 export interface Leftover {
@@ -38,7 +38,7 @@ export interface Leftover {
 }
 
 export interface PrunedCopy {
-  readonly manifest: CopyManifest;
+  readonly manifest: CopyFacts;
   readonly fate: 'kept' | 'removable' | 'removed';
   readonly reasons: readonly string[];
 }
@@ -50,18 +50,20 @@ export interface PrunedCopy {
  * A removal begins with the manifest, so a copy without its file is never listed. After a failure or a
  * crash, the next call removes the rest, at the latest after two days.
  *
- * @param context - `store` needs the permission to remove files.
+ * @param context - `store` needs the permission to remove files. The caller checks that this cluster may
+ *   change the store.
  * @returns All copies, also those that no host of this cluster signed. These are never removed.
- * @throws {AgentError} `REMOTE_LIST_INCOMPLETE`, `REMOTE_REMOVAL_REFUSED`, and the errors of `listCopies`,
- *   `requireOwnStore` and `RemoteCalls`. The message names what was removed before the failure.
+ * @throws {AgentError} `REMOTE_REMOVAL_REFUSED`, and the errors of `planPrune`. The message names what
+ *   was removed before the failure.
  */
 export async function pruneCopies(
   context: StoreContext,
   request: PruneRequest,
   signal: AbortSignal,
 ): Promise<PrunedCopy[]> {
+  const { store } = context;
   const removed: string[] = [];
-  const onRemoved = async (manifest: CopyManifest): Promise<void> => {
+  const onRemoved = async (manifest: CopyFacts): Promise<void> => {
     removed.push(manifest.id);
     await request.onRemoved(manifest);
   };
@@ -70,7 +72,14 @@ export async function pruneCopies(
     request.onLeftover?.(leftover);
   };
   try {
-    return await prune(context, { ...request, onRemoved, onLeftover }, signal);
+    const pruned = await store.inSession(signal, async (session) => {
+      const plan = await planPrune(session, context, request.keep);
+      return await carryOut(session, plan, { ...request, onRemoved, onLeftover });
+    });
+    for (const name of request.dryRun ? [] : await store.removeUnfinishedUploads(COPIES_PREFIX, { signal })) {
+      onLeftover({ name, kind: 'unfinished-upload', fate: 'removed' });
+    }
+    return pruned;
   } catch (error) {
     if (!(error instanceof AgentError) || removed.length === 0) throw error;
     const more = removed.length > MAX_NAMED ? ` and ${removed.length - MAX_NAMED} more` : '';
@@ -79,80 +88,41 @@ export async function pruneCopies(
   }
 }
 
-async function prune(
-  context: StoreContext,
-  { keep, dryRun, onRemoved, onLeftover }: Required<PruneRequest>,
-  signal: AbortSignal,
+async function carryOut(
+  session: StoreSession,
+  plan: PrunePlan,
+  request: PruneRequest,
 ): Promise<PrunedCopy[]> {
-  const { store, identity, lineage } = context;
-  const listed = await listCopies(context, signal);
-  await requireOwnStore(listed, identity);
-  const storeNowMs = await store.timeMs(signal);
-  const decisions = decideCopies(listed.copies, { keep, lineage });
-  await requireAbsent(store, findAssumedAbsent(decisions, listed, storeNowMs), signal);
-  const guards = findGuards(decisions);
-  const pruned = new Map(decisions.map((each) => [each, describe(each, storeNowMs)]));
-  if (!dryRun) {
-    const oldestFirst = decisions.filter((each) => isRemovable(each, storeNowMs)).reverse();
-    for (const decision of oldestFirst) {
-      const { copy } = decision;
-      const { manifest } = copy;
-      const problem = await removeUnlessNeeded(store, { copy, guards }, signal);
-      if (problem === undefined) await onRemoved(manifest);
-      pruned.set(decision, {
-        manifest,
-        ...(problem === undefined ? { fate: 'removed', reasons: [] } : { fate: 'kept', reasons: [problem] }),
-      });
-    }
+  const { verdicts, leftovers, storeNowMs } = plan;
+  const { dryRun, onLeftover } = request;
+  if (dryRun) {
+    for (const name of leftovers) onLeftover?.({ name, kind: 'file', fate: 'removable' });
+    return verdicts.map((verdict) => describe(verdict, storeNowMs));
   }
-  await removeLeftovers(store, findLeftovers(listed, storeNowMs), { dryRun, onLeftover }, signal);
-  const others = listed.copies.filter((copy) => !isTrusted(copy));
-  return [
-    ...pruned.values(),
-    ...others.map(({ manifest, signatureProblem = '' }) => ({
-      manifest,
-      fate: 'kept' as const,
-      reasons: [`not trusted: ${signatureProblem}`],
-    })),
-  ];
+  const spared = await removeCopies(session, plan, request);
+  for (const batch of growingBatches(leftovers)) {
+    await allOrFirstError(
+      batch.map(async (name) => {
+        await removeInSession(session, name);
+        onLeftover?.({ name, kind: 'file', fate: 'removed' });
+      }),
+    );
+  }
+  return verdicts.map((verdict) => {
+    const planned = describe(verdict, storeNowMs);
+    if (planned.fate === 'kept') return planned;
+    const reason = spared.get(planned.manifest.id);
+    return reason === undefined
+      ? { ...planned, fate: 'removed' }
+      : { ...planned, fate: 'kept', reasons: [reason] };
+  });
 }
 
-/** Asks for each file by its name. */
-async function requireAbsent(
-  store: RemoteCalls,
-  names: readonly string[],
-  signal: AbortSignal,
-): Promise<void> {
-  if (names.length === 0) return;
-  const { texts } = await store.listFiles({ prefixes: [], textNames: [], alsoRead: names }, { signal });
-  const [found] = texts.keys();
-  if (found === undefined) return;
-  const message = `${found} exists, but was not in the list of the store. Nothing was removed`;
-  throw new AgentError('REMOTE_LIST_INCOMPLETE', message);
-}
-
-async function removeLeftovers(
-  store: RemoteCalls,
-  names: readonly string[],
-  { dryRun, onLeftover }: Required<Pick<PruneRequest, 'dryRun' | 'onLeftover'>>,
-  signal: AbortSignal,
-): Promise<void> {
-  for (const name of names) {
-    // One at a time, so that it is known after a failure which ones are gone.
-    if (!dryRun) await removeFiles(store, [name], signal);
-    onLeftover({ name, kind: 'file', fate: dryRun ? 'removable' : 'removed' });
-  }
-  if (dryRun) return;
-  for (const name of await store.removeUnfinishedUploads(COPIES_PREFIX, { signal })) {
-    onLeftover({ name, kind: 'unfinished-upload', fate: 'removed' });
-  }
-}
-
-function describe(decision: CopyDecision, storeNowMs: number): PrunedCopy {
-  const { copy, isKept, reasons } = decision;
+function describe(verdict: Verdict, storeNowMs: number): PrunedCopy {
+  const { copy, isKept, reasons } = verdict;
   const { manifest, expiredAtMs } = copy;
   if (isKept) return { manifest, fate: 'kept', reasons };
-  if (isRemovable(decision, storeNowMs)) return { manifest, fate: 'removable', reasons };
+  if (isRemovable(verdict, storeNowMs)) return { manifest, fate: 'removable', reasons };
   const reason =
     expiredAtMs === undefined
       ? 'expired, and will be marked after the next upload'
@@ -160,20 +130,58 @@ function describe(decision: CopyDecision, storeNowMs: number): PrunedCopy {
   return { manifest, fate: 'kept', reasons: [reason] };
 }
 
-/** Looks again immediately before the removal. Returns why the copy must stay. */
-async function removeUnlessNeeded(
-  store: RemoteCalls,
-  { copy, guards }: { readonly copy: OffsiteCopy; readonly guards: readonly OffsiteCopy[] },
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const { manifest } = copy;
-  const prefixes = [copy, ...guards].map((each) => nameIn(each.manifest.id, ''));
-  const alsoRead = [nameIn(manifest.id, PIN_NAME)];
-  const { files, texts } = await store.listFiles({ prefixes, textNames: [], alsoRead }, { signal });
-  const pins = [...texts].map(([name, text]) => ({ name, sizeBytes: Buffer.byteLength(text) }));
-  const problem = whyNotNow(copy, guards, [...files, ...pins]);
-  if (problem !== undefined) return problem;
-  const marks = MARK_NAMES.map((name) => nameIn(manifest.id, name));
-  await removeFiles(store, [manifestNameOf(manifest.id), dataNameOf(manifest), ...marks], signal);
-  return undefined;
+/** Looks again immediately before each removal. Returns why copies had to stay, by their IDs. */
+async function removeCopies(
+  session: StoreSession,
+  { verdicts, guards, storeNowMs }: PrunePlan,
+  { onRemoved, onProgress }: PruneRequest,
+): Promise<Map<string, string>> {
+  const oldestFirst = verdicts.filter((each) => isRemovable(each, storeNowMs)).reverse();
+  const filesOf = ({ manifest }: Verdict['copy']) => collect(session.scan(nameIn(manifest.id, '')));
+  const spared = new Map<string, string>();
+  let done = 0;
+  for (const batch of growingBatches(oldestFirst)) {
+    const guardFiles = (await collect(mapInBatches(guards, CALLS_AT_ONCE, filesOf))).flat();
+    const gone = new Set<Verdict>();
+    const remove = async (verdict: Verdict): Promise<void> => {
+      const { copy } = verdict;
+      const pinName = nameIn(copy.manifest.id, PIN_NAME);
+      const files = await filesOf(copy);
+      const pins = (await session.readText(pinName)) === undefined ? [] : [{ name: pinName, sizeBytes: 0 }];
+      const problem = whyNotNow(copy, guards, [...files, ...guardFiles, ...pins]);
+      if (problem !== undefined) {
+        spared.set(copy.manifest.id, problem);
+        return;
+      }
+      await removeInSession(session, manifestNameOf(copy.manifest.id));
+      gone.add(verdict);
+      for (const name of restOf(copy.manifest, files)) await removeInSession(session, name);
+    };
+    try {
+      await allOrFirstError(batch.map(remove));
+    } finally {
+      for (const { copy } of batch.filter((each) => gone.has(each))) await onRemoved(copy.manifest);
+    }
+    onProgress?.((done += batch.length), oldestFirst.length);
+  }
+  return spared;
+}
+
+/** Returns the names of the files that a copy has beside its manifest. */
+function restOf(manifest: CopyFacts, listed: readonly { readonly name: string }[]): string[] {
+  const small = [recordNameOf(manifest), ...MARK_NAMES.map((name) => nameIn(manifest.id, name))];
+  return [dataNameOf(manifest), ...small.filter((name) => listed.some((file) => file.name === name))];
+}
+
+/** The first batch has one item. So credentials that may remove only some files break one copy, not many. */
+function* growingBatches<T>(items: readonly T[]): Iterable<T[]> {
+  for (let start = 0, size = 1; start < items.length; size = Math.min(2 * size, 2 * CALLS_AT_ONCE)) {
+    yield items.slice(start, (start += size));
+  }
+}
+
+/** Waits for all work also after an error, so that it is known what is gone. */
+async function allOrFirstError(work: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(work);
+  await Promise.all(work);
 }

@@ -1,5 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
+import type { StoreSession } from '../stores/store-session.ts';
 
 /**
  * Removes files in this order.
@@ -11,9 +12,17 @@ export async function removeFiles(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  if (names.length === 0) return;
+  if (names.length > 0) await explainRefusal(store.removeFiles(names, { signal }));
+}
+
+/** Like `removeFiles`, for one of many files. */
+export async function removeInSession(session: StoreSession, name: string): Promise<void> {
+  await explainRefusal(session.remove(name));
+}
+
+async function explainRefusal(removal: Promise<void>): Promise<void> {
   try {
-    await store.removeFiles(names, { signal });
+    await removal;
   } catch (error) {
     if (!(error instanceof AgentError) || error.code !== 'REMOTE_REFUSED') throw error;
     throw new AgentError('REMOTE_REMOVAL_REFUSED', error.message, { cause: error });

@@ -1,14 +1,19 @@
+import { MessageChannel } from 'node:worker_threads';
+import { AgentError } from '../../base/agent-error.ts';
 import { changeIn } from '../../base/directory-access.ts';
 import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import { ThreadCalls } from '../../base/threads/thread-calls.ts';
 import type {
   FilesToList,
   FilesToPublish,
   FileToDownload,
   ListedFiles,
+  SessionMethods,
   StoreAccess,
   StoreJob,
 } from './remote-job-types.ts';
 import type { RemoteSettings } from './remote-settings.ts';
+import { StoreSession } from './store-session.ts';
 
 type Without<J extends StoreJob> = Omit<J, 'store'>;
 
@@ -27,6 +32,21 @@ export class RemoteCalls {
   constructor(program: ThreadProgram, store: RemoteSettings) {
     this.#program = program;
     this.#store = store;
+  }
+
+  /** Runs work with many small calls, all in one thread. The thread has ended when the promise settles. */
+  async inSession<T>(signal: AbortSignal, work: (session: StoreSession) => Promise<T>): Promise<T> {
+    const { port1, port2: port } = new MessageChannel();
+    const calls = new ThreadCalls<SessionMethods>(port1);
+    const thread = this.#run('session', { port }, { signal, ports: [port] }).catch((error: unknown) => {
+      calls.end(error);
+    });
+    try {
+      return await work(new StoreSession(calls));
+    } finally {
+      calls.end(new AgentError('CANCELLED', 'the work with the store has ended'));
+      await thread;
+    }
   }
 
   /** Lists files, and reads the small ones with the given names. */
@@ -86,7 +106,7 @@ export class RemoteCalls {
           onProgress();
           options.onBytes?.(bytes);
         };
-        return await run({ signal, onBytes });
+        return await run({ ...options, signal, onBytes });
       },
       { signal: options.signal },
     );

@@ -1,3 +1,5 @@
+import type { MessagePort } from 'node:worker_threads';
+import type { ErrorCode } from '../../base/error-codes.ts';
 import type { Throttle } from '../../base/threads/throttle.ts';
 import type { RemoteSettings } from './remote-settings.ts';
 import type { RemoteFile } from './remote-store.ts';
@@ -49,4 +51,34 @@ export interface StoreAccess {
 
 export interface FilesToRemove extends StoreJob {
   readonly names: readonly string[];
+}
+
+export interface SessionJob extends StoreJob {
+  readonly port: MessagePort;
+}
+
+/** See `StoreSession`. */
+export interface SessionMethods {
+  /** Begins or continues the list with this number. Returns `undefined` at its end. */
+  readonly nextFiles: (list: {
+    readonly list: number;
+    readonly prefix: string;
+  }) => Promise<RemoteFile[] | undefined>;
+  readonly readText: (name: string) => Promise<TextOfFile | undefined>;
+  readonly putIfAbsent: (file: { readonly name: string; readonly text: string }) => Promise<boolean>;
+  readonly remove: (name: string) => Promise<void>;
+  readonly timeMs: (options: { readonly mayGuess: boolean }) => Promise<number>;
+}
+
+export type TextOfFile = { readonly text: string } | { readonly failure: ReadFailure };
+
+/** Why one file cannot be read. */
+export interface ReadFailure {
+  /**
+   * `state`: the file is archived or too large, or its key is disabled. `permission` and `fault` (of the
+   * server or its disk) can be the same for all files.
+   */
+  readonly kind: 'state' | 'permission' | 'fault';
+  readonly code: ErrorCode;
+  readonly message: string;
 }

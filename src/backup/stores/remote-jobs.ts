@@ -4,6 +4,7 @@ import { systemClock, type Clock } from '../../base/clock.ts';
 import { atPath } from '../../base/file-system-error.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
+import { serveCalls } from '../../base/threads/thread-calls.ts';
 import { DirectoryStore } from './directory-store.ts';
 import type {
   FilesToList,
@@ -11,11 +12,13 @@ import type {
   FilesToRemove,
   FileToDownload,
   ListedFiles,
+  SessionJob,
   StoreAccess,
   StoreJob,
 } from './remote-job-types.ts';
 import type { RemoteSettings } from './remote-settings.ts';
 import type { RemoteFile, RemoteStore } from './remote-store.ts';
+import { sessionMethods } from './session-methods.ts';
 
 /** Manifests and signatures are much smaller. */
 const MAX_TEXT_BYTES = 256 << 10;
@@ -28,6 +31,9 @@ const { signal } = new AbortController();
 
 /** The jobs of the thread for remote stores. See `RemoteCalls`. */
 export const REMOTE_JOBS = {
+  session: async (job: SessionJob): Promise<void> => {
+    await serveCalls(job.port, sessionMethods(await openStore(job), systemClock, signal));
+  },
   'list-files': async (job: FilesToList): Promise<ListedFiles> => {
     const store = await openStore(job);
     const files: RemoteFile[] = [];

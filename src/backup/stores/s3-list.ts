@@ -4,15 +4,20 @@ import {
   ListObjectsV2Command,
   type ListObjectsOutput,
   type MultipartUpload,
+  type OptionalObjectAttributes,
 } from '@aws-sdk/client-s3';
 import { AgentError } from '../../base/agent-error.ts';
-import { requireFewFiles } from './remote-name.ts';
 import type { RemoteFile } from './remote-store.ts';
 import type { S3Bucket } from './s3-bucket.ts';
 import { answerOf, isUnsupported } from './s3-errors.ts';
 import { wholeList, type Page, type PageRequest } from './whole-list.ts';
 
 type ListedObject = RemoteFile & { readonly key: string };
+
+/** The storage classes whose objects cannot be read before they are restored. */
+const ARCHIVES = ['GLACIER', 'DEEP_ARCHIVE'];
+/** More are no uploads of one cluster. The limit protects the memory of the agent. */
+const MAX_UPLOADS = 100_000;
 
 interface Listing {
   readonly bucket: S3Bucket;
@@ -29,10 +34,19 @@ interface Listing {
  * @throws {AgentError} The errors of `wholeList` and `S3Bucket.call`.
  */
 export async function* listObjects(listing: Listing): AsyncIterable<RemoteFile> {
-  const read = (request: PageRequest): Promise<Page<ListedObject>> => readPage(listing, request);
-  for await (const { name, sizeBytes, storedAtMs } of wholeList(read, listing.bucket.location)) {
-    yield { name, sizeBytes, storedAtMs };
-  }
+  let attributes: OptionalObjectAttributes[] | undefined;
+  let hasAsked = false;
+  const read = async (request: PageRequest): Promise<Page<ListedObject>> => {
+    const page = await readPage(listing, request, attributes);
+    if (hasAsked || page.objects.every(({ archivedIn }) => archivedIn === undefined)) return page;
+    // Only on request does a list show that an object was restored. Not every server accepts this header.
+    hasAsked = true;
+    const exact = await readPage(listing, request, ['RestoreStatus']).catch(() => undefined);
+    if (exact === undefined || exact.objects.length === 0) return page;
+    attributes = ['RestoreStatus'];
+    return exact;
+  };
+  for await (const { key: _, ...file } of wholeList(read, listing.bucket.location)) yield file;
 }
 
 /**
@@ -50,9 +64,13 @@ export async function listedSize(
   return undefined;
 }
 
-async function readPage(listing: Listing, request: PageRequest): Promise<Page<ListedObject>> {
+async function readPage(
+  listing: Listing,
+  request: PageRequest,
+  attributes: OptionalObjectAttributes[] | undefined,
+): Promise<Page<ListedObject>> {
   const { bucket, prefix, action, signal } = listing;
-  const place = { Bucket: bucket.name, Prefix: bucket.prefix + prefix };
+  const place = { Bucket: bucket.name, Prefix: bucket.prefix + prefix, OptionalObjectAttributes: attributes };
   if (request.version === 1) {
     const command = new ListObjectsCommand({ ...place, Marker: request.marker });
     const answer = await bucket.call(action, signal, (client, call) => client.send(command, call));
@@ -79,11 +97,14 @@ function pageOf(
     const problem = 'the response is not a list of S3. Check `endpoint` and `pathStyle`';
     throw new AgentError('REMOTE_MISCONFIGURED', `${bucket.location}: cannot ${action}: ${problem}`);
   }
-  const objects = Contents.map(({ Key = '', Size = 0, LastModified }) => ({
+  const objects = Contents.map(({ Key = '', Size = 0, LastModified, StorageClass = '', RestoreStatus }) => ({
     key: Key,
     name: Key.slice(bucket.prefix.length),
     sizeBytes: Size,
     storedAtMs: LastModified?.getTime() ?? 0,
+    ...(ARCHIVES.includes(StorageClass) && RestoreStatus?.RestoreExpiryDate === undefined
+      ? { archivedIn: StorageClass }
+      : {}),
   }));
   return { objects, isTruncated: IsTruncated, next };
 }
@@ -109,7 +130,10 @@ export async function listUploads({ bucket, prefix, action, signal }: Listing): 
     );
     const before = uploads.size;
     for (const upload of Uploads) uploads.set(JSON.stringify([upload.Key, upload.UploadId]), upload);
-    requireFewFiles(uploads.size, bucket.location);
+    if (uploads.size > MAX_UPLOADS) {
+      const problem = `more than ${MAX_UPLOADS} unfinished uploads. Use a prefix that has only the copies of this cluster`;
+      throw new AgentError('REMOTE_MISCONFIGURED', `${bucket.location} has ${problem}`);
+    }
     if (IsTruncated !== true) return [...uploads.values()];
     if (uploads.size === before) {
       const problem = `the server ends its list after ${before} unfinished uploads, and does not send the rest`;

@@ -15,6 +15,8 @@ export interface Page<T> {
 
 /** AWS sends empty pages while it passes deleted objects, but not without end. */
 const MAX_EMPTY_PAGES = 1000;
+/** Many pages. A server that repeats more than that repeats whole pages. */
+const RECENT_KEYS = 5000;
 
 /**
  * Returns each object of a list once. Some servers cut a list and give no token, or ignore their
@@ -27,26 +29,47 @@ export async function* wholeList<T extends { readonly key: string }>(
   readPage: (request: PageRequest) => Promise<Page<T>>,
   location: string,
 ): AsyncIterable<T> {
-  const keys = new Set<string>();
+  const keys = new SeenKeys();
   let lastKey: string | undefined;
   let emptyPages = 0;
   let request: PageRequest | undefined = { version: 2 };
   while (request !== undefined) {
     const page: Page<T> = await readPage(request);
-    const before = keys.size;
-    for (const object of page.objects) {
-      if (keys.has(object.key)) continue;
-      keys.add((lastKey = object.key));
-      yield object;
-    }
-    const hasNew = keys.size > before;
+    const objects = keys.takeNew(page.objects);
+    yield* objects;
+    lastKey = objects.at(-1)?.key ?? lastKey;
+    const hasNew = objects.length > 0;
     emptyPages = hasNew ? 0 : emptyPages + 1;
     const next = nextRequest(request, page, { hasNew, lastKey });
     if (next === 'none works' || emptyPages > MAX_EMPTY_PAGES) {
-      const problem = `the server ends its list after ${keys.size} objects, and does not send the rest`;
+      const problem = `the server ends its list after ${keys.count} objects, and does not send the rest`;
       throw new AgentError('REMOTE_LIST_INCOMPLETE', `${location}: ${problem}`);
     }
     request = next;
+  }
+}
+
+/** Recognizes what a server sends again, without a memory of all keys. */
+class SeenKeys {
+  count = 0;
+  readonly #pageEnds = new Set<string>();
+  #recent = new Set<string>();
+  #earlier = new Set<string>();
+
+  takeNew<T extends { readonly key: string }>(objects: readonly T[]): T[] {
+    // A part of a string keeps the whole response in memory.
+    const end = structuredClone(objects.at(-1)?.key ?? '');
+    if (this.#pageEnds.has(end) && !this.#recent.has(end)) return [];
+    this.#pageEnds.add(end);
+    if (this.#recent.size >= RECENT_KEYS) [this.#earlier, this.#recent] = [this.#recent, new Set()];
+    const found: T[] = [];
+    for (const object of objects) {
+      if (this.#recent.has(object.key) || this.#earlier.has(object.key)) continue;
+      this.#recent.add(object.key);
+      found.push(object);
+    }
+    this.count += found.length;
+    return found;
   }
 }
 

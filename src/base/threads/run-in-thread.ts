@@ -1,5 +1,5 @@
 import { setTimeout as timeout } from 'node:timers/promises';
-import { Worker } from 'node:worker_threads';
+import { Worker, type MessagePort } from 'node:worker_threads';
 import { AgentError, messageOf } from '../agent-error.ts';
 import { countBlockedThread } from '../directory-access.ts';
 import { unpackError, type PackedError } from './packed-error.ts';
@@ -30,6 +30,8 @@ export type ThreadMessage =
 export interface ThreadOptions {
   readonly signal: AbortSignal;
   readonly onBytes?: OnBytes;
+  /** Those in the parameters of the job. See `serveCalls`. */
+  readonly ports?: readonly MessagePort[];
 }
 
 /** Limits of the JavaScript heap. Buffers are outside of it, so each job limits its own buffers. */
@@ -56,6 +58,7 @@ export async function runInThread(
     name: threadJob.job,
     eval: typeof code === 'string',
     workerData: threadJob,
+    transferList: [...(options.ports ?? [])],
     resourceLimits: HEAP_LIMITS,
     ...(execArgv === undefined ? {} : { execArgv: [...execArgv] }),
   });

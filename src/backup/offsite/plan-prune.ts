@@ -1,0 +1,95 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { mapInBatches } from '../../base/batches.ts';
+import type { KeepPolicy } from '../catalog/keep-rules.ts';
+import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
+import { fileIn, withDirectories, type CopyDirectory } from './copy-directories.ts';
+import { MANIFEST_NAME, manifestNameOf } from './copy-names.ts';
+import { CopyReader } from './copy-reader.ts';
+import {
+  briefOf,
+  findAssumedAbsent,
+  findGuards,
+  findLeftovers,
+  RetentionFold,
+  type CopyRules,
+  type Verdict,
+} from './copy-retention.ts';
+import { readCopyTrust } from './copy-trust.ts';
+import type { StoreContext } from './offsite-context.ts';
+
+export interface PrunePlan {
+  /** For each copy. Newest data first, and last those that no host of this cluster signed. */
+  readonly verdicts: readonly Verdict[];
+  /** See `findGuards`. */
+  readonly guards: readonly Verdict['copy'][];
+  /** See `findLeftovers`. */
+  readonly leftovers: readonly string[];
+  readonly storeNowMs: number;
+}
+
+/**
+ * Decides what `pruneCopies` removes, and changes nothing. Holds only the manifests of the copies that
+ * stay, and of the others what the result needs.
+ *
+ * @throws {AgentError} `REMOTE_LIST_INCOMPLETE`, and the errors of `CopyReader`.
+ */
+export async function planPrune(
+  session: StoreSession,
+  context: StoreContext,
+  keep: KeepPolicy,
+): Promise<PrunePlan> {
+  const trust = await readCopyTrust(context);
+  const storeNowMs = await session.timeMs();
+  const { withoutManifest, ...plan } = await withDirectories(session, (directories) => {
+    const reader = new CopyReader({ session, trust, storeNowMs, skipsRecords: true });
+    return decide(directories, reader, { keep, lineage: context.lineage });
+  });
+  await requireAbsent(session, withoutManifest.map(manifestNameOf));
+  await requireAbsent(session, findAssumedAbsent(plan.verdicts, storeNowMs));
+  return { ...plan, storeNowMs };
+}
+
+/** @returns `withoutManifest`: the IDs whose files are leftovers because the list has no manifest. */
+async function decide(
+  directories: AsyncIterable<CopyDirectory>,
+  reader: CopyReader,
+  rules: CopyRules,
+): Promise<Omit<PrunePlan, 'storeNowMs'> & { readonly withoutManifest: readonly string[] }> {
+  const fold = new RetentionFold(rules);
+  const untrusted: Verdict[] = [];
+  const leftovers: string[] = [];
+  const withoutManifest: string[] = [];
+  const read = async (directory: CopyDirectory) => ({ directory, ...(await reader.read(directory)) });
+  for await (const { directory, copy, unusable } of mapInBatches(directories, CALLS_AT_ONCE, read)) {
+    if (copy === undefined && unusable !== undefined) continue;
+    const copies = copy === undefined ? [] : [copy];
+    const names = findLeftovers({ copies, files: directory.files }, await reader.storeNowMs());
+    leftovers.push(...names);
+    if (names.length > 0 && fileIn(directory, MANIFEST_NAME) === undefined)
+      withoutManifest.push(directory.id);
+    if (copy === undefined) continue;
+    if (copy.signatureProblem === undefined) fold.add(copy);
+    else
+      untrusted.push({
+        copy: briefOf(copy),
+        isKept: true,
+        reasons: [`not trusted: ${copy.signatureProblem}`],
+      });
+  }
+  await reader.finish();
+  const verdicts = fold.end();
+  return { verdicts: [...verdicts, ...untrusted], guards: findGuards(verdicts), leftovers, withoutManifest };
+}
+
+/** Asks for each file by its name. A server can leave out files of a list without a sign. */
+async function requireAbsent(session: StoreSession, names: Iterable<string>): Promise<void> {
+  const ask = async (name: string) => ({ name, found: await session.readText(name) });
+  for await (const { name, found } of mapInBatches(names, 2 * CALLS_AT_ONCE, ask)) {
+    if (found === undefined) continue;
+    if ('failure' in found && found.failure.kind !== 'state') {
+      throw new AgentError(found.failure.code, `${found.failure.message}. Nothing was removed`);
+    }
+    const message = `${name} exists, but was not in the list of the store. Nothing was removed`;
+    throw new AgentError('REMOTE_LIST_INCOMPLETE', message);
+  }
+}

@@ -1,0 +1,77 @@
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { inBatches } from '../../base/batches.ts';
+import type { Clock } from '../../base/clock.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import { DirectoryStore } from './directory-store.ts';
+import type { ReadFailure, SessionMethods, TextOfFile } from './remote-job-types.ts';
+import type { RemoteFile, RemoteStore } from './remote-store.ts';
+import { answerOf } from './s3-errors.ts';
+
+/** Manifests and signatures are much smaller. */
+const MAX_TEXT_BYTES = 256 << 10;
+const FILES_IN_MESSAGE = 500;
+
+/** Refusals of all requests. Credentials can expire between a list and a read. */
+const ABOUT_ALL_FILES = /Token|InvalidAccessKeyId|Signature|RequestTimeTooSkewed|Proxy/;
+
+/** The side of a `StoreSession` in the thread. */
+export function sessionMethods(store: RemoteStore, clock: Clock, signal: AbortSignal): SessionMethods {
+  const lists = new Map<number, AsyncIterator<RemoteFile[], undefined>>();
+  const timeMs = async (): Promise<number> => (await store.clockOffsetMs(signal)) + clock.now();
+  return {
+    nextFiles: async ({ list, prefix }) => {
+      const batches =
+        lists.get(list) ?? inBatches(store.scan(prefix, signal), FILES_IN_MESSAGE)[Symbol.asyncIterator]();
+      lists.set(list, batches);
+      const { value } = (await batches.next()) as IteratorResult<RemoteFile[], undefined>;
+      if (value === undefined) lists.delete(list);
+      return value;
+    },
+    readText: (name) => readText(store, name, signal),
+    putIfAbsent: ({ name, text }) => store.putIfAbsent(name, Buffer.from(text), signal),
+    remove: (name) => store.remove(name, signal),
+    timeMs: async ({ mayGuess }) => {
+      if (!mayGuess) return await timeMs();
+      // The question would create the directory.
+      if (store instanceof DirectoryStore && !(await pathExists(store.location))) return clock.now();
+      return await timeMs().catch(() => clock.now());
+    },
+  };
+}
+
+async function readText(
+  store: RemoteStore,
+  name: string,
+  signal: AbortSignal,
+): Promise<TextOfFile | undefined> {
+  const chunks: Uint8Array[] = [];
+  try {
+    const range = { startByte: 0, lengthBytes: MAX_TEXT_BYTES + 1 };
+    for await (const chunk of store.read(name, range, signal)) chunks.push(chunk);
+  } catch (thrown) {
+    if (thrown instanceof AgentError && thrown.code === 'REMOTE_FILE_UNKNOWN') return undefined;
+    const error = asAgentError(thrown);
+    const kind = failureKindOf(error);
+    if (kind === undefined) throw thrown;
+    return { failure: { kind, code: error.code, message: error.message } };
+  }
+  const bytes = Buffer.concat(chunks);
+  if (bytes.length <= MAX_TEXT_BYTES) return { text: bytes.toString('utf8') };
+  const message = `${name} has more than ${MAX_TEXT_BYTES} bytes`;
+  return { failure: { kind: 'state', code: 'FILE_UNREADABLE', message } };
+}
+
+/** Returns `undefined` if the cause is not one file: the network, the credentials, a busy server. */
+function failureKindOf(error: AgentError): ReadFailure['kind'] | undefined {
+  const answer = answerOf(error);
+  if (answer === undefined) return KINDS_IN_DIRECTORY[error.code];
+  if (answer.status === 500) return 'fault';
+  if (error.code !== 'REMOTE_REFUSED' || ABOUT_ALL_FILES.test(answer.name)) return undefined;
+  return answer.status !== 403 || /^(InvalidObjectState|KMS\.)/.test(answer.name) ? 'state' : 'permission';
+}
+
+const KINDS_IN_DIRECTORY: Partial<Record<AgentError['code'], ReadFailure['kind']>> = {
+  PATH_FORBIDDEN: 'permission',
+  DISK_FAILED: 'fault',
+  FILE_UNREADABLE: 'state',
+};

@@ -1,0 +1,51 @@
+import type { ThreadCalls } from '../../base/threads/thread-calls.ts';
+import type { SessionMethods, TextOfFile } from './remote-job-types.ts';
+import type { RemoteFile } from './remote-store.ts';
+
+/** Hides the time that a request travels. A server does not limit so few. */
+export const CALLS_AT_ONCE = 16;
+
+/** Small calls to a store, all in one thread. See `RemoteCalls.inSession`, also for the errors. */
+export class StoreSession {
+  readonly #calls: ThreadCalls<SessionMethods>;
+  #lastList = 0;
+
+  constructor(calls: ThreadCalls<SessionMethods>) {
+    this.#calls = calls;
+  }
+
+  /** See `RemoteStore.scan`. */
+  async *scan(prefix: string): AsyncIterable<RemoteFile> {
+    const list = (this.#lastList += 1);
+    for (;;) {
+      const files = await this.#calls.call('nextFiles', { list, prefix });
+      if (files === undefined) return;
+      yield* files;
+    }
+  }
+
+  /** Returns `undefined` if there is no such file. Throws only if the cause is not this one file. */
+  async readText(name: string): Promise<TextOfFile | undefined> {
+    return await this.#calls.call('readText', name);
+  }
+
+  /** See `RemoteStore.putIfAbsent`. */
+  async putIfAbsent(name: string, text: string): Promise<boolean> {
+    return await this.#calls.call('putIfAbsent', { name, text });
+  }
+
+  /** See `RemoteStore.remove`. */
+  async remove(name: string): Promise<void> {
+    await this.#calls.call('remove', name);
+  }
+
+  /** Returns the time of the store, in milliseconds since 1970. */
+  async timeMs(): Promise<number> {
+    return await this.#calls.call('timeMs', { mayGuess: false });
+  }
+
+  /** Like `timeMs`, but returns the time of this host if the store does not tell its own: a read-only directory. */
+  async likelyTimeMs(): Promise<number> {
+    return await this.#calls.call('timeMs', { mayGuess: true });
+  }
+}
