@@ -3,6 +3,8 @@ import { parseStoreMarker } from '../../formats/offsite/store-marker.ts';
 import { endOfTrust, NO_SIGNERS } from '../../host/identity/signers.ts';
 import type { MeshIdentity } from '../../mesh/agent-signature.ts';
 import { readSignatureCheck, type SignatureCheck } from '../../mesh/signature-check.ts';
+import type { StoreSession } from '../stores/store-session.ts';
+import { MARKER_NAME } from './copy-names.ts';
 import type { StoreContext } from './offsite-context.ts';
 
 /** A file of the store that a host signed: a manifest, a mark or a record. */
@@ -51,6 +53,20 @@ export async function readCopyTrust(
       return `an operator distrusts what ${by} stored after ${after}, and the store received it at ${new Date(storedAtMs).toISOString()}`;
     },
   };
+}
+
+/**
+ * Like `readCopyTrust`, with the marker of the store. Only a mesh with a CA needs the request for it.
+ *
+ * @throws {AgentError} Also the errors of `StoreSession`.
+ */
+export async function readTrustInStore(
+  context: Pick<StoreContext, 'identity'>,
+  session: StoreSession,
+): Promise<CopyTrust> {
+  const { tls } = context.identity;
+  const marker = tls === undefined || tls.isPinned === true ? undefined : await session.readText(MARKER_NAME);
+  return await readCopyTrust(context, marker !== undefined && 'text' in marker ? marker.text : undefined);
 }
 
 function findProblem(check: SignatureCheck, { document, by, at }: SignedFile): string | undefined {
