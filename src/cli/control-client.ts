@@ -13,6 +13,7 @@ import {
 } from '../formats/control.ts';
 import { withTodaysFields } from '../formats/former-fields.ts';
 import { FORMER_FIELDS } from '../formats/former-names.ts';
+import { joinPart, PARTS_HEADER } from '../formats/result-parts.ts';
 
 interface ControlCall<M extends ControlMethod> {
   readonly socketPath: string;
@@ -39,13 +40,8 @@ const OTHER_PARAMS = /^[a-z.-]+: params.*(Unrecognized key|received undefined)/;
  */
 export async function callAgent<M extends ControlMethod>(call: ControlCall<M>): Promise<ControlResult<M>> {
   try {
-    const response = await send(call);
-    for await (const text of splitLines(response)) {
-      const line = parseLine(text);
-      if (line.type === 'progress') call.onProgress?.(line.progress);
-      else if (line.type === 'data') await call.onData?.(Buffer.from(line.data, 'base64'));
-      else return finalOf(call.method, line);
-    }
+    const result = await readResponse(call, await send(call));
+    if (result !== undefined) return result.value;
   } catch (error) {
     if (call.signal.aborted)
       throw new AgentError('CANCELLED', `${call.method} was cancelled`, { cause: error });
@@ -55,13 +51,33 @@ export async function callAgent<M extends ControlMethod>(call: ControlCall<M>): 
   throw unreachable(call.socketPath, new Error('the response is incomplete'), CUT_OFF);
 }
 
+/** Returns `undefined` if the response ends without a result. */
+async function readResponse<M extends ControlMethod>(
+  call: ControlCall<M>,
+  response: IncomingMessage,
+): Promise<{ readonly value: ControlResult<M> } | undefined> {
+  let joined: ControlResult<M> | undefined;
+  for await (const text of splitLines(response)) {
+    const line = parseLine(text);
+    if (line.type === 'progress') call.onProgress?.(line.progress);
+    else if (line.type === 'data') await call.onData?.(Buffer.from(line.data, 'base64'));
+    else if (line.type === 'part') joined = joinPart(joined, finalOf(call.method, line));
+    else return { value: joinPart(joined, finalOf(call.method, line)) };
+  }
+  return undefined;
+}
+
 async function send<M extends ControlMethod>(call: ControlCall<M>): Promise<IncomingMessage> {
   const body = JSON.stringify(call.params);
   const outgoing = request({
     socketPath: call.socketPath,
     path: `/v1/${call.method}`,
     method: 'POST',
-    headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
+    headers: {
+      'content-type': 'application/json',
+      'content-length': Buffer.byteLength(body),
+      [PARTS_HEADER]: 'yes',
+    },
     signal: call.signal,
     agent: false,
   });
@@ -99,7 +115,7 @@ function parseLine(text: string): ControlLine {
 
 function finalOf<M extends ControlMethod>(
   method: M,
-  line: Extract<ControlLine, { type: 'result' | 'error' }>,
+  line: Extract<ControlLine, { type: 'part' | 'result' | 'error' }>,
 ): ControlResult<M> {
   if (line.type === 'error') throw remoteError(line.error);
   // The agent of an earlier release can still run after an upgrade.

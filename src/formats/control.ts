@@ -370,6 +370,8 @@ export const controlLine = z.discriminatedUnion('type', [
   z.object({ type: z.literal('progress'), progress }),
   /** The next part of a file, in base64. */
   z.object({ type: z.literal('data'), data: z.string().max(1024 * 1024) }),
+  /** The next part of the result: see `partsOf`. The line `result` has the last one. */
+  z.object({ type: z.literal('part'), result: z.unknown() }),
   z.object({ type: z.literal('result'), result: z.unknown() }),
   z.object({
     type: z.literal('error'),

@@ -11,6 +11,7 @@ import {
 } from '../../formats/control.ts';
 import { withTodaysFields } from '../../formats/former-fields.ts';
 import { FORMER_METHODS, FORMER_PARAMS } from '../../formats/former-names.ts';
+import { METHODS_WITH_PARTS, PARTS_HEADER, partsOf } from '../../formats/result-parts.ts';
 import type { ControlContext, ControlHandlers } from './control-handlers.ts';
 import { openResponseLines, type ResponseLines } from './response-lines.ts';
 
@@ -49,13 +50,19 @@ export async function handleControlRequest(
       },
       sendData: (chunk) => lines.data(chunk, signal),
     });
-    lines.finish({ type: 'result', result });
+    const parts = acceptsParts(request) ? partsOf(result) : [result];
+    for (const part of parts.slice(0, -1)) await lines.part(part, signal);
+    lines.finish({ type: 'result', result: parts.at(-1) });
   } catch (thrown) {
     const error = asAgentError(thrown);
     logFailure(error, request, { ...context, gone: gone.signal });
     refuse(response, lines, context.stopping.aborted ? stopped(error) : error);
   }
   if (!response.closed) await once(response, 'close');
+}
+
+function acceptsParts(request: IncomingMessage): boolean {
+  return PARTS_HEADER in request.headers && METHODS_WITH_PARTS.includes(methodOf(request));
 }
 
 type Call = (context: ControlContext) => Promise<unknown>;

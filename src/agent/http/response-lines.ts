@@ -10,6 +10,8 @@ export interface ResponseLines {
   progress(progress: Progress): void;
   /** Resolves when the client can take more. Rejects with the reason of an aborted signal. */
   data(chunk: Buffer, signal: AbortSignal): Promise<void>;
+  /** Like `data`, for a part of the result. */
+  part(result: unknown, signal: AbortSignal): Promise<void>;
   finish(line: ControlLine): void;
 }
 
@@ -55,6 +57,15 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
     // `sleep` fails only at the end of the response. Then there is nothing to flush.
     clock.sleep(ms, ended.signal).then(wakeUp, () => undefined);
   };
+  const writeAndWait = async (line: ControlLine, signal: AbortSignal): Promise<void> => {
+    signal.throwIfAborted();
+    write(line);
+    if (!isBlocked()) return;
+    await once(stream, 'drain', { signal }).catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw error;
+    });
+  };
   stream.on('drain', flush);
 
   return {
@@ -63,15 +74,8 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
       else operation = progress;
       flush();
     },
-    data: async (chunk, signal) => {
-      signal.throwIfAborted();
-      write({ type: 'data', data: chunk.toString('base64') });
-      if (!isBlocked()) return;
-      await once(stream, 'drain', { signal }).catch((error: unknown) => {
-        signal.throwIfAborted();
-        throw error;
-      });
-    },
+    data: (chunk, signal) => writeAndWait({ type: 'data', data: chunk.toString('base64') }, signal),
+    part: (result, signal) => writeAndWait({ type: 'part', result }, signal),
     finish: (line) => {
       if (operation !== undefined) write({ type: 'progress', progress: operation });
       ended.abort();

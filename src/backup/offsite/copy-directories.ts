@@ -2,13 +2,16 @@ import { collect } from '../../base/batches.ts';
 import { sortedFiles } from '../stores/remote-name.ts';
 import type { RemoteFile } from '../stores/remote-store.ts';
 import type { StoreSession } from '../stores/store-session.ts';
-import { COPIES_PREFIX, nameIn } from './copy-names.ts';
+import { COPIES_PREFIX, EXPIRED_NAME, MANIFEST_NAME, nameIn, PIN_NAME } from './copy-names.ts';
 
 /** The listed files of one snapshot. */
 export interface CopyDirectory {
   readonly id: string;
   readonly files: readonly RemoteFile[];
 }
+
+/** @param after - The name of a file. Begins with the directory after its own. */
+export type ListDirectories = (after?: string) => AsyncIterable<CopyDirectory>;
 
 class UnsortedList extends Error {}
 
@@ -17,41 +20,65 @@ export function fileIn({ id, files }: CopyDirectory, file: string): RemoteFile |
   return files.find((each) => each.name === name);
 }
 
+/** Returns when a copy was marked as expired, by the clock of the store. `undefined` if it has a pin, or no mark. */
+export function markTimeOf(directory: CopyDirectory): number | undefined {
+  const isIntact = fileIn(directory, MANIFEST_NAME) !== undefined && problemIn(directory) === undefined;
+  if (!isIntact || fileIn(directory, PIN_NAME) !== undefined) return undefined;
+  return fileIn(directory, EXPIRED_NAME)?.storedAtMs;
+}
+
+/** Returns why the directory, or one of its files, cannot be examined. */
+export function problemIn({ files }: CopyDirectory): string | undefined {
+  return files.find(({ problem }) => problem !== undefined)?.problem;
+}
+
 /**
  * Passes the directories of the store to `use` while the list arrives, so that it is never in memory as a
- * whole. If a server does not sort its list, calls `use` again with a sorted one.
+ * whole. If a server does not sort its list, or ignores `after`, calls `use` again with a sorted one.
  *
  * @param id - Lists only this directory.
  * @throws {AgentError} The errors of `StoreSession`.
  */
 export async function withDirectories<T>(
   session: Pick<StoreSession, 'scan'>,
-  use: (directories: AsyncIterable<CopyDirectory>) => Promise<T>,
+  use: (list: ListDirectories) => Promise<T>,
   id?: string,
 ): Promise<T> {
   const prefix = id === undefined ? COPIES_PREFIX : nameIn(id, '');
   try {
-    return await use(directoriesIn(session.scan(prefix)));
+    return await use((after) => directoriesIn(session.scan(prefix, after), after));
   } catch (error) {
     if (!(error instanceof UnsortedList)) throw error;
-    return await use(directoriesIn(sortedFiles(await collect(session.scan(prefix)))));
+    const files = sortedFiles(await collect(session.scan(prefix)));
+    return await use((after = '') =>
+      directoriesIn(
+        files.filter(({ name }) => name > after),
+        after,
+      ),
+    );
   }
 }
 
 async function* directoriesIn(
   listed: Iterable<RemoteFile> | AsyncIterable<RemoteFile>,
+  after = '',
 ): AsyncIterable<CopyDirectory> {
-  let directory: { readonly id: string; readonly files: RemoteFile[] } | undefined;
+  let lastId = idIn(after) ?? '';
+  let files: RemoteFile[] | undefined;
   for await (const file of listed) {
-    const end = file.name.indexOf('/', COPIES_PREFIX.length);
-    if (end === -1) continue;
-    const id = file.name.slice(COPIES_PREFIX.length, end);
-    if (directory !== undefined && directory.id !== id) {
-      if (`${id}/` < `${directory.id}/`) throw new UnsortedList();
-      yield directory;
-      directory = undefined;
+    const id = idIn(file.name);
+    if (id === undefined) continue;
+    if (id !== lastId) {
+      if (lastId !== '' && `${id}/` < `${lastId}/`) throw new UnsortedList();
+      if (files !== undefined) yield { id: lastId, files };
+      [lastId, files] = [id, []];
     }
-    (directory ??= { id, files: [] }).files.push(file);
+    files?.push(file);
   }
-  if (directory !== undefined) yield directory;
+  if (files !== undefined) yield { id: lastId, files };
+}
+
+function idIn(name: string): string | undefined {
+  const end = name.indexOf('/', COPIES_PREFIX.length);
+  return end === -1 ? undefined : name.slice(COPIES_PREFIX.length, end);
 }

@@ -7,7 +7,7 @@ import type { ReadFailure, TextOfFile } from '../stores/remote-job-types.ts';
 import type { RemoteFile } from '../stores/remote-store.ts';
 import type { StoreSession } from '../stores/store-session.ts';
 import { readBootedMark } from './booted-mark.ts';
-import { fileIn, type CopyDirectory } from './copy-directories.ts';
+import { fileIn, markTimeOf, problemIn, type CopyDirectory } from './copy-directories.ts';
 import {
   BOOTED_NAME,
   dataNameOf,
@@ -52,11 +52,6 @@ type CheckedManifest =
 
 type CheckedRecord = Pick<UploadRecord, 'by' | 'storedSha256'> & Required<Pick<OffsiteCopy, 'upload'>>;
 
-/** Whether a copy can count for uploads: it is not marked as expired, or it is pinned. */
-export function isLive(directory: CopyDirectory): boolean {
-  return fileIn(directory, EXPIRED_NAME) === undefined || fileIn(directory, PIN_NAME) !== undefined;
-}
-
 /** Reads and checks the small files of copies, for one list of the store. */
 export class CopyReader {
   readonly #options: ReaderOptions;
@@ -80,8 +75,8 @@ export class CopyReader {
 
   /** @throws {AgentError} The errors of `StoreSession` and `CopyTrust`. */
   async read(directory: CopyDirectory): Promise<ReadDirectory> {
-    const { id, files } = directory;
-    const unlisted = files.find(({ problem }) => problem !== undefined)?.problem;
+    const { id } = directory;
+    const unlisted = problemIn(directory);
     if (unlisted !== undefined) {
       this.#countFailure({ kind: 'permission', code: 'FILE_UNREADABLE', message: unlisted });
       return { unusable: { id, state: 'unreadable', problem: unlisted } };
@@ -199,6 +194,7 @@ export class CopyReader {
     if (!parsed.ok) return { state: parsed.state, problem: parsed.problem };
     const document = parsed.manifest;
     if (document.id !== id) return { state: 'damaged', problem: `the manifest belongs to ${document.id}` };
+    if (document.grade === 'failed') return { state: 'damaged', problem: 'its verification failed' };
     const { by, at } = document.stored;
     const signatureProblem = await this.#options.trust.findSignatureProblem({ document, by, at });
     const { signature } = document;
@@ -237,7 +233,7 @@ export class CopyReader {
     const read = await this.#readText(file.name);
     if (read === undefined) return undefined;
     const finding = 'text' in read ? { value: await check(read.text) } : read;
-    if (isLive(directory)) seen?.set(file, finding);
+    if (markTimeOf(directory) === undefined) seen?.set(file, finding);
     return finding;
   }
 

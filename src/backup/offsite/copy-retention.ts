@@ -134,11 +134,17 @@ function datedByStore(copies: readonly OffsiteCopy[]): SnapshotManifest[] {
 function findLastOfHosts(trusted: readonly OffsiteCopy[]): Set<OffsiteCopy> {
   const last = new Map<string, OffsiteCopy>();
   for (const copy of trusted.filter(({ manifest }) => canBeLatest(manifest))) {
-    const { by, at } = copy.manifest.stored;
+    const { by } = copy.manifest.stored;
     const other = last.get(by);
-    if (other === undefined || Date.parse(at) > Date.parse(other.manifest.stored.at)) last.set(by, copy);
+    if (other === undefined || isStoredLater(copy.manifest, other.manifest)) last.set(by, copy);
   }
   return new Set(last.values());
+}
+
+/** The ID makes the result independent of the order of the list. */
+function isStoredLater(a: CopyManifest, b: CopyManifest): boolean {
+  const laterMs = Date.parse(a.stored.at) - Date.parse(b.stored.at);
+  return laterMs === 0 ? a.id > b.id : laterMs > 0;
 }
 
 function pinOf({ manifest, pinReason, bootedMark }: OffsiteCopy): (readonly [id: string, reason: string])[] {
@@ -220,6 +226,13 @@ export function* findAssumedAbsent(decisions: readonly Verdict[], storeNowMs: nu
     if ((goes || decision.isKept) && pinReason === undefined) yield nameIn(manifest.id, PIN_NAME);
     if (goes && bootedMark === undefined) yield nameIn(manifest.id, BOOTED_NAME);
   }
+}
+
+/** Like `findAssumedAbsent`: returns the manifests that would show that these files are no leftovers. */
+export function findAssumedManifests(leftovers: readonly string[], files: readonly RemoteFile[]): string[] {
+  const manifests = new Set(leftovers.map((name) => manifestNameOf(name.split('/')[1] ?? '')));
+  for (const { name } of files) manifests.delete(name);
+  return [...manifests];
 }
 
 /**

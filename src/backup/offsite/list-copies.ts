@@ -6,11 +6,19 @@ import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
 import { CALLS_AT_ONCE } from '../stores/store-session.ts';
-import { fileIn, withDirectories, type CopyDirectory } from './copy-directories.ts';
-import { EXPIRED_NAME, MANIFEST_NAME } from './copy-names.ts';
-import { CopyReader, isLive } from './copy-reader.ts';
+import {
+  fileIn,
+  markTimeOf,
+  problemIn,
+  withDirectories,
+  type CopyDirectory,
+  type ListDirectories,
+} from './copy-directories.ts';
+import { MANIFEST_NAME } from './copy-names.ts';
+import { CopyReader } from './copy-reader.ts';
 import { MARKED_MS } from './copy-retention.ts';
 import { readCopyTrust } from './copy-trust.ts';
+import { MarkedRuns, type MarkedRun } from './marked-runs.ts';
 import type { StoreContext } from './offsite-context.ts';
 import { SeenFiles } from './seen-files.ts';
 
@@ -77,6 +85,8 @@ interface Selection {
   readonly readsMarked: (id: string) => boolean;
   /** See `ReaderOptions`. */
   readonly readsAgain: boolean;
+  /** See `MarkedRuns`. */
+  readonly skipsRuns?: boolean;
 }
 
 interface Listed extends OffsiteCopies {
@@ -84,7 +94,13 @@ interface Listed extends OffsiteCopies {
   readonly lastSkippedId: string | undefined;
 }
 
-const seenInStores = new WeakMap<RemoteCalls, SeenFiles>();
+/** What this agent knows from earlier lists. */
+interface Memory {
+  readonly seen: SeenFiles;
+  readonly runs: MarkedRuns;
+}
+
+const memories = new WeakMap<RemoteCalls, Memory>();
 
 /**
  * Lists the off-site copies of the cluster, and checks their signatures. Reads all small files, but not
@@ -104,10 +120,11 @@ export async function listCopies(
 
 /**
  * Like `listCopies`, for uploads and plans. Only counts the copies that are marked and not pinned, and
- * reads no file that this agent has seen. So it needs a request for 1,000 files, and very few more.
+ * reads no file that this agent has seen. Among thousands of marked copies, it can miss a new pin or
+ * copy for some calls: see `MarkedRuns`.
  */
 export async function listLiveCopies(context: ListContext, signal: AbortSignal): Promise<OffsiteCopies> {
-  return await list(context, { readsMarked: () => false, readsAgain: false }, signal);
+  return await list(context, { readsMarked: () => false, readsAgain: false, skipsRuns: true }, signal);
 }
 
 /**
@@ -130,11 +147,10 @@ export async function listCopyIds(
   { store }: Pick<StoreContext, 'store'>,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const idsIn = async (directories: AsyncIterable<CopyDirectory>): Promise<string[]> => {
+  const idsIn = async (listDirectories: ListDirectories): Promise<string[]> => {
     const ids: string[] = [];
-    for await (const directory of directories) {
-      const isUnreadable = directory.files.some(({ problem }) => problem !== undefined);
-      if (isUnreadable || fileIn(directory, MANIFEST_NAME) !== undefined) ids.push(directory.id);
+    for await (const directory of listDirectories()) {
+      if ((problemIn(directory) ?? fileIn(directory, MANIFEST_NAME)) !== undefined) ids.push(directory.id);
     }
     return ids.reverse();
   };
@@ -143,14 +159,15 @@ export async function listCopyIds(
 
 async function list(context: ListContext, selection: Selection, signal: AbortSignal): Promise<Listed> {
   const { store, lineage } = context;
-  const { id, readsAgain } = selection;
+  const { id, readsAgain, skipsRuns = false } = selection;
   const trust = await readCopyTrust(context);
-  const known = seenInStores.get(store);
-  const seen = known?.fingerprint === trust.fingerprint ? known : new SeenFiles(trust.fingerprint);
-  seenInStores.set(store, seen);
+  const { seen, runs } = memoryOf(store, trust.fingerprint);
+  if (id !== undefined) runs.forget(id);
   const listed = await store.inSession(signal, async (session) => {
-    const read = (directories: AsyncIterable<CopyDirectory>): Promise<Listed> =>
-      readAll(directories, new CopyReader({ session, trust, seen, readsAgain }), selection);
+    const read = (listDirectories: ListDirectories): Promise<Listed> => {
+      const entries = skipsRuns ? runs.skipIn(listDirectories) : listDirectories();
+      return readAll(entries, new CopyReader({ session, trust, seen, readsAgain }), selection);
+    };
     if (id !== undefined) return await withDirectories(session, read, id);
     if (!readsAgain) await seen.retryFailures(session);
     return await seen.keepOnlyUsed(() => withDirectories(session, read));
@@ -158,22 +175,35 @@ async function list(context: ListContext, selection: Selection, signal: AbortSig
   return { ...listed, copies: rankCandidates(listed.copies, lineage) };
 }
 
+function memoryOf(store: RemoteCalls, fingerprint: string): Memory {
+  const { seen, runs = new MarkedRuns() } = memories.get(store) ?? {};
+  const memory = { seen: seen?.fingerprint === fingerprint ? seen : new SeenFiles(fingerprint), runs };
+  memories.set(store, memory);
+  return memory;
+}
+
 async function readAll(
-  directories: AsyncIterable<CopyDirectory>,
+  entries: AsyncIterable<CopyDirectory | MarkedRun>,
   reader: CopyReader,
   { id, readsMarked }: Selection,
 ): Promise<Listed> {
   const marked = { markedCount: 0, oldestMarkAtMs: undefined as number | undefined };
+  const count = async (markTimeMs: number): Promise<void> => {
+    if ((await reader.storeNowMs()) - markTimeMs < MARKED_MS) return;
+    marked.markedCount += 1;
+    marked.oldestMarkAtMs = Math.min(marked.oldestMarkAtMs ?? Infinity, markTimeMs);
+  };
   let lastSkippedId: string | undefined;
   async function* select(): AsyncIterable<CopyDirectory> {
-    for await (const directory of directories) {
-      const mark = isLive(directory) ? undefined : fileIn(directory, EXPIRED_NAME);
-      if (mark === undefined || readsMarked(directory.id)) yield directory;
-      else lastSkippedId = directory.id;
-      if (mark === undefined || fileIn(directory, MANIFEST_NAME) === undefined) continue;
-      if ((await reader.storeNowMs()) - mark.storedAtMs < MARKED_MS) continue;
-      marked.markedCount += 1;
-      marked.oldestMarkAtMs = Math.min(marked.oldestMarkAtMs ?? Infinity, mark.storedAtMs);
+    for await (const entry of entries) {
+      if ('markTimesMs' in entry) {
+        for (const markTimeMs of entry.markTimesMs) await count(markTimeMs);
+        continue;
+      }
+      const markTimeMs = markTimeOf(entry);
+      if (markTimeMs !== undefined) await count(markTimeMs);
+      if (markTimeMs === undefined || readsMarked(entry.id)) yield entry;
+      else lastSkippedId = entry.id;
     }
   }
   const copies: OffsiteCopy[] = [];

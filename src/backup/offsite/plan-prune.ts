@@ -2,12 +2,12 @@ import { AgentError } from '../../base/agent-error.ts';
 import { mapInBatches } from '../../base/batches.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
-import { fileIn, withDirectories, type CopyDirectory } from './copy-directories.ts';
-import { MANIFEST_NAME, manifestNameOf } from './copy-names.ts';
+import { withDirectories, type CopyDirectory } from './copy-directories.ts';
 import { CopyReader } from './copy-reader.ts';
 import {
   briefOf,
   findAssumedAbsent,
+  findAssumedManifests,
   findGuards,
   findLeftovers,
   RetentionFold,
@@ -40,33 +40,32 @@ export async function planPrune(
 ): Promise<PrunePlan> {
   const trust = await readCopyTrust(context);
   const storeNowMs = await session.timeMs();
-  const { withoutManifest, ...plan } = await withDirectories(session, (directories) => {
+  const { assumedManifests, ...plan } = await withDirectories(session, (list) => {
     const reader = new CopyReader({ session, trust, storeNowMs, skipsRecords: true });
-    return decide(directories, reader, { keep, lineage: context.lineage });
+    return decide(list(), reader, { keep, lineage: context.lineage });
   });
-  await requireAbsent(session, withoutManifest.map(manifestNameOf));
+  await requireAbsent(session, assumedManifests);
   await requireAbsent(session, findAssumedAbsent(plan.verdicts, storeNowMs));
   return { ...plan, storeNowMs };
 }
 
-/** @returns `withoutManifest`: the IDs whose files are leftovers because the list has no manifest. */
+/** @returns `assumedManifests`: see `findAssumedManifests`. */
 async function decide(
   directories: AsyncIterable<CopyDirectory>,
   reader: CopyReader,
   rules: CopyRules,
-): Promise<Omit<PrunePlan, 'storeNowMs'> & { readonly withoutManifest: readonly string[] }> {
+): Promise<Omit<PrunePlan, 'storeNowMs'> & { readonly assumedManifests: readonly string[] }> {
   const fold = new RetentionFold(rules);
   const untrusted: Verdict[] = [];
   const leftovers: string[] = [];
-  const withoutManifest: string[] = [];
+  const assumedManifests: string[] = [];
   const read = async (directory: CopyDirectory) => ({ directory, ...(await reader.read(directory)) });
   for await (const { directory, copy, unusable } of mapInBatches(directories, CALLS_AT_ONCE, read)) {
     if (copy === undefined && unusable !== undefined) continue;
     const copies = copy === undefined ? [] : [copy];
     const names = findLeftovers({ copies, files: directory.files }, await reader.storeNowMs());
     leftovers.push(...names);
-    if (names.length > 0 && fileIn(directory, MANIFEST_NAME) === undefined)
-      withoutManifest.push(directory.id);
+    assumedManifests.push(...findAssumedManifests(names, directory.files));
     if (copy === undefined) continue;
     if (copy.signatureProblem === undefined) fold.add(copy);
     else
@@ -78,7 +77,7 @@ async function decide(
   }
   await reader.finish();
   const verdicts = fold.end();
-  return { verdicts: [...verdicts, ...untrusted], guards: findGuards(verdicts), leftovers, withoutManifest };
+  return { verdicts: [...verdicts, ...untrusted], guards: findGuards(verdicts), leftovers, assumedManifests };
 }
 
 /** Asks for each file by its name. A server can leave out files of a list without a sign. */

@@ -27,8 +27,8 @@ export interface PruneRequest {
   readonly onRemoved: (manifest: CopyFacts) => Promise<void>;
   /** Called for each file that belongs to no copy, after its removal. A dry run finds no unfinished uploads. */
   readonly onLeftover?: (leftover: Leftover) => void;
-  /** For the copies that are to be removed. */
-  readonly onProgress?: (done: number, total: number) => void;
+  /** Called after some removals, with numbers of copies. */
+  readonly onBatch?: (done: number, total: number) => void;
 }
 
 export interface Leftover {
@@ -134,7 +134,7 @@ function describe(verdict: Verdict, storeNowMs: number): PrunedCopy {
 async function removeCopies(
   session: StoreSession,
   { verdicts, guards, storeNowMs }: PrunePlan,
-  { onRemoved, onProgress }: PruneRequest,
+  { onRemoved, onBatch }: PruneRequest,
 ): Promise<Map<string, string>> {
   const oldestFirst = verdicts.filter((each) => isRemovable(each, storeNowMs)).reverse();
   const filesOf = ({ manifest }: Verdict['copy']) => collect(session.scan(nameIn(manifest.id, '')));
@@ -162,7 +162,7 @@ async function removeCopies(
     } finally {
       for (const { copy } of batch.filter((each) => gone.has(each))) await onRemoved(copy.manifest);
     }
-    onProgress?.((done += batch.length), oldestFirst.length);
+    onBatch?.((done += batch.length), oldestFirst.length);
   }
   return spared;
 }

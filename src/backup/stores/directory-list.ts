@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { asAgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { collect, mapInBatches } from '../../base/batches.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { isRemoteName } from './remote-name.ts';
 import type { RemoteFile } from './remote-store.ts';
 
 /** Each call to a file server takes a round trip. */
@@ -14,6 +15,8 @@ interface Walk {
   readonly root: string;
   /** Of the names. */
   readonly prefix: string;
+  /** Only names after this one. */
+  readonly after: string;
   readonly signal: AbortSignal;
 }
 
@@ -32,18 +35,20 @@ export async function* walkDirectory(walk: Walk): AsyncIterable<RemoteFile> {
 }
 
 /** The name of a directory ends with `/`. */
-async function namesIn({ root, prefix, signal }: Walk, directory: string): Promise<string[]> {
+async function namesIn({ root, prefix, after, signal }: Walk, directory: string): Promise<string[]> {
   signal.throwIfAborted();
   const rest = prefix.slice(directory.length);
   if (rest.includes('/')) {
     // The prefix names the only entry that matters, and the directory can have very many.
     const name = directory + rest.slice(0, rest.indexOf('/'));
+    if (!isRemoteName(name)) return [];
     return (await ifPresent(lstat(join(root, name))))?.isDirectory() === true ? [`${name}/`] : [];
   }
   const entries = (await ifPresent(readdir(join(root, directory), { withFileTypes: true }))) ?? [];
   return entries
     .filter((entry) => entry.name.startsWith(rest) && (entry.isDirectory() || entry.isFile()))
     .map((entry) => directory + entry.name + (entry.isDirectory() ? '/' : ''))
+    .filter((name) => name > after || (name.endsWith('/') && after.startsWith(name)))
     .sort();
 }
 

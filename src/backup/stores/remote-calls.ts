@@ -4,10 +4,8 @@ import { changeIn } from '../../base/directory-access.ts';
 import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
 import { ThreadCalls } from '../../base/threads/thread-calls.ts';
 import type {
-  FilesToList,
   FilesToPublish,
   FileToDownload,
-  ListedFiles,
   SessionMethods,
   StoreAccess,
   StoreJob,
@@ -49,11 +47,6 @@ export class RemoteCalls {
     }
   }
 
-  /** Lists files, and reads the small ones with the given names. */
-  async listFiles(files: Without<FilesToList>, options: ThreadOptions): Promise<ListedFiles> {
-    return (await this.#run('list-files', files, options)) as ListedFiles;
-  }
-
   /**
    * Uploads a large file, and then stores small ones, in this order. After a failure, a part of them is stored, and the same
    * call continues.
@@ -81,11 +74,6 @@ export class RemoteCalls {
   /** See `RemoteStore.removeUnfinishedUploads`. */
   async removeUnfinishedUploads(prefix: string, options: ThreadOptions): Promise<string[]> {
     return (await this.#run('remove-unfinished-uploads', { prefix }, options)) as string[];
-  }
-
-  /** Returns the time of the store, in milliseconds since 1970. */
-  async timeMs(signal: AbortSignal): Promise<number> {
-    return (await this.#run('time', {}, { signal })) as number;
   }
 
   /** Checks that this host may store files. See `RemoteStore.checkAccess`. */

@@ -9,21 +9,6 @@ export interface StoreJob {
   readonly store: RemoteSettings;
 }
 
-export interface FilesToList extends StoreJob {
-  /** Files whose names begin with one of them. */
-  readonly prefixes: readonly string[];
-  /** Files whose text is returned, too. Without their directory: `manifest.json`. */
-  readonly textNames: readonly string[];
-  /** Full names of other files whose text is returned if they exist. */
-  readonly alsoRead?: readonly string[];
-}
-
-export interface ListedFiles {
-  readonly files: readonly RemoteFile[];
-  /** By name. Files above 256 KiB are missing, and those that were removed meanwhile. */
-  readonly texts: ReadonlyMap<string, string>;
-}
-
 export interface FilesToPublish extends StoreJob {
   /** Uploaded first. See `RemoteStore.uploadFile`. */
   readonly data?: { readonly name: string; readonly path: string; readonly throttle?: Throttle | undefined };
@@ -62,6 +47,7 @@ export interface SessionMethods {
   /** Begins or continues the list with this number. Returns `undefined` at its end. */
   readonly nextFiles: (list: {
     readonly list: number;
+    readonly after: string | undefined;
     readonly prefix: string;
   }) => Promise<RemoteFile[] | undefined>;
   readonly readText: (name: string) => Promise<TextOfFile | undefined>;

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { open } from 'node:fs/promises';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';
@@ -7,44 +8,29 @@ import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { serveCalls } from '../../base/threads/thread-calls.ts';
 import { DirectoryStore } from './directory-store.ts';
 import type {
-  FilesToList,
   FilesToPublish,
   FilesToRemove,
   FileToDownload,
-  ListedFiles,
   SessionJob,
   StoreAccess,
   StoreJob,
 } from './remote-job-types.ts';
 import type { RemoteSettings } from './remote-settings.ts';
-import type { RemoteFile, RemoteStore } from './remote-store.ts';
+import type { RemoteStore } from './remote-store.ts';
 import { sessionMethods } from './session-methods.ts';
 
-/** Manifests and signatures are much smaller. */
-const MAX_TEXT_BYTES = 256 << 10;
-const TEXTS_AT_ONCE = 8;
 /** One sync of gigabytes at the end would block etcd on the same disk. */
 const SYNC_INTERVAL_BYTES = 32 << 20;
 
 /** An abort ends the thread. */
 const { signal } = new AbortController();
+// Each running request of a session listens to it.
+setMaxListeners(100, signal);
 
 /** The jobs of the thread for remote stores. See `RemoteCalls`. */
 export const REMOTE_JOBS = {
   session: async (job: SessionJob): Promise<void> => {
     await serveCalls(job.port, sessionMethods(await openStore(job), systemClock, signal));
-  },
-  'list-files': async (job: FilesToList): Promise<ListedFiles> => {
-    const store = await openStore(job);
-    const files: RemoteFile[] = [];
-    for (const prefix of job.prefixes) files.push(...(await store.list(prefix, signal)));
-    const toRead = files.filter(
-      ({ name, sizeBytes }) => sizeBytes <= MAX_TEXT_BYTES && job.textNames.includes(lastPartOf(name)),
-    );
-    return {
-      files,
-      texts: await readTexts(store, [...toRead.map(({ name }) => name), ...(job.alsoRead ?? [])]),
-    };
   },
   'publish-files': async (job: FilesToPublish, onBytes): Promise<boolean[]> => {
     const store = await openStore(job);
@@ -80,44 +66,12 @@ export const REMOTE_JOBS = {
       clockOffsetMs: await store.clockOffsetMs(signal),
     };
   },
-  time: async (job: StoreJob): Promise<number> =>
-    systemClock.now() + (await (await openStore(job)).clockOffsetMs(signal)),
   'remove-unfinished-uploads': async (job: StoreJob & { readonly prefix: string }): Promise<string[]> =>
     await (await openStore(job)).removeUnfinishedUploads(job.prefix, signal),
 } as const satisfies Record<string, RunJob>;
 
 async function openStore({ store }: StoreJob): Promise<RemoteStore> {
   return await openRemoteStore(store, systemClock);
-}
-
-function lastPartOf(name: string): string {
-  return name.slice(name.lastIndexOf('/') + 1);
-}
-
-async function readTexts(store: RemoteStore, names: readonly string[]): Promise<Map<string, string>> {
-  const texts = new Map<string, string>();
-  const waiting = [...names];
-  const readSome = async (): Promise<void> => {
-    for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
-      const text = await readText(store, name);
-      if (text !== undefined) texts.set(name, text);
-    }
-  };
-  await Promise.all(Array.from({ length: TEXTS_AT_ONCE }, readSome));
-  return texts;
-}
-
-/** Returns `undefined` if another host has removed the file. */
-async function readText(store: RemoteStore, name: string): Promise<string | undefined> {
-  const chunks: Uint8Array[] = [];
-  try {
-    const range = { startByte: 0, lengthBytes: MAX_TEXT_BYTES };
-    for await (const chunk of store.read(name, range, signal)) chunks.push(chunk);
-  } catch (error) {
-    if (error instanceof AgentError && error.code === 'REMOTE_FILE_UNKNOWN') return undefined;
-    throw error;
-  }
-  return Buffer.concat(chunks).toString('utf8');
 }
 
 async function download(

@@ -23,6 +23,8 @@ interface Listing {
   readonly bucket: S3Bucket;
   /** Of the names. */
   readonly prefix: string;
+  /** Only names after this one. */
+  readonly after?: string | undefined;
   /** For the message of an error. */
   readonly action: string;
   readonly signal: AbortSignal;
@@ -71,13 +73,17 @@ async function readPage(
 ): Promise<Page<ListedObject>> {
   const { bucket, prefix, action, signal } = listing;
   const place = { Bucket: bucket.name, Prefix: bucket.prefix + prefix, OptionalObjectAttributes: attributes };
+  const start = listing.after === undefined ? undefined : bucket.prefix + listing.after;
   if (request.version === 1) {
-    const command = new ListObjectsCommand({ ...place, Marker: request.marker });
+    const command = new ListObjectsCommand({ ...place, Marker: request.marker ?? start });
     const answer = await bucket.call(action, signal, (client, call) => client.send(command, call));
     return pageOf(listing, answer, answer.NextMarker);
   }
   try {
-    const command = new ListObjectsV2Command({ ...place, ContinuationToken: request.token });
+    const command = new ListObjectsV2Command({
+      ...place,
+      ...(request.token === undefined ? { StartAfter: start } : { ContinuationToken: request.token }),
+    });
     const answer = await bucket.call(action, signal, (client, call) => client.send(command, call));
     return pageOf(listing, answer, answer.NextContinuationToken);
   } catch (error) {

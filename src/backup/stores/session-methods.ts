@@ -19,9 +19,10 @@ export function sessionMethods(store: RemoteStore, clock: Clock, signal: AbortSi
   const lists = new Map<number, AsyncIterator<RemoteFile[], undefined>>();
   const timeMs = async (): Promise<number> => (await store.clockOffsetMs(signal)) + clock.now();
   return {
-    nextFiles: async ({ list, prefix }) => {
+    nextFiles: async ({ list, prefix, after }) => {
       const batches =
-        lists.get(list) ?? inBatches(store.scan(prefix, signal), FILES_IN_MESSAGE)[Symbol.asyncIterator]();
+        lists.get(list) ??
+        inBatches(store.scan(prefix, signal, after), FILES_IN_MESSAGE)[Symbol.asyncIterator]();
       lists.set(list, batches);
       const { value } = (await batches.next()) as IteratorResult<RemoteFile[], undefined>;
       if (value === undefined) lists.delete(list);

@@ -15,10 +15,10 @@ export class StoreSession {
   }
 
   /** See `RemoteStore.scan`. */
-  async *scan(prefix: string): AsyncIterable<RemoteFile> {
+  async *scan(prefix: string, after?: string): AsyncIterable<RemoteFile> {
     const list = (this.#lastList += 1);
     for (;;) {
-      const files = await this.#calls.call('nextFiles', { list, prefix });
+      const files = await this.#calls.call('nextFiles', { list, prefix, after });
       if (files === undefined) return;
       yield* files;
     }

@@ -4,7 +4,7 @@ import type { S3Credentials } from '../../backup/stores/remote-settings.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import { shortIdOf } from '../ids/match-id.ts';
+import { shortIdsAmong } from '../ids/short-ids.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -141,9 +141,9 @@ const FATES = { kept: 'keep', removable: 'remove', removed: 'removed' } as const
 
 function pruneText(snapshots: readonly Pruned[], nowMs: number, paint: Paint): string[] {
   if (snapshots.length === 0) return ['no snapshots'];
-  const ids = snapshots.map(({ id }) => id);
+  const shortId = shortIdsAmong(snapshots.map(({ id }) => id));
   const rows = snapshots.map((each) => [
-    shortIdOf(each.id, ids),
+    shortId(each.id),
     formatSnapshotAge(each, nowMs),
     each.grade,
     formatBytes(each.sizeBytes),

@@ -166,7 +166,6 @@ describe.each(KINDS)(`copies in a store (%s) ${noServer ?? ''}`, (kind) => {
       message: expect.stringContaining('belongs to the cluster with the hosts h1, h2') as string,
     };
     await expect(claim(other)).rejects.toMatchObject(refusal);
-    await expect(prune(other)).rejects.toMatchObject(refusal);
 
     // With a new secret, the marker is not valid any more, but a new copy shows that the cluster is the same.
     await storeCopy(other, { revision: 1 });

@@ -5,6 +5,7 @@ import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
 import type { RemoteSettings } from '../../../../src/backup/stores/remote-settings.ts';
+import { filesIn } from '../../../support/stores/files-in-store.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../../../support/stores/s3-server.ts';
 import { TcpProxy } from '../../../support/tcp-proxy.ts';
@@ -45,7 +46,7 @@ test.skipIf(skipped !== undefined)(
     });
     expect(killed.signal).toBe('SIGKILL');
     const calls = new RemoteCalls(program, store);
-    expect((await calls.listFiles({ prefixes: [''], textNames: [] }, { signal })).files).toEqual([]);
+    expect(await filesIn(calls)).toEqual([]);
     const before = proxy.sentBytes;
     expect(await calls.publishFiles(files, { signal })).toEqual([true]);
     expect(proxy.sentBytes - before).toBeLessThan(3.1 * PART_BYTES);
@@ -54,6 +55,20 @@ test.skipIf(skipped !== undefined)(
     expect((await readFile(to)).equals(bytes)).toBe(true);
   },
 );
+
+test('an abort ends a session, and rejects its calls with the reason', async () => {
+  await using mounted = await temporaryDirectory(MOUNTED);
+  const [stop, reason] = [new AbortController(), new Error('the agent stops')];
+  const work = new RemoteCalls(program, { directory: { path: mounted.path } }).inSession(
+    stop.signal,
+    async (session) => {
+      await session.timeMs();
+      stop.abort(reason);
+      for (;;) await session.timeMs();
+    },
+  );
+  await expect(work).rejects.toBe(reason);
+});
 
 const KILL_AFTER_PARTS = `
   const { Worker } = require('node:worker_threads');
@@ -76,15 +91,12 @@ async function expectRoundTrip(store: RemoteSettings): Promise<void> {
   expect(await calls.publishFiles({ data, texts }, { signal })).toEqual([true]);
   expect(await calls.publishFiles({ data, texts }, { signal })).toEqual([false]);
 
-  const listed = await calls.listFiles(
-    { prefixes: ['snapshots/'], textNames: ['manifest.json'] },
-    { signal },
-  );
-  expect(listed.files.map(({ name, sizeBytes }) => [name, sizeBytes])).toEqual([
+  expect((await filesIn(calls)).map(({ name, sizeBytes }) => [name, sizeBytes])).toEqual([
     ['snapshots/a/data', bytes.length],
     ['snapshots/a/manifest.json', 10],
   ]);
-  expect([...listed.texts]).toEqual([['snapshots/a/manifest.json', '{"id":"a"}']]);
+  const read = await calls.inSession(signal, (session) => session.readText('snapshots/a/manifest.json'));
+  expect(read).toEqual({ text: '{"id":"a"}' });
 
   const file = { name: 'snapshots/a/data', sizeBytes: bytes.length, to };
   await calls.downloadFile(file, { signal });
@@ -93,6 +105,6 @@ async function expectRoundTrip(store: RemoteSettings): Promise<void> {
   expect((await readFile(to)).equals(bytes)).toBe(true);
 
   await calls.removeFiles(['snapshots/a/manifest.json', 'snapshots/a/data'], { signal });
-  expect((await calls.listFiles({ prefixes: [''], textNames: [] }, { signal })).files).toEqual([]);
+  expect(await filesIn(calls)).toEqual([]);
   expect(await calls.removeUnfinishedUploads('', { signal })).toEqual([]);
 }

@@ -2,19 +2,8 @@ import { chmod, chown, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { listFilesBelow } from '../../../../src/host/procfs/files-below.ts';
+import { asNobody, NOBODY } from '../../../support/host/as-nobody.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
-
-const NOBODY = 65_534;
-
-/** Runs `look` as another user. */
-async function asNobody<T>(look: () => Promise<T>): Promise<T> {
-  process.seteuid?.(NOBODY);
-  try {
-    return await look();
-  } finally {
-    process.seteuid?.(0);
-  }
-}
 
 test.skipIf(process.getuid?.() !== 0)(
   "a file system's own lost+found is passed over by an agent that is not root, and a closed data directory is not (only root can close one)",

@@ -55,9 +55,9 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
     'counts copies that nobody signed',
     'backup/offsite/copy-retention.ts',
     `  const trusted = copies.filter(({ signatureProblem }) => signatureProblem === undefined);
-  const byId`,
+  const dated`,
     `  const trusted = copies;
-  const byId`,
+  const dated`,
   ],
   [
     'removes what is marked',
@@ -71,7 +71,14 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
     'copy.expiredAtMs >= MARKED_MS',
     'copy.expiredAtMs >= 0',
   ],
-  ['believes that a list is whole', 'backup/offsite/copy-retention.ts', 'return [...assumed]', 'return []'],
+  ['believes that a list is whole', 'backup/offsite/copy-retention.ts', 'return [...manifests]', 'return []'],
+  [
+    'believes that a list has all pins',
+    'backup/offsite/copy-retention.ts',
+    '(goes || decision.isKept) &&',
+    'false &&',
+  ],
+  ['counts copies from the future', 'backup/offsite/copy-retention.ts', '=> !isFutureDated)', '=> true)'],
   ['overlooks a new pin', 'backup/offsite/copy-retention.ts', "return 'just pinned'", 'void 0'],
 ];
 
@@ -163,6 +170,22 @@ test('pinned copies stay, and take no place', () => {
   ]);
 });
 
+test('a decision in chunks keeps the same of hourly copies as one for the whole list', () => {
+  const copies = Array.from({ length: 2000 }, (_, hour) => {
+    const storedAtMs = (hour * DAY_MS) / 24;
+    return copyOf(
+      { id: `c${hour}`, revision: hour, takenAt: new Date(storedAtMs).toISOString() },
+      { storedAtMs },
+    );
+  });
+  const rules = { keep: { last: 3, daily: 7, weekly: 4, monthly: 12, withinMs: DAY_MS }, lineage };
+  const fold = new retention.RetentionFold(rules, 50);
+  for (const copy of copies) fold.add(copy);
+  const reasonsOf = (decisions: readonly retention.Verdict[]) =>
+    new Map(decisions.map(({ copy, reasons }) => [copy.manifest.id, reasons]));
+  expect(reasonsOf(fold.end())).toEqual(reasonsOf(retention.decideCopies(copies, rules)));
+});
+
 test('files without a manifest are leftovers after two days', () => {
   const nowMs = 10 * DAY_MS;
   const copy = copyOf({ id: 'a' });
@@ -170,21 +193,27 @@ test('files without a manifest are leftovers after two days', () => {
   const file = (name: string, days: number) => ({ name, sizeBytes: 1, storedAtMs: nowMs - days * DAY_MS });
   const data = `${'a'.repeat(16)}.db.zst.age`;
   const lost = `${'b'.repeat(16)}.db.gz`;
+  const record = `${'b'.repeat(16)}.json`;
   const files = [
     file('snapshots/a/manifest.json', 9),
     file(`snapshots/a/${data}`, 9),
     file(`snapshots/a/${lost}`, 9),
+    file(`snapshots/a/${'a'.repeat(16)}.json`, 9),
+    file(`snapshots/a/${record}`, 9),
     file('snapshots/a/from-a-newer-release.json', 9),
     file('snapshots/b/manifest.json', 9),
     file(`snapshots/b/${lost}`, 9),
     file(`snapshots/c/${lost}`, 9),
+    file(`snapshots/c/${record}`, 9),
     file('snapshots/c/expired.json', 9),
     file('snapshots/c/from-a-newer-release.json', 9),
     file(`snapshots/d/${lost}`, 1),
   ];
   expect(retention.findLeftovers({ copies: [copy, other], files }, nowMs)).toEqual([
     `snapshots/a/${lost}`,
+    `snapshots/a/${record}`,
     `snapshots/c/${lost}`,
+    `snapshots/c/${record}`,
     'snapshots/c/expired.json',
   ]);
 });

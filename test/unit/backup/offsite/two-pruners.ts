@@ -22,7 +22,14 @@ const [PRESENT, OLDER, OTHER] = ['00000000000000aa', '00000000000000bb', '000000
 
 export type Retention = Pick<
   typeof retention,
-  'decideCopies' | 'findAssumedAbsent' | 'findGuards' | 'findLeftovers' | 'isRemovable' | 'whyNotNow'
+  | 'decideCopies'
+  | 'findAssumedAbsent'
+  | 'findAssumedManifests'
+  | 'findGuards'
+  | 'findLeftovers'
+  | 'isRemovable'
+  | 'whyNotNow'
+  | 'RetentionFold'
 >;
 
 export interface Scene {
@@ -34,6 +41,8 @@ export interface Scene {
   readonly turns: readonly (0 | 1)[];
   /** For each pruner, after how many files the server ends the list without a sign. */
   readonly cuts: readonly [number, number];
+  /** See `RetentionFold`. */
+  readonly chunkCopies: number;
   /** An operator pins this copy before this turn. */
   readonly pin: { readonly copy: number; readonly turn: number };
 }
@@ -68,12 +77,18 @@ const anyCopy = fc
     clusterId: fc.constantFrom(PRESENT, OLDER, OTHER),
     storedAtMs: fc.constantFrom(0, 0, 0, STORE_NOW_MS - DAY_MS, STORE_NOW_MS),
     isForged: fc.nat({ max: 5 }).map((number) => number === 0),
+    oddity: fc.constantFrom<Partial<OffsiteCopy>>(
+      ...Array<object>(10).fill({}),
+      { isFutureDated: true },
+      { isArchived: true },
+    ),
     isPinned: fc.nat({ max: 7 }).map((number) => number === 0),
     markedDaysAgo: fc.option(fc.integer({ min: -2, max: 5 }), { nil: undefined, freq: 5 }),
   })
-  .map(({ isForged, isPinned, markedDaysAgo, storedAtMs, ...facts }) =>
+  .map(({ isForged, isPinned, markedDaysAgo, storedAtMs, oddity, ...facts }) =>
     copyOf(facts, {
       storedAtMs,
+      ...oddity,
       ...(isForged ? { signatureProblem: 'it is not signed' } : {}),
       ...(isPinned ? { pinReason: 'for an audit' } : {}),
       ...(markedDaysAgo === undefined ? {} : { expiredAtMs: STORE_NOW_MS - markedDaysAgo * DAY_MS }),
@@ -93,6 +108,7 @@ export const anyScene: fc.Arbitrary<Scene> = fc.record({
   older: fc.constantFrom<Lineage>('own', 'discarded', 'foreign'),
   turns: fc.array(fc.constantFrom(0 as const, 1 as const), { maxLength: 40 }),
   cuts: fc.tuple(anyCut, anyCut),
+  chunkCopies: fc.constantFrom(1, 3, 1000),
   pin: fc.record({ copy: fc.nat({ max: 11 }), turn: fc.nat({ max: 40 }) }),
 });
 
@@ -129,12 +145,18 @@ function* prune(
 ): Generator<undefined, void> {
   const lineage = lineageIn(scene);
   const listed = listUpTo(store, cut);
-  const decisions = rules.decideCopies(listed.copies, { keep, lineage });
-  const assumedAbsent = rules.findAssumedAbsent(decisions, listed, STORE_NOW_MS);
+  const fold = new rules.RetentionFold({ keep, lineage }, scene.chunkCopies);
+  for (const copy of listed.copies) fold.add(copy);
+  const decisions = fold.end();
+  const leftovers = rules.findLeftovers(listed, STORE_NOW_MS);
+  const assumedAbsent = [
+    ...rules.findAssumedAbsent(decisions, STORE_NOW_MS),
+    ...rules.findAssumedManifests(leftovers, listed.files),
+  ];
   if (filesOf(store).some(({ name }) => assumedAbsent.includes(name))) return;
-  mistakes.push(...rules.findLeftovers(listed, STORE_NOW_MS).map((name) => `${name}, a file of a copy`));
+  mistakes.push(...leftovers.map((name) => `${name}, a file of a copy`));
   // With wrong dates, it is chance what `within` keeps: it counts from the dates of the newest copies.
-  const whole = cut === Infinity ? [] : [...store.values()];
+  const whole = [...store.values()];
   const kept = rules
     .decideCopies(whole, { keep: { ...keep, withinMs: undefined }, lineage })
     .flatMap(({ isKept, copy }) => (isKept ? [copy.manifest.id] : []));
@@ -192,6 +214,7 @@ export function falseRemovals(scene: Scene, rules: Retention): string[] {
         .filter(
           ({ manifest, signatureProblem }) => signatureProblem === undefined && lineage(manifest) === 'own',
         )
+        .filter(({ isFutureDated, isArchived }) => !isFutureDated && !isArchived)
         .filter(({ manifest }) => grades.includes(manifest.grade))
         .map(({ manifest }) => manifest.revision),
     );
@@ -202,7 +225,8 @@ export function falseRemovals(scene: Scene, rules: Retention): string[] {
     ...(isLost(['hashed', 'booted']) ? ['the newest verified copy'] : []),
     ...(isLost(['booted']) ? ['the newest booted copy'] : []),
     ...(pinned !== undefined && !store.has(pinned) ? ['a pinned copy'] : []),
-    ...removed.flatMap(({ manifest, signatureProblem, expiredAtMs = Infinity }) => [
+    ...removed.flatMap(({ manifest, signatureProblem, isFutureDated, expiredAtMs = Infinity }) => [
+      ...(isFutureDated ? [`${manifest.id}, which is dated in the future`] : []),
       ...(signatureProblem === undefined ? [] : [`${manifest.id}, which is not signed`]),
       ...(expiredAtMs <= STORE_NOW_MS - DAY_MS ? [] : [`${manifest.id}, which was not marked for a day`]),
     ]),

@@ -72,3 +72,12 @@ test('empty pages with a token are followed, but not without end', async () => {
   expect((await listed(emptyUntil(20))).result).toEqual(['a']);
   expect((await listed(emptyUntil(Infinity))).result).toBe('REMOTE_LIST_INCOMPLETE');
 });
+
+test('a server that begins its list again after many pages is an error', async () => {
+  const { result, requests } = await listed((_request, number) => ({
+    objects: Array.from({ length: 1000 }, (_, index) => ({ key: `${number % 20}/${index}` })),
+    isTruncated: true,
+    next: `token-${number}`,
+  }));
+  expect([result, requests]).toEqual(['REMOTE_LIST_INCOMPLETE', 22]);
+});
