@@ -27,19 +27,28 @@ export function distrustHandler(parts: Parts): Pick<ControlHandlers, 'mesh.distr
           : requireKeys(agentList, signerList.signers, request);
       await signerList.distrust(keys, after, requestedBy);
       const leaves = after !== undefined && !formerKeys;
-      if (leaves && agentList?.find(name)?.url !== undefined) await agentList.forget(name, requestedBy);
-      const peers = config.mesh.peers.map((peer) => peer.name);
-      const told = peers.filter((peer) => peer !== name || !leaves);
-      const byName = config.mesh.tls === undefined ? 'secret' : 'ca';
+      if (leaves && isPeer(parts, name)) await agentList?.forget(name, requestedBy);
+      const told = config.mesh.peers.map((peer) => peer.name).filter((peer) => peer !== name || !leaves);
       return {
         name,
         ...(after === undefined ? {} : { after }),
-        mesh: agentList === undefined ? byName : 'keys',
-        isPeer: agentList === undefined ? peers.includes(name) : agentList.find(name)?.url !== undefined,
+        mesh: kindOfMesh(config.mesh),
+        isPeer: isPeer(parts, name),
         hosts: await Promise.all(told.map((peer) => tellPeer(parts, { peer, keys }, signal))),
       };
     },
   };
+}
+
+function kindOfMesh({ tls }: Parts['config']['mesh']): Result['mesh'] {
+  if (tls === undefined) return 'secret';
+  return tls.isPinned === true ? 'keys' : 'ca';
+}
+
+/** The list of agents changes before the configuration in force. */
+function isPeer({ config, agentList }: Parts, name: string): boolean {
+  if (agentList !== undefined) return agentList.find(name)?.url !== undefined;
+  return config.mesh.peers.some((peer) => peer.name === name);
 }
 
 /** Returns the keys that the request means, the newest first. */

@@ -190,8 +190,7 @@ export class AgentList {
     if (name === this.#options.self) return `${name} is the name of the host that you ask`;
     if (usedBy !== undefined && isRevoked(known, certificate))
       return 'the token was used, and the host was removed or replaced afterwards';
-    const signers = this.#options.signers?.() ?? NO_SIGNERS;
-    if (endOfTrust(signers, { name, certificateSha256: fingerprintOf(certificate) }) !== undefined)
+    if (this.#isDistrusted(name, certificate))
       return `an operator distrusts this key of ${name}. For a new key, remove the directory \`identity\` from the state directory, and join with a new token`;
     if (known?.url !== undefined && known.certificates[0] !== certificate && !replacesKey) {
       return `another host has joined as ${name}. If it was replaced, run \`lifeboat invite ${name} --replace-key\``;
@@ -199,6 +198,11 @@ export class AgentList {
     const sameUrl = this.#agents.find((agent) => agent.url === url && agent.name !== name);
     if (sameUrl !== undefined) return `${sameUrl.name} already has the address ${url}`;
     return listProblem(updateAgent(this.#agents, { name, url, certificate }));
+  }
+
+  #isDistrusted(name: string, certificate: string): boolean {
+    const signers = this.#options.signers?.() ?? NO_SIGNERS;
+    return endOfTrust(signers, { name, certificateSha256: fingerprintOf(certificate) }) !== undefined;
   }
 
   #own(): KnownAgent {
