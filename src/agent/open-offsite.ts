@@ -16,12 +16,12 @@ import type { ShutdownStack } from './shutdown-stack.ts';
 
 type Parts = Pick<
   AgentParts,
-  'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'call' | 'log'
+  'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'signerList' | 'call' | 'log'
 >;
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export async function openOffsite(
-  { config, catalog, clock, etcd, history, operations, call, log }: Parts,
+  { config, catalog, clock, etcd, history, operations, signerList, call, log }: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Promise<Offsite | undefined> {
@@ -45,7 +45,7 @@ export async function openOffsite(
     tellPeers: (signal) => exchangeClaims(context, call, signal),
     cluster: () => ownClusterOf(history.record),
     findings: {},
-    identity: { self: agent.name, ...mesh },
+    identity: { self: agent.name, ...mesh, signers: () => signerList.signers },
     lineage: (manifest) => history.relationOf(manifest),
     recipients: offsite.encryptTo,
     ...(offsite.throttle

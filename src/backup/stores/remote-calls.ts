@@ -1,15 +1,18 @@
+import { MessageChannel } from 'node:worker_threads';
+import { AgentError } from '../../base/agent-error.ts';
 import { changeIn } from '../../base/directory-access.ts';
 import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import { ThreadCalls } from '../../base/threads/thread-calls.ts';
 import type {
   AccessToCheck,
-  FilesToList,
   FilesToPublish,
   FileToDownload,
-  ListedFiles,
+  SessionMethods,
   StoreAccess,
   StoreJob,
 } from './remote-job-types.ts';
 import type { RemoteSettings } from './remote-settings.ts';
+import { StoreSession } from './store-session.ts';
 
 type Without<J extends StoreJob> = Omit<J, 'store'>;
 
@@ -30,9 +33,19 @@ export class RemoteCalls {
     this.#store = store;
   }
 
-  /** Lists files, and reads the small ones with the given names. */
-  async listFiles(files: Without<FilesToList>, options: ThreadOptions): Promise<ListedFiles> {
-    return (await this.#run('list-files', files, options)) as ListedFiles;
+  /** Runs work with many small calls, all in one thread. The thread has ended when the promise settles. */
+  async inSession<T>(signal: AbortSignal, work: (session: StoreSession) => Promise<T>): Promise<T> {
+    const { port1, port2: port } = new MessageChannel();
+    const calls = new ThreadCalls<SessionMethods>(port1);
+    const thread = this.#run('session', { port }, { signal, ports: [port] }).catch((error: unknown) => {
+      calls.end(error);
+    });
+    try {
+      return await work(new StoreSession(calls));
+    } finally {
+      calls.end(new AgentError('CANCELLED', 'the work with the store has ended'));
+      await thread;
+    }
   }
 
   /**
@@ -64,11 +77,6 @@ export class RemoteCalls {
     return (await this.#run('remove-unfinished-uploads', { prefix }, options)) as string[];
   }
 
-  /** Returns the time of the store, in milliseconds since 1970. */
-  async timeMs(signal: AbortSignal): Promise<number> {
-    return (await this.#run('time', {}, { signal })) as number;
-  }
-
   /** Proves that fetches work, and with `mayWrite` uploads. See `RemoteStore.checkAccess`. */
   async checkAccess(signal: AbortSignal, { mayWrite }: Without<AccessToCheck>): Promise<StoreAccess> {
     return (await this.#run('check-access', { mayWrite }, { signal })) as StoreAccess;
@@ -87,7 +95,7 @@ export class RemoteCalls {
           onProgress();
           options.onBytes?.(bytes);
         };
-        return await run({ signal, onBytes });
+        return await run({ ...options, signal, onBytes });
       },
       { signal: options.signal },
     );

@@ -1,3 +1,5 @@
+import type { MessagePort } from 'node:worker_threads';
+import type { ErrorCode } from '../../base/error-codes.ts';
 import type { Throttle } from '../../base/threads/throttle.ts';
 import type { RemoteSettings } from './remote-settings.ts';
 import type { AccessOptions, RemoteFile } from './remote-store.ts';
@@ -5,21 +7,6 @@ import type { AccessOptions, RemoteFile } from './remote-store.ts';
 /** Parameters and results of `REMOTE_JOBS`, apart from the jobs, so that the agent does not load the AWS SDK. */
 export interface StoreJob {
   readonly store: RemoteSettings;
-}
-
-export interface FilesToList extends StoreJob {
-  /** Files whose names begin with one of them. */
-  readonly prefixes: readonly string[];
-  /** Files whose text is returned, too. Without their directory: `manifest.json`. */
-  readonly textNames: readonly string[];
-  /** Full names of other files whose text is returned if they exist. */
-  readonly alsoRead?: readonly string[];
-}
-
-export interface ListedFiles {
-  readonly files: readonly RemoteFile[];
-  /** By name. Files above 256 KiB are missing, and those that were removed meanwhile. */
-  readonly texts: ReadonlyMap<string, string>;
 }
 
 export interface FilesToPublish extends StoreJob {
@@ -51,4 +38,35 @@ export interface StoreAccess {
 
 export interface FilesToRemove extends StoreJob {
   readonly names: readonly string[];
+}
+
+export interface SessionJob extends StoreJob {
+  readonly port: MessagePort;
+}
+
+/** See `StoreSession`. */
+export interface SessionMethods {
+  /** Begins or continues the list with this number. Returns `undefined` at its end. */
+  readonly nextFiles: (list: {
+    readonly list: number;
+    readonly after: string | undefined;
+    readonly prefix: string;
+  }) => Promise<RemoteFile[] | undefined>;
+  readonly readText: (name: string) => Promise<TextOfFile | undefined>;
+  readonly putIfAbsent: (file: { readonly name: string; readonly text: string }) => Promise<boolean>;
+  readonly remove: (name: string) => Promise<void>;
+  readonly timeMs: (options: { readonly mayGuess: boolean }) => Promise<number>;
+}
+
+export type TextOfFile = { readonly text: string } | { readonly failure: ReadFailure };
+
+/** Why one file cannot be read. */
+export interface ReadFailure {
+  /**
+   * `state`: the file is archived or too large, or its key is disabled. `permission` and `fault` (of the
+   * server or its disk) can be the same for all files.
+   */
+  readonly kind: 'state' | 'permission' | 'fault';
+  readonly code: ErrorCode;
+  readonly message: string;
 }
