@@ -18,6 +18,7 @@ import type { Supervisor } from '../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
 import type { AgentList } from '../mesh/invitation/agent-list.ts';
 import type { Mesh } from '../mesh/mesh.ts';
+import type { SignerList } from '../mesh/signer-list.ts';
 import type { FenceController } from '../recovery/fence/fence-controller.ts';
 import type { JoinRunner } from '../recovery/rejoin/join-runner.ts';
 import type { Operations } from '../recovery/restore/operations.ts';
@@ -67,6 +68,8 @@ export interface AgentParts {
   readonly startMarks: StartMarks;
   /** The agents that this host knows by their keys. `undefined` if the configuration names the peers. */
   readonly agentList: AgentList | undefined;
+  /** Who may have signed the off-site copies. */
+  readonly signerList: SignerList;
   /** Calls a method of any agent, including this one. */
   readonly call: CallAgent;
   /** The off-site copies. `undefined` if none are configured. */

@@ -9,6 +9,7 @@ import type { AgentParts } from './agent-parts.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
 import { BackgroundSaves } from './control/background-saves.ts';
 import { statusHandlers, summaryMethods } from './control/cluster-handlers.ts';
+import { distrustHandler } from './control/distrust-handler.ts';
 import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
 import { idHandlers } from './control/id-handlers.ts';
 import { inviteHandler } from './control/invite-handler.ts';
@@ -30,6 +31,7 @@ import { openLocalParts, type LocalParts } from './open-local-parts.ts';
 import { openMembership } from './open-membership.ts';
 import { openOffsite } from './open-offsite.ts';
 import { openRestores } from './open-restores.ts';
+import { openSignerList } from './open-signers.ts';
 import { openTestRestores } from './open-test-restores.ts';
 import { watchCluster } from './record-members.ts';
 import { scheduleSnapshots } from './scheduled-snapshots.ts';
@@ -94,7 +96,9 @@ async function open(
   opened.onClose('lock', () => lock.close());
   const local = await openLocalParts(options, opened);
   const testRestores = await openTestRestores(options, local, opened);
-  const base = { ...local, testRestores, agentList: await openAgentList(options, local, opened) };
+  const signerList = await openSignerList(options, local, opened);
+  const agentList = await openAgentList(options, { ...local, signerList }, opened);
+  const base = { ...local, testRestores, signerList, agentList };
   const { operations, methods, mesh } = await openRestores(options, base, opened);
   signal.throwIfAborted();
   openCopies(options, { ...base, operations, methods, mesh }, opened);
@@ -127,6 +131,7 @@ async function open(
       ...idHandlers(parts),
       ...auditHandlers(parts),
       ...inviteHandler(parts),
+      ...distrustHandler(parts),
     },
     log,
   });
@@ -142,7 +147,10 @@ async function open(
 async function openServices(
   options: AgentOptions,
   base: LocalParts &
-    Pick<AgentParts, 'testRestores' | 'agentList' | 'operations' | 'mesh' | 'fence' | 'joins' | 'call'> & {
+    Pick<
+      AgentParts,
+      'testRestores' | 'agentList' | 'signerList' | 'operations' | 'mesh' | 'fence' | 'joins' | 'call'
+    > & {
       readonly verifyStateWritable: () => Promise<void>;
     },
   opened: ShutdownStack,

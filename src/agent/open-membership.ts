@@ -30,6 +30,7 @@ import type { AgentParts } from './agent-parts.ts';
 import { planner } from './control/restore-handlers.ts';
 import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
+import { openSignerExchange } from './open-signers.ts';
 import type { PeerMethods } from './peer-methods.ts';
 import { requireConfiguredEtcd, requireCredentials } from './require-configured-etcd.ts';
 import { etcdOptions, settingsCheck } from './settings.ts';
@@ -56,7 +57,7 @@ export interface MembershipParts {
  */
 export function openMembership(
   options: AgentOptions,
-  base: LocalParts & Pick<AgentParts, 'agentList'>,
+  base: LocalParts & Pick<AgentParts, 'agentList' | 'signerList'>,
   running: Running,
   opened: ShutdownStack,
 ): MembershipParts {
@@ -66,6 +67,7 @@ export function openMembership(
   const identity = (signal: AbortSignal) => localIdentity(config.etcd, signal);
   const gossip = new HistoryExchange({ history, identity, call: methods.call, log });
   const agents = openAgentExchange(base.agentList, methods, log);
+  const signers = openSignerExchange({ ...base, config, log }, methods);
   const joins = openJoins(options, base, running);
   const isBound = (): boolean => operations.boundBy !== undefined || joins.unfinished !== undefined;
   const fence = new FenceController({
@@ -103,6 +105,7 @@ export function openMembership(
     const isWaiting = !isBound() && (await settle(signal));
     const links = running.mesh.links().filter(({ state }) => state === 'connected');
     await gossip.exchange(links, signal);
+    await signers.exchange(links, signal);
     await agents?.exchange(links, signal);
     await fence.reconcile(signal);
     return isWaiting;

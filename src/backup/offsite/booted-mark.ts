@@ -1,4 +1,9 @@
-import { bootedMark, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import {
+  bootedMark,
+  textToSign,
+  type AgentSignature,
+  type CopyManifest,
+} from '../../formats/offsite/copy-manifest.ts';
 import { parseManifestAs } from '../../formats/snapshot-manifest.ts';
 import { signText } from '../../mesh/agent-signature.ts';
 import { BOOTED_NAME, nameIn } from './copy-names.ts';
@@ -29,10 +34,12 @@ export async function markBooted(
 export async function readBootedMark(
   text: string,
   trust: CopyTrust,
-): Promise<{ readonly bootedSha256: string; readonly by: string } | undefined> {
+): Promise<
+  { readonly bootedSha256: string; readonly by: string; readonly signature: AgentSignature } | undefined
+> {
   const parsed = parseManifestAs(bootedMark, text);
   if (!parsed.ok) return undefined;
-  const { bootedSha256, by, at } = parsed.manifest;
+  const { bootedSha256, by, at, signature } = parsed.manifest;
   const problem = await trust.findSignatureProblem({ document: parsed.manifest, by, at });
-  return problem === undefined ? { bootedSha256, by } : undefined;
+  return problem === undefined ? { bootedSha256, by, signature } : undefined;
 }

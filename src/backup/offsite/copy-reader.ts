@@ -50,7 +50,8 @@ export interface ReaderOptions {
 type CheckedManifest =
   Pick<OffsiteCopy, 'manifest' | 'signatureProblem'> | Pick<UnusableSnapshot, 'state' | 'problem'>;
 
-type CheckedRecord = Pick<UploadRecord, 'by' | 'storedSha256'> & Required<Pick<OffsiteCopy, 'upload'>>;
+type CheckedRecord = Pick<UploadRecord, 'by' | 'storedSha256' | 'signature'> &
+  Required<Pick<OffsiteCopy, 'upload'>>;
 
 /** Reads and checks the small files of copies, for one list of the store. */
 export class CopyReader {
@@ -142,8 +143,8 @@ export class CopyReader {
 
   /** What can change while the file stays the same. */
   async #judge({ manifest, storedAtMs, signatureProblem }: OffsiteCopy): Promise<Partial<OffsiteCopy>> {
-    const { takenAt, stored } = manifest;
-    const problem = signatureProblem ?? this.#options.trust.findDistrust(stored.by, storedAtMs);
+    const { takenAt, stored, signature } = manifest;
+    const problem = signatureProblem ?? this.#options.trust.findDistrust(stored.by, storedAtMs, signature);
     const aheadMs = Math.max(Date.parse(takenAt), Date.parse(stored.at)) - (await this.storeNowMs());
     return {
       ...(problem === undefined ? {} : { signatureProblem: problem }),
@@ -172,7 +173,8 @@ export class CopyReader {
     const mark = valueOf(found, failures);
     if (found !== undefined && 'failure' in found) return { bootedMark: 'unreadable' };
     const isValid =
-      mark?.bootedSha256 === manifest.sha256 && trust.findDistrust(mark.by, file.storedAtMs) === undefined;
+      mark?.bootedSha256 === manifest.sha256 &&
+      trust.findDistrust(mark.by, file.storedAtMs, mark.signature) === undefined;
     return { bootedMark: 'read', ...(isValid ? { manifest: { ...manifest, grade: 'booted' } } : {}) };
   }
 
@@ -186,7 +188,9 @@ export class CopyReader {
     const file = directory.files.find(({ name }) => name === recordName);
     const record = valueOf(await this.#find(directory, file, (text) => this.#checkRecord(text)), failures);
     const { by, sha256 } = manifest.stored;
-    return record?.by === by && record.storedSha256 === sha256 ? { upload: record.upload } : {};
+    if (file === undefined || record?.by !== by || record.storedSha256 !== sha256) return {};
+    const distrust = this.#options.trust.findDistrust(by, file.storedAtMs, record.signature);
+    return distrust === undefined ? { upload: record.upload } : {};
   }
 
   async #checkManifest(id: string, text: string): Promise<CheckedManifest> {
@@ -207,11 +211,13 @@ export class CopyReader {
     const parsed = parseUploadRecord(text);
     if (!parsed.ok) return undefined;
     const document = parsed.manifest;
-    const { by, at, storedSha256, clusterId } = document;
+    const { by, at, storedSha256, clusterId, signature } = document;
     if ((await this.#options.trust.findSignatureProblem({ document, by, at })) !== undefined)
       return undefined;
     const recipients = document.recipients.map((recipient) => this.#shared(recipient));
-    return { by, storedSha256, upload: { recipients, ...(clusterId === undefined ? {} : { clusterId }) } };
+    if (signature?.method === 'certificate') signature.certificates = this.#shared(signature.certificates);
+    const upload = { recipients, ...(clusterId === undefined ? {} : { clusterId }) };
+    return { by, storedSha256, upload, ...(signature === undefined ? {} : { signature }) };
   }
 
   #shared(text: string): string {

@@ -17,7 +17,7 @@ import {
 import { MANIFEST_NAME } from './copy-names.ts';
 import { CopyReader } from './copy-reader.ts';
 import { MARKED_MS } from './copy-retention.ts';
-import { readCopyTrust } from './copy-trust.ts';
+import { readTrustInStore } from './copy-trust.ts';
 import { MarkedRuns, type MarkedRun } from './marked-runs.ts';
 import type { StoreContext } from './offsite-context.ts';
 import { SeenFiles } from './seen-files.ts';
@@ -107,7 +107,7 @@ const memories = new WeakMap<RemoteCalls, Memory>();
  * the stored files. A file that cannot be read is a row in `unusable`.
  *
  * @param id - Lists only this copy. So it can be fetched from a bucket that others filled with files.
- * @throws {AgentError} The errors of `RemoteCalls` and `readCopyTrust`, also if no manifest can be read for
+ * @throws {AgentError} The errors of `RemoteCalls` and `readTrustInStore`, also if no manifest can be read for
  *   lack of a permission.
  */
 export async function listCopies(
@@ -160,10 +160,10 @@ export async function listCopyIds(
 async function list(context: ListContext, selection: Selection, signal: AbortSignal): Promise<Listed> {
   const { store, lineage } = context;
   const { id, readsAgain, skipsRuns = false } = selection;
-  const trust = await readCopyTrust(context);
-  const { seen, runs } = memoryOf(store, trust.fingerprint);
-  if (id !== undefined) runs.forget(id);
   const listed = await store.inSession(signal, async (session) => {
+    const trust = await readTrustInStore(context, session);
+    const { seen, runs } = memoryOf(store, trust.fingerprint);
+    if (id !== undefined) runs.forget(id);
     const read = (listDirectories: ListDirectories): Promise<Listed> => {
       const entries = skipsRuns ? runs.skipIn(listDirectories) : listDirectories();
       return readAll(entries, new CopyReader({ session, trust, seen, readsAgain }), selection);

@@ -14,7 +14,7 @@ import {
   type CopyRules,
   type Verdict,
 } from './copy-retention.ts';
-import { readCopyTrust } from './copy-trust.ts';
+import { readTrustInStore } from './copy-trust.ts';
 import type { StoreContext } from './offsite-context.ts';
 
 export interface PrunePlan {
@@ -38,7 +38,7 @@ export async function planPrune(
   context: StoreContext,
   keep: KeepPolicy,
 ): Promise<PrunePlan> {
-  const trust = await readCopyTrust(context);
+  const trust = await readTrustInStore(context, session);
   const storeNowMs = await session.timeMs();
   const { assumedManifests, ...plan } = await withDirectories(session, (list) => {
     const reader = new CopyReader({ session, trust, storeNowMs, skipsRecords: true });

@@ -7,6 +7,8 @@ import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.t
 import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { isUpToDate, recoveryPathOf } from '../../host/identity/recovery-file.ts';
+import { readSigners } from '../../host/identity/signers-file.ts';
+import { NO_SIGNERS } from '../../host/identity/signers.ts';
 import { checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
 import { fail, ok, skipped, type Check } from './checks/check.ts';
 import { checkOffsite } from './checks/offsite.ts';
@@ -120,7 +122,12 @@ async function findOutdatedRecoveryFile({ config, configFile }: DoctorContext): 
   const recovery = await readTextIfPresent(path);
   if (recovery === undefined) return undefined;
   const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
-  return isUpToDate(recovery, await readInputText(configFile, MAX_SETTINGS_BYTES), agents) ? undefined : path;
+  const { names, distrusted } = (await readSigners(config.agent.stateDir)) ?? NO_SIGNERS;
+  // The settings in the file have the present hosts.
+  const present = [config.agent.name, ...config.mesh.peers.map(({ name }) => name)];
+  const signers = { names: names.filter((name) => !present.includes(name)), distrusted };
+  const settings = await readInputText(configFile, MAX_SETTINGS_BYTES);
+  return isUpToDate(recovery, settings, agents, signers) ? undefined : path;
 }
 
 function listenerCheck({ config, agent }: DoctorContext): Check {

@@ -37,7 +37,9 @@ const FILES = {
     /^state\/(lock|snapshots\/lock|writable|changed-by-operation|etcd-stopped|etcd\.log|join-etcd\.log)$/,
   ],
   /** The agent does not start. */
-  essential: [/^state\/(lineage\.json|join\.json|journal-id|identity\/(invitations\.json|agents\.pem))$/],
+  essential: [
+    /^state\/(lineage\.json|join\.json|signers\.json|journal-id|identity\/(invitations\.json|agents\.pem))$/,
+  ],
   key: [/^state\/identity\/(key|certificate)\.pem$/],
   hold: [/^state\/hold$/],
   journal: [/^state\/operations\/[^/]+\/journal$/],
@@ -112,6 +114,7 @@ test('a restore, a rejoin and a new plan create the files', async () => {
   await loseMembers(scene, [host]);
   await until('a rejoin', async () => (await lab.json(host, 'member', 'rejoin', '--yes')) !== undefined);
   await expectWorking();
+  await lab.json(host, 'member', 'forget', peer.name, '--distrust', 'never', '--yes');
   await lab.stopAgent(host, 'SIGTERM');
   for (const name of await filesOfAgent()) {
     if ((await stat(pathOf(name))).isFile()) originals.set(name, await readFile(pathOf(name)));

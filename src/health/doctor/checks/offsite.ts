@@ -97,7 +97,7 @@ function risksOfWriting(facts: OffsiteFacts): Risk[] {
     },
     {
       applies: facts.outdatedRecoveryFile !== undefined,
-      found: `${facts.outdatedRecoveryFile ?? ''} lacks the present settings or the key of an agent`,
+      found: `${facts.outdatedRecoveryFile ?? ''} lacks the present settings or the key of an agent, a former host or a distrust`,
       hint: 'New hosts need both to fetch the copies. Run `lifeboat init`, and store the new file off-site.',
     },
     {
