@@ -63,7 +63,9 @@ function ownClusterIds({ cluster }: OffsiteContext): string[] {
   return id === undefined ? [] : [id];
 }
 
-function isInUse({ copies, unusable, markedCount, marker }: OffsiteCopies): boolean {
+function isInUse({ copies, unusable, markedCount, marker, markerProblem }: OffsiteCopies): boolean {
+  // Without the marker, it is unknown whether the untrusted copies are those of another cluster.
+  if (markerProblem !== undefined) return copies.length + unusable.length + markedCount > 0;
   return copies.some(isTrusted) || (marker !== undefined && unusable.length + markedCount > 0);
 }
 
