@@ -1,6 +1,8 @@
+import { join } from 'node:path';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { inBatches } from '../../base/batches.ts';
+import { collect, inBatches } from '../../base/batches.ts';
 import type { Clock } from '../../base/clock.ts';
+import { atPath } from '../../base/file-system-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { DirectoryStore } from './directory-store.ts';
 import type { ReadFailure, SessionMethods, TextOfFile } from './remote-job-types.ts';
@@ -45,10 +47,11 @@ async function readText(
   name: string,
   signal: AbortSignal,
 ): Promise<TextOfFile | undefined> {
-  const chunks: Uint8Array[] = [];
+  let chunks: Uint8Array[];
   try {
     const range = { startByte: 0, lengthBytes: MAX_TEXT_BYTES + 1 };
-    for await (const chunk of store.read(name, range, signal)) chunks.push(chunk);
+    // An error in the middle of a file has no path.
+    chunks = await atPath(join(store.location, name), collect(store.read(name, range, signal)));
   } catch (thrown) {
     if (thrown instanceof AgentError && thrown.code === 'REMOTE_FILE_UNKNOWN') return undefined;
     const error = asAgentError(thrown);

@@ -3,7 +3,7 @@ import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { markBooted } from '../../../../src/backup/offsite/booted-mark.ts';
-import { claimStore } from '../../../../src/backup/offsite/claim-store.ts';
+import { claimStore, requireOwnStore } from '../../../../src/backup/offsite/claim-store.ts';
 import { listCopies, listLiveCopies } from '../../../../src/backup/offsite/list-copies.ts';
 import { markExpired } from '../../../../src/backup/offsite/mark-expired.ts';
 import type { StoreContext } from '../../../../src/backup/offsite/offsite-context.ts';
@@ -152,7 +152,9 @@ describe.each(KINDS)(`copies in a store (%s) ${noServer ?? ''}`, (kind) => {
   test('the first hosts claim the store at the same time, and another cluster is refused', async () => {
     await using store = await openTestStore(kind);
     const claim = async (host: StoreContext): Promise<void> => {
-      await claimStore(host, await listCopies(host, signal), signal);
+      const listed = await listCopies(host, signal);
+      await requireOwnStore(listed, host);
+      await claimStore(host, listed, signal);
     };
     const [h1, h2] = [store.openHost('h1'), store.openHost('h2')];
     await Promise.all([claim(h1), claim(h2)]);
