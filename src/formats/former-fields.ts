@@ -5,7 +5,10 @@ type JsonObject = Record<string, unknown>;
 /** Returns `document` as JSON text, with each former field beside today's. */
 export function jsonWithFormerFields(document: unknown, fields: readonly FormerField[] = []): string {
   const text = JSON.stringify(document);
-  if (fields.length === 0) return text;
+  // A copy of a long list needs much memory.
+  const mayApply = ({ within, today }: FormerField): boolean =>
+    [...(within?.replaceAll('[]', '').split('.') ?? []), today].every((name) => text.includes(`"${name}":`));
+  if (!fields.some(mayApply)) return text;
   const copy: unknown = JSON.parse(text);
   for (const { within, former, today } of fields) {
     for (const object of objectsAt(copy, within)) {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { RemoteCalls } from '../../src/backup/stores/remote-calls.ts';
+import { filesIn } from '../../test/support/stores/files-in-store.ts';
 import { MOUNTED } from '../../test/support/stores/directory-store-fixture.ts';
 import { startLab, type LabCluster } from '../../test/support/lab-cluster.ts';
 import { startS3Server, whyNoS3Server, type S3Server } from '../../test/support/stores/s3-server.ts';
@@ -98,8 +99,7 @@ export async function benchmarkBusyUpload(benchmark: BenchmarkRun): Promise<read
 
 /** The agent begins with an upload of its own. */
 async function untilFirstCopy(store: RemoteCalls): Promise<void> {
-  while ((await store.listFiles({ prefixes: ['snapshots/'], textNames: [] }, { signal })).files.length < 2)
-    await sleep(100);
+  while ((await filesIn(store, 'snapshots/')).length < 2) await sleep(100);
 }
 
 /** Gives the server the lowest priority. Otherwise etcd would wait for a process that runs on another machine in reality. */
@@ -223,7 +223,7 @@ async function pushSnapshot(lab: LabCluster, { id }: Snapshot): Promise<void> {
 }
 
 async function removeCopies(store: RemoteCalls): Promise<void> {
-  const { files } = await store.listFiles({ prefixes: ['snapshots/'], textNames: [] }, { signal });
+  const files = await filesIn(store, 'snapshots/');
   await store.removeFiles(
     files.map(({ name }) => name),
     { signal },

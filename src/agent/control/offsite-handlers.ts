@@ -1,5 +1,6 @@
 import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
 import { recipientsOf } from '../../backup/offsite/copy-recipients.ts';
+import type { CopyFacts } from '../../backup/offsite/copy-retention.ts';
 import { acceptClaim, claimToSend } from '../../backup/offsite/exchange-claims.ts';
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
 import { isUsable, listCopies, type OffsiteCopy } from '../../backup/offsite/list-copies.ts';
@@ -10,7 +11,6 @@ import { pruneCopies, type Leftover, type PrunedCopy } from '../../backup/offsit
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
@@ -120,10 +120,10 @@ function retentionHandlers(
 ): Pick<ControlHandlers, 'snapshot.prune-offsite' | 'snapshot.pin-offsite'> {
   const { audit, log } = parts;
   return {
-    'snapshot.prune-offsite': async ({ dryRun, credentials, requestedBy }, { signal }) => {
+    'snapshot.prune-offsite': async ({ dryRun, credentials, requestedBy }, { signal, onProgress }) => {
       const { context, keep, openStore } = requireOffsite(parts);
       if (!dryRun) await requireRightToWrite(context, signal);
-      const onRemoved = async ({ id, sha256, sizeBytes }: CopyManifest): Promise<void> => {
+      const onRemoved = async ({ id, sha256, sizeBytes }: CopyFacts): Promise<void> => {
         const removed = { snapshot: id, sha256, sizeBytes, force: false, offsite: true } as const;
         await audit.append({ event: 'snapshot-deleted', ...removed, requestedBy });
         log.info({ id }, 'removed an expired off-site copy');
@@ -134,7 +134,10 @@ function retentionHandlers(
         leftovers.push(leftover);
         if (!dryRun) log.info({ file: leftover.name }, 'removed an off-site file that belongs to no copy');
       };
-      const request = { keep, dryRun, onRemoved, onLeftover };
+      const onBatch = (done: number, total: number): void => {
+        onProgress({ phase: `removing copies: ${done} of ${total}` });
+      };
+      const request = { keep, dryRun, onRemoved, onLeftover, onBatch };
       const pruned = await pruneCopies({ ...context, store }, request, signal);
       return { snapshots: pruned.map(prunedOf), leftovers };
     },

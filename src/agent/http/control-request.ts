@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { Log } from '../../base/log/log.ts';
 import {
   CONTROL_METHODS,
@@ -51,7 +52,10 @@ export async function handleControlRequest(
       sendData: (chunk) => lines.data(chunk, signal),
     });
     const parts = acceptsParts(request) ? partsOf(result) : [result];
-    for (const part of parts.slice(0, -1)) await lines.part(part, signal);
+    for (const part of parts.slice(0, -1)) {
+      limitGarbage();
+      await lines.part(part, signal);
+    }
     lines.finish({ type: 'result', result: parts.at(-1) });
   } catch (thrown) {
     const error = asAgentError(thrown);

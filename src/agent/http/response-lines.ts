@@ -28,7 +28,7 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
   let waiting = false;
 
   const write = (line: ControlLine): void => {
-    if (!stream.destroyed) stream.write(`${JSON.stringify(line)}\n`);
+    writeLine(stream, line);
   };
   const isBlocked = (): boolean => stream.writableNeedDrain;
   const flush = (): void => {
@@ -57,15 +57,6 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
     // `sleep` fails only at the end of the response. Then there is nothing to flush.
     clock.sleep(ms, ended.signal).then(wakeUp, () => undefined);
   };
-  const writeAndWait = async (line: ControlLine, signal: AbortSignal): Promise<void> => {
-    signal.throwIfAborted();
-    write(line);
-    if (!isBlocked()) return;
-    await once(stream, 'drain', { signal }).catch((error: unknown) => {
-      signal.throwIfAborted();
-      throw error;
-    });
-  };
   stream.on('drain', flush);
 
   return {
@@ -74,8 +65,8 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
       else operation = progress;
       flush();
     },
-    data: (chunk, signal) => writeAndWait({ type: 'data', data: chunk.toString('base64') }, signal),
-    part: (result, signal) => writeAndWait({ type: 'part', result }, signal),
+    data: (chunk, signal) => writeAndWait(stream, { type: 'data', data: chunk.toString('base64') }, signal),
+    part: (result, signal) => writeAndWait(stream, { type: 'part', result }, signal),
     finish: (line) => {
       if (operation !== undefined) write({ type: 'progress', progress: operation });
       ended.abort();
@@ -84,4 +75,18 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
       stream.end();
     },
   };
+}
+
+function writeLine(stream: Writable, line: ControlLine): void {
+  if (!stream.destroyed) stream.write(`${JSON.stringify(line)}\n`);
+}
+
+async function writeAndWait(stream: Writable, line: ControlLine, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  writeLine(stream, line);
+  if (!stream.writableNeedDrain) return;
+  await once(stream, 'drain', { signal }).catch((error: unknown) => {
+    signal.throwIfAborted();
+    throw error;
+  });
 }

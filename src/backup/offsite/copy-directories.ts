@@ -63,11 +63,11 @@ async function* directoriesIn(
   listed: Iterable<RemoteFile> | AsyncIterable<RemoteFile>,
   after = '',
 ): AsyncIterable<CopyDirectory> {
-  let lastId = idIn(after) ?? '';
+  let lastId = idIn(after);
   let files: RemoteFile[] | undefined;
   for await (const file of listed) {
     const id = idIn(file.name);
-    if (id === undefined) continue;
+    if (id === '') continue;
     if (id !== lastId) {
       if (lastId !== '' && `${id}/` < `${lastId}/`) throw new UnsortedList();
       if (files !== undefined) yield { id: lastId, files };
@@ -78,7 +78,8 @@ async function* directoriesIn(
   if (files !== undefined) yield { id: lastId, files };
 }
 
-function idIn(name: string): string | undefined {
+/** Empty for a name outside of the directories. */
+function idIn(name: string): string {
   const end = name.indexOf('/', COPIES_PREFIX.length);
-  return end === -1 ? undefined : name.slice(COPIES_PREFIX.length, end);
+  return end === -1 ? '' : name.slice(COPIES_PREFIX.length, end);
 }

@@ -18,7 +18,7 @@ import {
   recordNameOf,
 } from './copy-names.ts';
 import type { CopyTrust } from './copy-trust.ts';
-import type { OffsiteCopy } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import type { Finding, SeenFiles } from './seen-files.ts';
 
 /** No clock that merely drifts is so far ahead. */
@@ -59,6 +59,7 @@ export class CopyReader {
   /** Thousands of copies have the same certificates and recipients, which are larger than all the rest. */
   readonly #sharedTexts = new Map<string, string>();
   #storeNowMs: Promise<number> | undefined;
+  #exactNowMs: Promise<number> | undefined;
   #hasReadManifest = false;
   #failedManifests = 0;
   #lastFailure: Pick<ReadFailure, 'code' | 'message'> | undefined;
@@ -68,10 +69,10 @@ export class CopyReader {
     this.#options = options;
   }
 
-  /** Needs no request after the list has begun. */
+  /** Needs no request after the list has begun. For a directory, it is the time of this host. */
   async storeNowMs(): Promise<number> {
     const { storeNowMs, session } = this.#options;
-    return storeNowMs ?? (await (this.#storeNowMs ??= session.likelyTimeMs()));
+    return storeNowMs ?? (await (this.#storeNowMs ??= session.likelyTimeMs({ mayWrite: false })));
   }
 
   /** @throws {AgentError} The errors of `StoreSession` and `CopyTrust`. */
@@ -145,11 +146,19 @@ export class CopyReader {
   async #judge({ manifest, storedAtMs, signatureProblem }: OffsiteCopy): Promise<Partial<OffsiteCopy>> {
     const { takenAt, stored, signature } = manifest;
     const problem = signatureProblem ?? this.#options.trust.findDistrust(stored.by, storedAtMs, signature);
-    const aheadMs = Math.max(Date.parse(takenAt), Date.parse(stored.at)) - (await this.storeNowMs());
+    const isFuture = await this.#isFuture(Math.max(Date.parse(takenAt), Date.parse(stored.at)), storedAtMs);
     return {
       ...(problem === undefined ? {} : { signatureProblem: problem }),
-      ...(aheadMs > FUTURE_MS ? { isFutureDated: true } : {}),
+      ...(isFuture ? { isFutureDated: true } : {}),
     };
+  }
+
+  /** A directory tells its time only with a new file, and a list should only read. So it is asked only in doubt. */
+  async #isFuture(dateMs: number, storedAtMs: number): Promise<boolean> {
+    if (dateMs - FUTURE_MS <= Math.min(storedAtMs, await this.storeNowMs())) return false;
+    const { storeNowMs, session } = this.#options;
+    const nowMs = storeNowMs ?? (await (this.#exactNowMs ??= session.likelyTimeMs({ mayWrite: true })));
+    return dateMs - FUTURE_MS > nowMs;
   }
 
   async #pinAndMark(directory: CopyDirectory, failures: string[]): Promise<Partial<OffsiteCopy>> {

@@ -21,7 +21,7 @@ import {
   PIN_NAME,
   recordNameOf,
 } from './copy-names.ts';
-import type { OffsiteCopy } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 
 const DAY_MS = 86_400_000;
 /** How long a copy stays after it was marked. */
@@ -141,10 +141,10 @@ function findLastOfHosts(trusted: readonly OffsiteCopy[]): Set<OffsiteCopy> {
   return new Set(last.values());
 }
 
-/** The ID makes the result independent of the order of the list. */
+/** Revision and ID make the result independent of the order of the list. */
 function isStoredLater(a: CopyManifest, b: CopyManifest): boolean {
-  const laterMs = Date.parse(a.stored.at) - Date.parse(b.stored.at);
-  return laterMs === 0 ? a.id > b.id : laterMs > 0;
+  const difference = Date.parse(a.stored.at) - Date.parse(b.stored.at) || a.revision - b.revision;
+  return difference === 0 ? a.id > b.id : difference > 0;
 }
 
 function pinOf({ manifest, pinReason, bootedMark }: OffsiteCopy): (readonly [id: string, reason: string])[] {

@@ -1,6 +1,4 @@
 import { mapInBatches } from '../../base/batches.ts';
-import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
-import type { UploadRecord } from '../../formats/offsite/upload-record.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
@@ -20,31 +18,10 @@ import { MARKED_MS } from './copy-retention.ts';
 import { readTrustInStore } from './copy-trust.ts';
 import { MarkedRuns, type MarkedRun } from './marked-runs.ts';
 import type { StoreContext } from './offsite-context.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import { SeenFiles } from './seen-files.ts';
 
-export interface OffsiteCopy {
-  /** Its grade includes a later test restore: see `markBooted`. */
-  readonly manifest: CopyManifest;
-  /** When the manifest was stored, by the clock of the store. */
-  readonly storedAtMs: number;
-  /**
-   * Why nothing proves that a host of this cluster made the copy. Whoever can write to the store can
-   * have made it, and a restore of it would give that person the cluster.
-   */
-  readonly signatureProblem?: string;
-  /** When a host marked the copy as expired, by the clock of the store. See `markExpired`. */
-  readonly expiredAtMs?: number;
-  /** Why an operator pinned the copy after it was stored. */
-  readonly pinReason?: string;
-  /** From the `UploadRecord`, if the host that signed the manifest also signed it. 0.1.0 writes none. */
-  readonly upload?: Pick<UploadRecord, 'recipients' | 'clusterId'>;
-  /** It is dated over an hour after the present time of the store. */
-  readonly isFutureDated?: true;
-  /** Its stored file is in an archive. Only a list of one ID has such a copy, so that a fetch can try it. */
-  readonly isArchived?: true;
-  /** Set if the store has the mark of a test restore, valid or not. */
-  readonly bootedMark?: 'read' | 'unreadable';
-}
+export type { OffsiteCopy };
 
 export interface OffsiteCopies {
   /** Best first, as for a restore. */
@@ -58,7 +35,7 @@ export interface OffsiteCopies {
   readonly marker?: string | undefined;
   /** Why the marker cannot be read. It exists then, but `marker` is `undefined`. */
   readonly markerProblem?: string | undefined;
-  /** The time of the store at the list. */
+  /** The time of the store at the list. For a directory, that of this host. */
   readonly storeNowMs: number;
   /** How many copies without a pin were marked as expired over a day ago. `prune` could remove them. */
   readonly markedCount: number;

@@ -87,10 +87,12 @@ async function pushNow(
   await recordClaim(context, signal);
   const wantedId = (await findPreparedId(context, snapshot.id)) ?? snapshot.id;
   // The list is older than an upload for which this one has waited, and lacks the marked copies.
-  const { copies, files } = await listCopies(context, signal, wantedId);
-  const present = [...copies, ...listed.copies].find((copy) => isCopyOf(snapshot, copy, context));
+  const { copies, unusable } = await listCopies(context, signal, wantedId);
+  const present = [...copies, ...listed.copies].find(
+    (copy) => !copy.isArchived && isCopyOf(snapshot, copy, context),
+  );
   if (present !== undefined && !again) return { manifest: present.manifest, isNew: false };
-  const isTaken = files.some(({ name }) => name === manifestNameOf(wantedId));
+  const isTaken = copies.length + unusable.length > 0;
   const id = isTaken ? withOtherEnding(snapshot.id, randomBytes(3)) : wantedId;
   // The first copy stays for these reasons. Each further one would stay for ever, too.
   const { pin: _pin, endsHistory: _endsHistory, ...ordinary } = snapshot;

@@ -22,7 +22,8 @@ export async function probeDirectoryReading(store: RemoteStore, signal: AbortSig
   }
   const names: string[] = [];
   for (const directory of directories) {
-    names.push(...(await store.list(directory, signal)).map(({ name }) => name));
+    const files = await store.list(directory, signal);
+    names.push(...files.filter(({ problem }) => problem === undefined).map(({ name }) => name));
   }
   const samples = samplesOf(names);
   const [first] = directories;

@@ -1,16 +1,18 @@
 import { randomBytes } from 'node:crypto';
-import { constants, type Dirent } from 'node:fs';
-import { link, lstat, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { constants } from 'node:fs';
+import { link, lstat, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { AgentError, systemCodeOf, withFileSystemCode } from '../../base/agent-error.ts';
+import { collect } from '../../base/batches.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pathExists, removeIfEmpty } from '../../base/files/directories.ts';
 import { PARTIAL_SUFFIX, renameDurably, syncDirectory, writeDurably } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { continueCopy } from './continue-copy.ts';
+import { walkDirectory } from './directory-list.ts';
 import { probeDirectoryReading, probeDirectoryWriting } from './directory-probe.ts';
 import { makeDirectoryBelow, requireMounted, requireNoLink } from './mounted-directory.ts';
-import { isRemoteName, requireFewFiles, requireRemoteName, sortedFiles } from './remote-name.ts';
+import { isRemoteName, requireRemoteName } from './remote-name.ts';
 import {
   UNFINISHED_UPLOAD_MS,
   type AccessOptions,
@@ -94,10 +96,13 @@ export class DirectoryStore implements RemoteStore {
   }
 
   async list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {
-    const files = (await this.#walk(signal)).filter(
-      ({ name }) => isRemoteName(name) && name.startsWith(prefix),
-    );
-    return sortedFiles(files);
+    return await collect(this.scan(prefix, signal));
+  }
+
+  async *scan(prefix: string, signal: AbortSignal, after?: string): AsyncIterable<RemoteFile> {
+    for await (const file of this.#walk(prefix, signal, after)) {
+      if (isRemoteName(file.name.replace(/\/$/, ''))) yield file;
+    }
   }
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
@@ -120,10 +125,10 @@ export class DirectoryStore implements RemoteStore {
   async removeUnfinishedUploads(prefix: string, signal: AbortSignal): Promise<string[]> {
     const storeNow = this.#clock.now() + (await this.clockOffsetMs(signal));
     const removed: string[] = [];
-    for (const { name, storedAtMs } of await this.#walk(signal)) {
+    for await (const { name, storedAtMs, problem } of this.#walk(prefix, signal)) {
       const file = basename(name);
-      if (!name.startsWith(prefix) || !file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
-      if (storeNow - storedAtMs < UNFINISHED_UPLOAD_MS) continue;
+      if (!file.startsWith('.') || !file.endsWith(PARTIAL_SUFFIX)) continue;
+      if (problem !== undefined || storeNow - storedAtMs < UNFINISHED_UPLOAD_MS) continue;
       await rm(join(this.location, name), { force: true });
       removed.push(join(dirname(name), file.slice(1, -PARTIAL_SUFFIX.length)));
     }
@@ -169,28 +174,14 @@ export class DirectoryStore implements RemoteStore {
     }
   }
 
-  /** Returns all files, also hidden ones. Does not follow symbolic links. */
-  async #walk(signal: AbortSignal): Promise<RemoteFile[]> {
-    return await this.#at('all', signal, async () => {
-      const files: RemoteFile[] = [];
-      const directories = [''];
-      for (let parent = directories.pop(); parent !== undefined; parent = directories.pop()) {
-        signal.throwIfAborted();
-        for (const entry of await entriesOf(join(this.location, parent))) {
-          const name = join(parent, entry.name);
-          if (entry.isDirectory()) directories.push(name);
-          if (entry.isFile()) files.push(...(await this.#describe(name)));
-          requireFewFiles(files.length + directories.length, this.location);
-        }
-      }
-      return files;
-    });
-  }
-
-  /** Returns nothing for a file that another host has removed. */
-  async #describe(name: string): Promise<RemoteFile[]> {
-    const stats = await ifPresent(lstat(join(this.location, name)));
-    return stats === undefined ? [] : [{ name, sizeBytes: stats.size, storedAtMs: stats.mtimeMs }];
+  async *#walk(prefix: string, signal: AbortSignal, after = ''): AsyncIterable<RemoteFile> {
+    signal.throwIfAborted();
+    try {
+      await requireMounted(this.location);
+      yield* walkDirectory({ root: this.location, prefix, after, signal });
+    } catch (error) {
+      throw withFileSystemCode(error);
+    }
   }
 }
 
@@ -207,8 +198,4 @@ async function publishUnlessTaken(written: string, path: string): Promise<boolea
   }
   await syncDirectory(dirname(path));
   return true;
-}
-
-async function entriesOf(directory: string): Promise<Dirent[]> {
-  return (await ifPresent(readdir(directory, { withFileTypes: true }))) ?? [];
 }

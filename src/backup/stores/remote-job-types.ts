@@ -55,7 +55,8 @@ export interface SessionMethods {
   readonly readText: (name: string) => Promise<TextOfFile | undefined>;
   readonly putIfAbsent: (file: { readonly name: string; readonly text: string }) => Promise<boolean>;
   readonly remove: (name: string) => Promise<void>;
-  readonly timeMs: (options: { readonly mayGuess: boolean }) => Promise<number>;
+  readonly timeMs: (options: AccessOptions) => Promise<number>;
+  readonly likelyTimeMs: (options: AccessOptions) => Promise<number>;
 }
 
 export type TextOfFile = { readonly text: string } | { readonly failure: ReadFailure };

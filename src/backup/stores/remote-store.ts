@@ -17,6 +17,10 @@ export interface RemoteFile {
   readonly sizeBytes: number;
   /** When the file was published, in milliseconds since 1970, by the clock of the store. */
   readonly storedAtMs: number;
+  /** The storage class of an object that cannot be read until somebody restores it. */
+  readonly archivedIn?: string;
+  /** Why a file, or a directory with `/` at the end of its name, cannot be examined. It has no size or time. */
+  readonly problem?: string;
 }
 
 export interface ByteRange {
@@ -67,6 +71,13 @@ export interface RemoteStore {
    * @throws {AgentError} `REMOTE_LIST_INCOMPLETE` if the store says that it has more, and does not send them.
    */
   list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]>;
+
+  /**
+   * Like `list`, for any number of files. They arrive in the order of the server, which most servers sort.
+   *
+   * @param after - Begins after this name, unless the server ignores it.
+   */
+  scan(prefix: string, signal: AbortSignal, after?: string): AsyncIterable<RemoteFile>;
 
   /** Removes a file. Does nothing if it does not exist. Many hosts have no permission for this. */
   remove(name: string, signal: AbortSignal): Promise<void>;

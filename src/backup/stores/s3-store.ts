@@ -1,8 +1,9 @@
 import { readFile, stat } from 'node:fs/promises';
 import { DeleteObjectCommand, GetBucketVersioningCommand, type S3Client } from '@aws-sdk/client-s3';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
+import { collect } from '../../base/batches.ts';
 import type { Clock } from '../../base/clock.ts';
-import { isRemoteName, requireFewFiles, requireRemoteName, sortedFiles } from './remote-name.ts';
+import { isRemoteName, requireRemoteName, sortedFiles } from './remote-name.ts';
 import type { S3Settings } from './remote-settings.ts';
 import {
   UNFINISHED_UPLOAD_MS,
@@ -92,17 +93,12 @@ export class S3Store implements RemoteStore {
   }
 
   async list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {
-    const files: RemoteFile[] = [];
-    for await (const file of listObjects({
-      bucket: this.#bucket,
-      prefix,
-      action: 'list the copies',
-      signal,
-    })) {
-      if (isRemoteName(file.name)) files.push(file);
-      requireFewFiles(files.length, this.location);
-    }
-    return sortedFiles(files);
+    return sortedFiles(await collect(this.scan(prefix, signal)));
+  }
+
+  async *scan(prefix: string, signal: AbortSignal, after?: string): AsyncIterable<RemoteFile> {
+    const listing = { bucket: this.#bucket, prefix, after, action: 'list the copies', signal };
+    for await (const file of listObjects(listing)) if (isRemoteName(file.name)) yield file;
   }
 
   async remove(name: string, signal: AbortSignal): Promise<void> {
@@ -132,7 +128,7 @@ export class S3Store implements RemoteStore {
   }
 
   async clockOffsetMs(signal: AbortSignal): Promise<number> {
-    await listedSize(this.#bucket, 'clock', signal);
+    if (this.#clockOffsetMs() === undefined) await listedSize(this.#bucket, 'clock', signal);
     const offsetMs = this.#clockOffsetMs();
     if (offsetMs !== undefined) return offsetMs;
     throw new AgentError('REMOTE_UNAVAILABLE', `${this.location}: the responses have no time`);

@@ -3,8 +3,6 @@ import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { collect, inBatches } from '../../base/batches.ts';
 import type { Clock } from '../../base/clock.ts';
 import { atPath } from '../../base/file-system-error.ts';
-import { pathExists } from '../../base/files/directories.ts';
-import { DirectoryStore } from './directory-store.ts';
 import type { ReadFailure, SessionMethods, TextOfFile } from './remote-job-types.ts';
 import type { RemoteFile, RemoteStore } from './remote-store.ts';
 import { answerOf } from './s3-errors.ts';
@@ -18,8 +16,7 @@ const ABOUT_ALL_FILES = /Token|InvalidAccessKeyId|Signature|RequestTimeTooSkewed
 
 /** The side of a `StoreSession` in the thread. */
 export function sessionMethods(store: RemoteStore, clock: Clock, signal: AbortSignal): SessionMethods {
-  const lists = new Map<number, AsyncIterator<RemoteFile[], undefined>>();
-  const timeMs = async (): Promise<number> => (await store.clockOffsetMs(signal)) + clock.now();
+  const lists = new Map<number, AsyncIterator<RemoteFile[]>>();
   return {
     nextFiles: async ({ list, prefix, after }) => {
       const batches =
@@ -33,12 +30,9 @@ export function sessionMethods(store: RemoteStore, clock: Clock, signal: AbortSi
     readText: (name) => readText(store, name, signal),
     putIfAbsent: ({ name, text }) => store.putIfAbsent(name, Buffer.from(text), signal),
     remove: (name) => store.remove(name, signal),
-    timeMs: async ({ mayGuess }) => {
-      if (!mayGuess) return await timeMs();
-      // The question would create the directory.
-      if (store instanceof DirectoryStore && !(await pathExists(store.location))) return clock.now();
-      return await timeMs().catch(() => clock.now());
-    },
+    timeMs: async (options) => (await store.clockOffsetMs(signal, options)) + clock.now(),
+    likelyTimeMs: async (options) =>
+      (await store.clockOffsetMs(signal, options).catch(() => 0)) + clock.now(),
   };
 }
 

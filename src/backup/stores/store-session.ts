@@ -1,6 +1,6 @@
 import type { ThreadCalls } from '../../base/threads/thread-calls.ts';
 import type { SessionMethods, TextOfFile } from './remote-job-types.ts';
-import type { RemoteFile } from './remote-store.ts';
+import type { AccessOptions, RemoteFile } from './remote-store.ts';
 
 /** Hides the time that a request travels. A server does not limit so few. */
 export const CALLS_AT_ONCE = 16;
@@ -39,13 +39,13 @@ export class StoreSession {
     await this.#calls.call('remove', name);
   }
 
-  /** Returns the time of the store, in milliseconds since 1970. */
-  async timeMs(): Promise<number> {
-    return await this.#calls.call('timeMs', { mayGuess: false });
+  /** Returns the time of the store, in milliseconds since 1970. See `RemoteStore.clockOffsetMs`. */
+  async timeMs(options: AccessOptions = { mayWrite: true }): Promise<number> {
+    return await this.#calls.call('timeMs', options);
   }
 
-  /** Like `timeMs`, but returns the time of this host if the store does not tell its own: a read-only directory. */
-  async likelyTimeMs(): Promise<number> {
-    return await this.#calls.call('timeMs', { mayGuess: true });
+  /** Like `timeMs`, but returns the time of this host if the store does not tell its own. */
+  async likelyTimeMs(options: AccessOptions): Promise<number> {
+    return await this.#calls.call('likelyTimeMs', options);
   }
 }

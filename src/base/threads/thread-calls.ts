@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
+import { limitGarbage } from '../limit-garbage.ts';
 import { packError, unpackError, type PackedError } from './packed-error.ts';
 
 // The start of a thread takes longer than hundreds of small calls. So one job can answer many of them.
@@ -21,17 +22,23 @@ interface Answer {
 
 /** Answers the calls of `ThreadCalls` until the port is closed. Several can run at the same time. */
 export async function serveCalls<M extends Methods<M>>(port: MessagePort, methods: M): Promise<void> {
-  const answer = async ({ number, method, params }: Call): Promise<void> => {
-    try {
-      port.postMessage({
-        number,
-        result: await methods[method as keyof M](params as never),
-      } satisfies Answer);
-    } catch (error) {
-      port.postMessage({ number, error: packError(error) } satisfies Answer);
-    }
+  const run = async ({ method, params }: Call): Promise<unknown> =>
+    await methods[method as keyof M](params as never);
+  const send = (answer: Answer): void => {
+    port.postMessage(answer);
   };
-  port.on('message', (call: Call) => void answer(call));
+  port.on('message', (call: Call) => {
+    limitGarbage();
+    const { number } = call;
+    run(call).then(
+      (result) => {
+        send({ number, result });
+      },
+      (error: unknown) => {
+        send({ number, error: packError(error) });
+      },
+    );
+  });
   await once(port, 'close');
 }
 
@@ -45,6 +52,7 @@ export class ThreadCalls<M extends Methods<M>> {
   constructor(port: MessagePort) {
     this.#port = port;
     port.on('message', ({ number, result, error }: Answer) => {
+      limitGarbage();
       const waiting = this.#waiting.get(number);
       this.#waiting.delete(number);
       if (error === undefined) waiting?.resolve(result);

@@ -2,7 +2,7 @@ import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { shortIdOf } from '../ids/match-id.ts';
+import { shortIdsAmong } from '../ids/short-ids.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatTable, lineWithText } from '../terminal/table.ts';
 import { formatSnapshotAge } from '../terminal/times.ts';
@@ -26,7 +26,7 @@ export function styleFor(
   listed: readonly { readonly id: string }[],
 ): { shownId: (id: string) => string; table: typeof formatTable } {
   const ids = listed.map(({ id }) => id);
-  if (target === 'terminal') return { shownId: (id) => shortIdOf(id, ids), table: formatTable };
+  if (target === 'terminal') return { shownId: shortIdsAmong(ids), table: formatTable };
   return {
     shownId: (id) => id,
     table: (columns, rows) =>

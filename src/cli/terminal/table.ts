@@ -16,7 +16,9 @@ const MAX_COLUMNS = 78;
 /** Formats a table. Ignores colour codes in the widths. */
 export function formatTable(columns: readonly Column[], rows: readonly (readonly string[])[]): string[] {
   const lines = [columns.map((column) => column.header), ...rows];
-  const widths = columns.map((_, index) => Math.max(...lines.map((line) => widthOf(line[index] ?? ''))));
+  const widths = columns.map((_, index) =>
+    lines.reduce((widest, line) => Math.max(widest, widthOf(line[index] ?? '')), 0),
+  );
   return lines.flatMap((line) => {
     const cells = columns.map((column, index) =>
       pad(line[index] ?? '', widths[index] ?? 0, column.align ?? 'left'),

@@ -1,4 +1,4 @@
-import { chmod, mkdir, readdir, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { dataNameOf, nameIn, recordNameOf } from '../../../../src/backup/offsite/copy-names.ts';
@@ -25,7 +25,7 @@ import { silentLog } from '../../../support/silent-log.ts';
 import { whyNoS3Server } from '../../../support/stores/s3-server.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { copyAt, writeCopy } from '../../../support/stores/write-copies.ts';
-import { KEEP_ONE, openCalls, openTestStore } from './signed-copies.ts';
+import { idOf, KEEP_ONE, openCalls, openTestStore, storeCopy } from './signed-copies.ts';
 
 const { signal } = new AbortController();
 const noServer = whyNoS3Server();
@@ -252,3 +252,13 @@ test.skipIf(process.getuid?.() !== 0)(
     ]);
   },
 );
+
+test('in a directory, a list changes nothing, and a manifest that is too large is a row', async () => {
+  await using store = await openTestStore('directory');
+  const host = store.openHost('h1');
+  for (const revision of [1, 2]) await storeCopy(host, { revision });
+  await writeFile(join(store.files, nameIn(idOf(2), 'manifest.json')), 'x'.repeat(300_000));
+  const { mtimeMs } = await stat(store.files);
+  expect(await listCopies(host, signal)).toMatchObject({ copies: [{}], unusable: [{ state: 'unreadable' }] });
+  expect((await stat(store.files)).mtimeMs).toBe(mtimeMs);
+});

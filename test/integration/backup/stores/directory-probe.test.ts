@@ -4,6 +4,7 @@ import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
 import { fill, mountSmallDisk } from '../../../support/host/small-disk.ts';
+import { filesIn } from '../../../support/stores/files-in-store.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
@@ -22,7 +23,7 @@ async function readEverything(calls: RemoteCalls): Promise<string> {
   await using directory = await temporaryDirectory();
   const to = join(directory.path, 'fetched');
   await calls.checkAccess(signal, { mayWrite: false });
-  await calls.listFiles({ prefixes: ['snapshots/'], textNames: [] }, { signal });
+  await filesIn(calls, 'snapshots/');
   await calls.downloadFile({ name: COPY.name, sizeBytes: COPY.text.length, to }, { signal });
   return await readFile(to, 'utf8');
 }
