@@ -20,12 +20,13 @@ export async function readOwnVitals(
 ): Promise<HostVitals> {
   const limit = { clock, timeoutMs: AUDIT_TIMEOUT_MS, what: 'the check of the audit log' };
   await withinTime(audit.refresh(), limit).catch(() => undefined);
+  const found = offsite?.context.findings.current;
   const sources = {
     config,
     etcd: { ...etcd, quotaBytes: () => monitor.quotaBytes() },
     audit: audit.state,
     disagreement: agreement.state.disagreement,
-    offsite: offsite?.context.findings.current,
+    offsite: found && { isReadOnly: found.isReadOnly, otherCluster: found.otherCluster },
     fence: fenceStatusOf(fence.view, joins.unfinished),
   };
   return await readVitals(sources, reading, signal);

@@ -110,7 +110,7 @@ export function chooseCopy(
 }
 
 /** @throws {AgentError} `SNAPSHOT_DAMAGED` or `FORMAT_TOO_NEW` if the copy with this ID cannot be used. */
-export function refuseUnusable(unusable: OffsiteCopies['unusable'], id: string): void {
+function refuseUnusable(unusable: OffsiteCopies['unusable'], id: string): void {
   const copy = unusable.find((each) => each.id === id);
   if (copy === undefined) return;
   const code = copy.state === 'newer' ? 'FORMAT_TOO_NEW' : 'SNAPSHOT_DAMAGED';

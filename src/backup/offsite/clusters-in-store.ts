@@ -71,18 +71,18 @@ export function findNewestData(copies: readonly OffsiteCopy[]): NewestOfClusters
   if (newest === undefined) return undefined;
   let rival: Span | undefined;
   for (const later of spans.slice(1)) {
-    const ranBeside: boolean = isKnown(newest) && isKnown(later) && newest.changedMs > later.firstMs;
-    const hasStopped: boolean = !ranBeside || later.lastMs - newest.lastMs > STOPPED_AFTER_MS;
-    if (!hasStopped) rival = later;
+    if (runsBeside(newest, later)) rival = later;
     else if (!hasLessData(later, newest)) newest = later;
   }
   const isRecent = rival !== undefined && newest.lastMs - rival.lastMs <= STOPPED_AFTER_MS;
   return { copy: newest.copy, rival: isRecent ? rival?.copy : undefined };
 }
 
-/** The cluster and the date of an imported file are unknown. */
-function isKnown({ copy }: Span): boolean {
-  return copy.manifest.clusterId !== undefined;
+/** Whether the earlier cluster went on after the later one began, and has not stopped long before it. */
+function runsBeside(earlier: Span, later: Span): boolean {
+  // The cluster and the date of an imported file are unknown.
+  if ([earlier, later].some(({ copy }) => copy.manifest.clusterId === undefined)) return false;
+  return earlier.changedMs > later.firstMs && later.lastMs - earlier.lastMs <= STOPPED_AFTER_MS;
 }
 
 /** For example, new hosts have started an empty cluster. A revision that a restore skipped is no data. */

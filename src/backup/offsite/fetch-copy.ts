@@ -7,7 +7,13 @@ import { openSealed } from '../sealing/sealed-file.ts';
 import { chooseCopy, chooseLatest, fetchCommand, findNewerUnusable, findNewestOfAll } from './choose-copy.ts';
 import { dataNameOf } from './copy-names.ts';
 import { isForRecipients, recipientsOf, shownRecipient } from './copy-recipients.ts';
-import { isUsable, listCopies, listCopiesForLatest, type OffsiteCopies } from './list-copies.ts';
+import {
+  isUsable,
+  listCopies,
+  listCopiesForLatest,
+  type OffsiteCopies,
+  type OffsiteCopy,
+} from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
@@ -92,13 +98,7 @@ function withOtherCopy(error: unknown, { copies }: OffsiteCopies, failedId: stri
     return error;
   const recipients = error.code === 'IDENTITY_REJECTED' ? recipientsOf(failed) : undefined;
   if (error.code === 'IDENTITY_REJECTED' && recipients === undefined) return error;
-  const other = copies
-    .filter((copy) => copy !== failed && copy.manifest.clusterId === failed.manifest.clusterId)
-    .find((copy) => isUsable(copy) && !(recipients && isForRecipients(copy, recipients)))?.manifest;
-  const what = recipients === undefined ? 'the copy' : 'the copy for other keys,';
-  const proposals = other && [
-    `fetch ${what} with revision ${other.revision}, taken at ${other.takenAt}: ${fetchCommand(other.id)}`,
-  ];
+  const proposals = proposeOther(copies, failed, recipients);
   const keys =
     recipients === undefined ? '' : `. Its recipients: ${recipients.map(shownRecipient).join(', ')}`;
   const details = { ...error.details, ...(proposals && { proposals }) };
@@ -106,6 +106,22 @@ function withOtherCopy(error: unknown, { copies }: OffsiteCopies, failedId: stri
     cause: error,
     details,
   });
+}
+
+/** @param recipients - Those of the failed copy, if no secret key fitted. */
+function proposeOther(
+  copies: readonly OffsiteCopy[],
+  failed: OffsiteCopy,
+  recipients: readonly string[] | undefined,
+): string[] | undefined {
+  const other = copies
+    .filter((copy) => copy !== failed && copy.manifest.clusterId === failed.manifest.clusterId)
+    .find((copy) => isUsable(copy) && !(recipients && isForRecipients(copy, recipients)))?.manifest;
+  if (other === undefined) return undefined;
+  const what = recipients === undefined ? 'the copy' : 'the copy for other keys,';
+  return [
+    `fetch ${what} with revision ${other.revision}, taken at ${other.takenAt}: ${fetchCommand(other.id)}`,
+  ];
 }
 
 async function fetchUnlessPresent(

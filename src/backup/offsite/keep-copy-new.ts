@@ -1,4 +1,3 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { Log } from '../../base/log/log.ts';
@@ -6,17 +5,15 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
-import { HAS_LOST_DATA } from '../catalog/retention.ts';
-import { markBooted } from './booted-mark.ts';
 import { hasAllDataOf } from './choose-copy.ts';
 import { COPIES_PREFIX } from './copy-names.ts';
 import { isForRecipients } from './copy-recipients.ts';
-import { isUsable, listCopies, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import { isUsable, listCopies, type OffsiteCopies } from './list-copies.ts';
 import { lookAtStore } from './look-at-store.ts';
 import { markExpired } from './mark-expired.ts';
 import type { OffsiteContext } from './offsite-context.ts';
-import { pinCopy } from './pin-copy.ts';
 import { findInterrupted } from './prepared-upload.ts';
+import { hasLostData, protectCopies } from './protect-copies.ts';
 import { forgetInterrupted, pushCopy } from './push-copy.ts';
 import type { TransferOptions, TransferProgress } from './transfer-options.ts';
 import { ownUploadTimeMs, uploadTimeMs } from './upload-time.ts';
@@ -158,11 +155,19 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
     await forgetInterrupted(context);
     return Math.min(UNCHANGED_MS, everyMs);
   }
-  // Otherwise a large upload over a bad connection would never end: there is a newer snapshot each time.
+  const id = await chooseSnapshot(context, latest, again ? undefined : newestCopy);
+  return await upload(context, { ...turn, id, again }, run);
+}
+
+/** Prefers an interrupted upload. Otherwise a large one over a bad connection would never end. */
+async function chooseSnapshot(
+  context: Context,
+  latest: SnapshotManifest,
+  newestCopy: SnapshotManifest | undefined,
+): Promise<string> {
   const interrupted = await findInterrupted(context);
-  const isUseful =
-    interrupted !== undefined && (again || !(newestCopy && hasAllDataOf(newestCopy, interrupted)));
-  return await upload(context, { ...turn, id: isUseful ? interrupted.id : latest.id, again }, run);
+  if (interrupted === undefined) return latest.id;
+  return newestCopy !== undefined && hasAllDataOf(newestCopy, interrupted) ? latest.id : interrupted.id;
 }
 
 /** Whether the copy is one of the data of this host's cluster. */
@@ -208,40 +213,4 @@ async function upload(
 
 function dataTimeOf(manifest: SnapshotManifest): string | undefined {
   return undatedKind(manifest) === undefined ? manifest.takenAt : undefined;
-}
-
-/**
- * Records in the store why copies must stay: a test restore on this host booted one, or the cluster has
- * lost the data of one.
- *
- * @param copies - The trusted and verified ones, best first.
- * @param latest - The newest verified snapshot on this host.
- * @throws {AgentError} The errors of `markBooted` and `pinCopy`.
- */
-async function protectCopies(
-  context: OffsiteContext,
-  copies: readonly OffsiteCopy[],
-  latest: SnapshotManifest,
-  signal: AbortSignal,
-): Promise<void> {
-  const booted = (await context.catalog.list()).filter(({ grade }) => grade === 'booted');
-  const tested = copies.find(({ manifest }) => booted.some(({ sha256 }) => sha256 === manifest.sha256));
-  if (tested?.manifest.grade === 'hashed') await markBooted(context, tested.manifest, signal);
-
-  const lost = copies.filter(({ manifest }) => hasLostData(manifest, latest));
-  const [highest] = lost;
-  // A member that is only behind the others never has less data than in its own earlier snapshots.
-  const isProven = lost.some(({ manifest }) => manifest.memberId === latest.memberId);
-  if (highest === undefined || highest.pinReason !== undefined || !isProven) return;
-  await pinCopy(context, { id: highest.manifest.id, reason: HAS_LOST_DATA }, signal);
-}
-
-/**
- * Whether the copy has data that its cluster has lost: a later snapshot has a lower revision. For
- * example, wiped hosts formed an empty cluster with the old ID. See `findEndedHistory`.
- */
-function hasLostData(copy: SnapshotManifest, latest: SnapshotManifest): boolean {
-  const isSameCluster = copy.clusterId !== undefined && copy.clusterId === latest.clusterId;
-  const isEarlier = Date.parse(copy.takenAt) + MAX_CLOCK_DIFFERENCE_MS < Date.parse(latest.takenAt);
-  return isSameCluster && isEarlier && copy.revision > latest.revision;
 }

@@ -41,7 +41,7 @@ export async function readVitals(
       ? { state: fence.state, operations: fence.operations, clusterId: fence.clusterId }
       : undefined,
     hasOffsiteStore: config.snapshots.offsite !== undefined,
-    offsite: offsite && { isReadOnly: offsite.isReadOnly, otherCluster: offsite.otherCluster },
+    offsite,
   };
 }
 

@@ -474,7 +474,10 @@ tests:
   - name: an off-site store that is only read, and one that two clusters use
     interval: 1m
     input_series:
-      - { series: 'etcd_lifeboat_problem{instance="h1:7401", problem="offsite-read-only"}', values: '1x20 0x10' }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="offsite-read-only"}',
+          values: '1x20 0x10',
+        }
       - { series: 'etcd_lifeboat_problem{instance="h2:7401", problem="offsite-shared"}', values: '0x10 1x20' }
     alert_rule_test:
       - { alertname: LifeboatOffsiteReadOnly, eval_time: 10m, exp_alerts: [] }

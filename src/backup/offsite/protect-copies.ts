@@ -1,0 +1,43 @@
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { HAS_LOST_DATA } from '../catalog/retention.ts';
+import { markBooted } from './booted-mark.ts';
+import type { OffsiteCopy } from './list-copies.ts';
+import type { OffsiteContext } from './offsite-context.ts';
+import { pinCopy } from './pin-copy.ts';
+
+/**
+ * Records in the store why copies must stay: a test restore on this host booted one, or the cluster has
+ * lost the data of one.
+ *
+ * @param copies - The trusted and verified ones, best first.
+ * @param latest - The newest verified snapshot on this host.
+ * @throws {AgentError} The errors of `markBooted` and `pinCopy`.
+ */
+export async function protectCopies(
+  context: OffsiteContext,
+  copies: readonly OffsiteCopy[],
+  latest: SnapshotManifest,
+  signal: AbortSignal,
+): Promise<void> {
+  const booted = (await context.catalog.list()).filter(({ grade }) => grade === 'booted');
+  const tested = copies.find(({ manifest }) => booted.some(({ sha256 }) => sha256 === manifest.sha256));
+  if (tested?.manifest.grade === 'hashed') await markBooted(context, tested.manifest, signal);
+
+  const lost = copies.filter(({ manifest }) => hasLostData(manifest, latest));
+  const [highest] = lost;
+  // A member that is only behind the others never has less data than in its own earlier snapshots.
+  const isProven = lost.some(({ manifest }) => manifest.memberId === latest.memberId);
+  if (highest === undefined || highest.pinReason !== undefined || !isProven) return;
+  await pinCopy(context, { id: highest.manifest.id, reason: HAS_LOST_DATA }, signal);
+}
+
+/**
+ * Whether the copy has data that its cluster has lost: a later snapshot has a lower revision. For
+ * example, wiped hosts formed an empty cluster with the old ID. See `findEndedHistory`.
+ */
+export function hasLostData(copy: SnapshotManifest, latest: SnapshotManifest): boolean {
+  const isSameCluster = copy.clusterId !== undefined && copy.clusterId === latest.clusterId;
+  const isEarlier = Date.parse(copy.takenAt) + MAX_CLOCK_DIFFERENCE_MS < Date.parse(latest.takenAt);
+  return isSameCluster && isEarlier && copy.revision > latest.revision;
+}
