@@ -6,7 +6,8 @@ import { isSameButForEnding } from '../catalog/snapshot-id.ts';
 import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import { findNewestData, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
-import { isTrusted, isUsable, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 
 /**

@@ -1,6 +1,7 @@
 import type { StoreFindings } from '../../formats/offsite/store-claim.ts';
 import { REVISION_STEP } from '../../formats/revision-step.ts';
-import { isUsable, type OffsiteCopies, type OffsiteCopy } from './list-copies.ts';
+import { isUsable, type OffsiteCopies } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OwnCluster } from './offsite-context.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,4 +1,4 @@
-import type { OffsiteCopy } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 
 /** Returns the public keys for which the copy was encrypted. Unknown for an encrypted copy of 0.1.0. */
 export function recipientsOf({ manifest, upload }: OffsiteCopy): readonly string[] | undefined {

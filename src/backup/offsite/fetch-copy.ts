@@ -7,13 +7,8 @@ import { openSealed } from '../sealing/sealed-file.ts';
 import { chooseCopy, chooseLatest, fetchCommand, findNewerUnusable, findNewestOfAll } from './choose-copy.ts';
 import { dataNameOf } from './copy-names.ts';
 import { isForRecipients, recipientsOf, shownRecipient } from './copy-recipients.ts';
-import {
-  isUsable,
-  listCopies,
-  listCopiesForLatest,
-  type OffsiteCopies,
-  type OffsiteCopy,
-} from './list-copies.ts';
+import { isUsable, listCopies, listCopiesForLatest, type OffsiteCopies } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 

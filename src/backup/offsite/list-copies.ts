@@ -21,8 +21,6 @@ import type { StoreContext } from './offsite-context.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 import { SeenFiles } from './seen-files.ts';
 
-export type { OffsiteCopy };
-
 export interface OffsiteCopies {
   /** Best first, as for a restore. */
   readonly copies: readonly OffsiteCopy[];

@@ -2,7 +2,7 @@ import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { HAS_LOST_DATA } from '../catalog/retention.ts';
 import { markBooted } from './booted-mark.ts';
-import type { OffsiteCopy } from './list-copies.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { pinCopy } from './pin-copy.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { findNewestData, findOtherCluster } from '../../../../src/backup/offsite/clusters-in-store.ts';
-import type { OffsiteCopy } from '../../../../src/backup/offsite/list-copies.ts';
+import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const HOUR_MS = 3_600_000;

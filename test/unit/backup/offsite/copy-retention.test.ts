@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import * as retention from '../../../../src/backup/offsite/copy-retention.ts';
-import type { OffsiteCopy } from '../../../../src/backup/offsite/list-copies.ts';
+import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { anyScene, copyOf, falseRemovals, type Retention, type Scene } from './two-pruners.ts';
 

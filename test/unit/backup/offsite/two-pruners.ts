@@ -9,7 +9,7 @@ import {
   PIN_NAME,
 } from '../../../../src/backup/offsite/copy-names.ts';
 import type * as retention from '../../../../src/backup/offsite/copy-retention.ts';
-import type { OffsiteCopy } from '../../../../src/backup/offsite/list-copies.ts';
+import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
 import { sortedFiles } from '../../../../src/backup/stores/remote-name.ts';
 import type { RemoteFile } from '../../../../src/backup/stores/remote-store.ts';
 import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
