@@ -19,7 +19,7 @@ import {
 } from './copy-names.ts';
 import type { CopyTrust } from './copy-trust.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
-import type { Finding, SeenFiles } from './seen-files.ts';
+import type { FileFinding, SeenFiles } from './seen-files.ts';
 
 /** No clock that merely drifts is so far ahead. */
 const FUTURE_MS = 3_600_000;
@@ -240,7 +240,7 @@ export class CopyReader {
     directory: CopyDirectory,
     file: RemoteFile | undefined,
     check: (text: string) => T | Promise<T>,
-  ): Promise<Finding<T> | undefined> {
+  ): Promise<FileFinding<T> | undefined> {
     if (file === undefined) return undefined;
     const { seen, readsAgain = false } = this.#options;
     const known = readsAgain ? undefined : seen?.get<T>(file);
@@ -262,7 +262,7 @@ export class CopyReader {
 }
 
 /** Adds the message of a failure to the list. */
-function valueOf<T>(finding: Finding<T> | undefined, failures: string[]): T | undefined {
+function valueOf<T>(finding: FileFinding<T> | undefined, failures: string[]): T | undefined {
   if (finding === undefined || 'value' in finding) return finding?.value;
   failures.push(finding.failure.message);
   return undefined;

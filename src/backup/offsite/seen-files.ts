@@ -6,10 +6,10 @@ import type { StoreSession } from '../stores/store-session.ts';
 const MAX_FILES = 60_000;
 
 /** What a file says, after the check of its signature. Or why it cannot be read. */
-export type Finding<T> = { readonly value: T } | { readonly failure: ReadFailure };
+export type FileFinding<T> = { readonly value: T } | { readonly failure: ReadFailure };
 
 interface Seen extends Pick<RemoteFile, 'sizeBytes' | 'storedAtMs'> {
-  readonly finding: Finding<unknown>;
+  readonly finding: FileFinding<unknown>;
   /** The number of the last list that needed the file. */
   list: number;
 }
@@ -25,14 +25,14 @@ export class SeenFiles {
     this.fingerprint = fingerprint;
   }
 
-  get<T>({ name, sizeBytes, storedAtMs }: RemoteFile): Finding<T> | undefined {
+  get<T>({ name, sizeBytes, storedAtMs }: RemoteFile): FileFinding<T> | undefined {
     const seen = this.#files.get(name);
     if (seen?.sizeBytes !== sizeBytes || seen.storedAtMs !== storedAtMs) return undefined;
     seen.list = this.#lastList;
-    return seen.finding as Finding<T>;
+    return seen.finding as FileFinding<T>;
   }
 
-  set({ name, sizeBytes, storedAtMs }: RemoteFile, finding: Finding<unknown>): void {
+  set({ name, sizeBytes, storedAtMs }: RemoteFile, finding: FileFinding<unknown>): void {
     if (this.#files.size >= MAX_FILES && !this.#files.has(name)) return;
     this.#files.set(name, { sizeBytes, storedAtMs, finding, list: this.#lastList });
   }
