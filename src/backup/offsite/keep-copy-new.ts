@@ -207,7 +207,9 @@ async function upload(
   run.onProgress({ phase: 'marking expired copies' });
   log.info({ id: manifest.id, revision: manifest.revision, isNew }, 'a copy is stored off-site');
   const copies = [...stored, ...listed.copies.filter((copy) => copy.manifest.id !== manifest.id)];
-  await markExpired(context, { keep, listed: { ...listed, copies } }, signal);
+  // After a practice restore, the later copies of production look like data that the restore discarded.
+  if (context.findings.current?.otherCluster === undefined)
+    await markExpired(context, { keep, listed: { ...listed, copies } }, signal);
   return Math.max(isNew ? 0 : UNCHANGED_MS, Date.parse(manifest.stored.at) + everyMs - clock.now());
 }
 
