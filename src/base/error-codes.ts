@@ -273,7 +273,7 @@ export const ERROR_CODES = {
   RESTORE_KEYS_CONFLICT: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was written. Name only the keys that you want to restore, or add `--overwrite` to replace the values in the cluster.',
+    hint: 'Nothing was written. Add `--missing` to write only the absent keys, or `--overwrite` to replace the values in the cluster.',
   },
   RESTORE_KEYS_INCOMPLETE: {
     retryable: false,

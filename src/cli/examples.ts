@@ -86,6 +86,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
       'Show which deleted Deployments would be restored',
       'snapshot restore-keys latest --prefix /registry/deployments/ --dry-run',
     ],
+    ['Undo a deletion', 'snapshot restore-keys latest --prefix /app/ --before-deletion --missing'],
     ['Restore one key', 'snapshot restore-keys latest /registry/configmaps/default/app'],
   ],
   'restore plan': [

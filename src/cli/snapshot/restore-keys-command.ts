@@ -10,6 +10,8 @@ interface RestoreKeysOptions {
   readonly prefix?: readonly string[];
   readonly revision?: string;
   readonly scratch?: string;
+  readonly beforeDeletion?: boolean;
+  readonly missing?: boolean;
   readonly overwrite?: boolean;
   readonly leased?: boolean;
   readonly allowDamaged?: boolean;
@@ -30,6 +32,8 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
       (text: string, others: readonly string[] | undefined) => [...(others ?? []), text],
     )
     .option('--revision <n>', 'restore the keys as of this revision (default: the latest in the snapshot)')
+    .option('--before-deletion', 'restore the keys as of the revision before they were deleted')
+    .option('--missing', 'write only absent keys, and leave other values as they are')
     .option('--overwrite', 'replace keys that have another value in the cluster')
     .option('--leased', 'also restore keys that had a lease; they get no lease and never expire')
     .option('--scratch <directory>', 'directory for temporary sort files (default: TMPDIR, then /tmp)')
@@ -55,16 +59,26 @@ function inputOf(which: string, keys: readonly string[], options: RestoreKeysOpt
       "no keys selected: name keys, or use --prefix TEXT (--prefix '' selects every key)",
     );
   }
+  requireNoContradiction(options);
   if (keys.includes('')) throw new AgentError('USAGE', 'a key cannot be empty');
   return {
     which,
     selection: { keys: keys.map(keyOfText), prefixes: prefix.map(keyOfText) },
     ...(revision === undefined ? {} : { revision: wholeNumber('--revision', revision) }),
     scratchDirectory: scratch,
+    beforeDeletion: options.beforeDeletion === true,
+    missingOnly: options.missing === true,
     overwrite: overwrite === true,
     leased: leased === true,
     allowDamaged: allowDamaged === true,
     dryRun: dryRun === true,
     yes: yes === true,
   };
+}
+
+function requireNoContradiction({ revision, beforeDeletion, missing, overwrite }: RestoreKeysOptions): void {
+  if (missing === true && overwrite === true)
+    throw new AgentError('USAGE', 'use either --missing or --overwrite');
+  if (beforeDeletion === true && revision !== undefined)
+    throw new AgentError('USAGE', 'use either --before-deletion or --revision');
 }

@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import type { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import type { Deletion } from '../../etcd/mvcc/find-deletions.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
-import type { RunningCluster, Comparability, SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
+import type { RunningCluster, Comparability } from '../../recovery/keys/compare-history.ts';
 import type { KeyPlan, RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
 import type { Selection } from '../../recovery/keys/selection.ts';
 import type { SkippedKey, WriteReport } from '../../recovery/keys/write-planned.ts';
@@ -96,10 +97,12 @@ function planDocument(
   plan: RestoreKeysPlan,
 ): object {
   const { counts, leaseless, valueBytes } = plan;
+  const { deletion } = snapshot;
   return {
     kind: 'plan',
     snapshot: snapshot.name,
-    revision: input.revision ?? snapshot.origin.revision,
+    revision: snapshot.revision,
+    ...(deletion && { deletion: { ...deletion, sampleKeys: undefined } }),
     problems: snapshot.problems,
     clusterId: cluster.clusterId,
     endpoint: cluster.endpoint,
@@ -118,10 +121,15 @@ function leftAloneDocument(left: SkippedKey): object {
 
 /** The snapshot, the cluster, and how their histories relate. */
 interface RestoreKeysHeading {
-  readonly input: { readonly selection: Selection; readonly revision?: number; readonly dryRun: boolean };
+  readonly input: {
+    readonly selection: Selection;
+    readonly beforeDeletion: boolean;
+    readonly dryRun: boolean;
+  };
   readonly snapshot: {
     readonly name: string;
-    readonly origin: SnapshotOrigin;
+    readonly revision: number;
+    readonly deletion: Deletion | undefined;
     readonly problems: readonly string[];
   };
   readonly cluster: RunningCluster & { readonly endpoint: string };
@@ -148,7 +156,7 @@ function planLines(view: RestoreKeysView, paint: Paint): string[] {
 }
 
 function headingLines({ input, snapshot, cluster, lineage }: RestoreKeysHeading, paint: Paint): string[] {
-  const { revision, dryRun } = { revision: snapshot.origin.revision, ...input };
+  const { beforeDeletion, dryRun } = input;
   const problems = snapshot.problems.map((problem) =>
     paint('red', `  ! the snapshot is damaged: ${problem}`),
   );
@@ -159,7 +167,10 @@ function headingLines({ input, snapshot, cluster, lineage }: RestoreKeysHeading,
     `Restore keys from ${snapshot.name}${dryRun ? ' (dry run)' : ''}`,
     ...indent(
       formatFields([
-        ['revision', formatCount(revision)],
+        [
+          'revision',
+          `${formatCount(snapshot.revision)}${beforeDeletion ? deletionText(snapshot.deletion) : ''}`,
+        ],
         ['cluster', `${cluster.clusterId} at ${cluster.endpoint}, revision ${formatCount(cluster.revision)}`],
         ['selected', chosenText(input.selection)],
       ]),
@@ -168,6 +179,14 @@ function headingLines({ input, snapshot, cluster, lineage }: RestoreKeysHeading,
     ...strange,
     '',
   ];
+}
+
+function deletionText(deletion: Deletion | undefined): string {
+  if (deletion === undefined) return ', the newest: the deletion is not in this snapshot';
+  const { keyCount, firstRevision, lastRevision } = deletion;
+  const until =
+    lastRevision === firstRevision ? '' : `, which ended at revision ${formatCount(lastRevision)}`;
+  return `, before the deletion of ${formatCount(keyCount)} ${keyCount === 1 ? 'key' : 'keys'}${until}`;
 }
 
 function chosenText({ keys, prefixes }: Selection): string {
@@ -182,13 +201,14 @@ function countFields({
   leaseless,
   valueBytes,
 }: RestoreKeysPlan): (readonly [string, string | undefined])[] {
-  const { create, overwrite, conflict, unchanged, leased } = counts;
+  const { create, overwrite, conflict, present, unchanged, leased } = counts;
   const ifAny = (count: number, text: string): string | undefined =>
     count === 0 ? undefined : `${formatCount(count)}${text}`;
   return [
     ['create', ifAny(create, ' missing in the cluster')],
     ['overwrite', ifAny(overwrite, ' with another value in the cluster')],
     ['conflict', ifAny(conflict, ' with another value in the cluster')],
+    ['present', ifAny(present, ' with another value in the cluster: skipped')],
     ['unchanged', ifAny(unchanged, ' with the same value: skipped')],
     ['leased', ifAny(leased, ' with a lease: skipped (see --leased)')],
     ['without lease', ifAny(leaseless, ' had a lease: they will never expire')],

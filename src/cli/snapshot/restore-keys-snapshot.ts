@@ -1,7 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { openVerifier, type FileVerification } from '../../backup/catalog/verifier.ts';
 import { AgentError } from '../../base/agent-error.ts';
-import { openPageFile } from '../../etcd/bbolt/page-file.ts';
+import { openPageFile, type PageFile } from '../../etcd/bbolt/page-file.ts';
+import type { Deletion } from '../../etcd/mvcc/find-deletions.ts';
 import type { SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
 import { keySourceOf, type KeySource } from '../../recovery/keys/key-source.ts';
 import { originOfSnapshot } from '../../recovery/keys/origin-of-snapshot.ts';
@@ -16,6 +17,10 @@ export interface RestoreKeysSnapshot extends Disposable {
   readonly name: string;
   readonly sha256: string;
   readonly origin: SnapshotOrigin;
+  /** Of the keys in `source`. */
+  readonly revision: number;
+  /** From `findDeletion`. It begins in the next revision. */
+  readonly deletion: Deletion | undefined;
   readonly source: KeySource;
   /** Problems that the operator accepted with `--allow-damaged`. */
   readonly problems: readonly string[];
@@ -26,6 +31,8 @@ export interface SnapshotInput {
   readonly revision?: number;
   readonly scratchDirectory: string;
   readonly allowDamaged: boolean;
+  /** Chooses the revision, in place of `revision`. */
+  readonly findDeletion?: (file: PageFile) => Promise<Deletion | undefined>;
 }
 
 /**
@@ -35,7 +42,7 @@ export interface SnapshotInput {
  */
 export async function openRestoreKeysSnapshot(
   session: Session,
-  { which, revision, scratchDirectory, allowDamaged }: SnapshotInput,
+  { which, revision: asked, scratchDirectory, allowDamaged, findDeletion }: SnapshotInput,
   signal: AbortSignal,
 ): Promise<RestoreKeysSnapshot> {
   const { path, name, ...described } = await findSnapshot(session, which);
@@ -51,15 +58,15 @@ export async function openRestoreKeysSnapshot(
   }
   const file = openPageFile(path);
   try {
-    const source = keySourceOf(file, {
-      scratchDirectory,
-      ...(revision === undefined ? {} : { revision }),
-    });
+    const origin = originOfSnapshot(file, described.manifest?.clusterId);
+    const deletion = await findDeletion?.(file);
+    const revision = deletion === undefined ? (asked ?? origin.revision) : deletion.firstRevision - 1;
+    const source = keySourceOf(file, { scratchDirectory, revision });
     return {
       name,
       sha256: verification.bytes.sha256,
       problems,
-      origin: originOfSnapshot(file, described.manifest?.clusterId),
+      ...{ origin, revision, deletion },
       source: {
         keys: source.keys,
         read: (place) => {

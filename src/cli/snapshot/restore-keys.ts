@@ -5,6 +5,7 @@ import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { RestoreKeysNote } from '../../formats/audit-record.ts';
 import type { Config } from '../../host/config/config-schema.ts';
+import { findDeletionToUndo } from '../../recovery/keys/before-deletion.ts';
 import { comparabilityOf, type Comparability } from '../../recovery/keys/compare-history.ts';
 import { planRestoreKeys, type RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
 import { readCluster } from '../../recovery/keys/read-cluster.ts';
@@ -16,7 +17,11 @@ import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { openRestoreKeysOutput, type RestoreKeysOutput } from './restore-keys-output.ts';
-import { openRestoreKeysSnapshot, type RestoreKeysSnapshot } from './restore-keys-snapshot.ts';
+import {
+  openRestoreKeysSnapshot,
+  type RestoreKeysSnapshot,
+  type SnapshotInput,
+} from './restore-keys-snapshot.ts';
 
 export interface RestoreKeysInput {
   /** A path, an ID, or `latest`. */
@@ -24,6 +29,8 @@ export interface RestoreKeysInput {
   readonly selection: Selection;
   readonly revision?: number;
   readonly scratchDirectory: string;
+  readonly beforeDeletion: boolean;
+  readonly missingOnly: boolean;
   readonly overwrite: boolean;
   readonly leased: boolean;
   readonly allowDamaged: boolean;
@@ -79,7 +86,10 @@ async function planAndWrite(
 ): Promise<WriteReport | undefined> {
   // Read the cluster first: without it, verifying the snapshot would be wasted time.
   const cluster = await readCluster(etcd, signals.planning);
-  using snapshot = await openRestoreKeysSnapshot(session, input, signals.planning);
+  const findDeletion: SnapshotInput['findDeletion'] = (file) =>
+    findDeletionToUndo(file, { ...input, etcd }, signals.planning);
+  const wanted = input.beforeDeletion ? { ...input, findDeletion } : input;
+  using snapshot = await openRestoreKeysSnapshot(session, wanted, signals.planning);
   const lineage = comparabilityOf(snapshot.origin, cluster);
   const { endpoint } = config.etcd;
   const output = openRestoreKeysOutput(session, {
@@ -116,14 +126,14 @@ async function showPlan(
   display?.show({ phase: 'comparing' });
   let plan: RestoreKeysPlan;
   try {
-    const { overwrite, leased } = input;
-    const rules = { overwrite, leased, comparable };
+    const { overwrite, missingOnly, leased } = input;
+    const rules = { overwrite, missingOnly, leased, comparable };
     const planning = { source: snapshot.source, etcd, rules, onKey: output.key };
     plan = await planRestoreKeys(input.selection, planning, signal);
   } finally {
     display?.clear();
   }
-  requireMet(plan.unmet, snapshot.name);
+  requireMet(plan.unmet, snapshot.name, input);
   output.plan(plan);
   const { conflict } = plan.counts;
   if (conflict === 0) return plan;
@@ -134,7 +144,11 @@ async function showPlan(
 }
 
 /** Rejects keys and prefixes that the snapshot does not contain: they are probably typing errors. */
-function requireMet({ keys, prefixes }: Selection, snapshot: string): void {
+function requireMet(
+  { keys, prefixes }: Selection,
+  snapshot: string,
+  { beforeDeletion }: RestoreKeysInput,
+): void {
   if (keys.length + prefixes.length === 0) return;
   const missing = [
     ...keys.map((key) => `no key ${keyText(key)}`),
@@ -142,7 +156,10 @@ function requireMet({ keys, prefixes }: Selection, snapshot: string): void {
   ];
   const shown = missing.slice(0, MOST_NAMED).join(', ');
   const more = missing.length > MOST_NAMED ? `, and ${missing.length - MOST_NAMED} more` : '';
-  throw new AgentError('KEY_UNKNOWN', `${snapshot} has ${shown}${more}; nothing was written`);
+  const older = beforeDeletion
+    ? '. A compaction can have removed the deleted values. Use an older snapshot'
+    : '';
+  throw new AgentError('KEY_UNKNOWN', `${snapshot} has ${shown}${more}; nothing was written${older}`);
 }
 
 const MOST_NAMED = 10;

@@ -14,11 +14,17 @@ export type Newer = 'cluster' | 'snapshot' | 'unknown';
 export type Decision =
   | { readonly kind: 'create' }
   | { readonly kind: 'unchanged' }
-  | { readonly kind: 'overwrite' | 'conflict'; readonly modRevision: number; readonly newer: Newer };
+  | {
+      readonly kind: 'overwrite' | 'conflict' | 'present';
+      readonly modRevision: number;
+      readonly newer: Newer;
+    };
 
 export interface DecisionRules {
   /** Replace different values in the cluster. */
   readonly overwrite: boolean;
+  /** Leave different values as they are. Default: they are conflicts. */
+  readonly missingOnly?: boolean;
   /** Revisions of snapshot and cluster belong to the same history. */
   readonly comparable: boolean;
 }
@@ -31,8 +37,9 @@ export function decideKey(
 ): Decision {
   if (found.kind === 'absent') return { kind: 'create' };
   if (found.sameValue) return { kind: 'unchanged' };
+  const otherwise = rules.missingOnly === true ? 'present' : 'conflict';
   return {
-    kind: rules.overwrite ? 'overwrite' : 'conflict',
+    kind: rules.overwrite ? 'overwrite' : otherwise,
     modRevision: found.modRevision,
     newer: rules.comparable ? newerOf(key.modRevision, found.modRevision) : 'unknown',
   };

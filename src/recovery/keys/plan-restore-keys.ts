@@ -71,7 +71,7 @@ export async function planRestoreKeys(
 
 class PlanBuilder {
   readonly #writes = new PlannedWrites();
-  readonly #counts = { create: 0, unchanged: 0, overwrite: 0, conflict: 0, leased: 0 };
+  readonly #counts = { create: 0, unchanged: 0, overwrite: 0, conflict: 0, present: 0, leased: 0 };
   #leaseless = 0;
   #valueBytes = 0;
 
