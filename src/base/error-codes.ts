@@ -469,7 +469,7 @@ export const ERROR_CODES = {
   REMOTE_READ_ONLY: {
     retryable: false,
     exitStatus: 3,
-    hint: 'If this cluster replaces the one that stored the copies, run `lifeboat snapshot take-over-store`. If this is a practice restore or a staging cluster, give it another `prefix` or `path` in `snapshots.offsite`.',
+    hint: 'A practice or staging cluster must not write there. If it needs copies of its own, give it another `prefix` or `path`. If the cluster that stored the copies is gone for good, run `lifeboat snapshot take-over-store`.',
   },
   REMOTE_UNSUPPORTED: {
     retryable: false,

@@ -3,6 +3,7 @@ import { recipientsOf } from '../../backup/offsite/copy-recipients.ts';
 import type { CopyFacts } from '../../backup/offsite/copy-retention.ts';
 import { acceptClaim, claimToSend } from '../../backup/offsite/exchange-claims.ts';
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
+import { stateWith } from '../../backup/offsite/keep-copy-new.ts';
 import { isUsable, listCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
 import { lookAtStore, recordClaim, requireRightToWrite } from '../../backup/offsite/look-at-store.ts';
@@ -41,6 +42,7 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
       const pushed = await pushCopy(context, id, { ...options, fullSpeed });
       // The reason for which the agent waited is gone, or the status lacks the first copy.
       if (state.waiting !== undefined || state.newestAt === undefined) lookNow();
+      else if (pushed.isNew && id === 'latest') Object.assign(state, stateWith(pushed.manifest));
       delete state.waiting;
       // The store can have got its copy before the dispute.
       const disputed = disputeOf(

@@ -16,6 +16,12 @@ interface Sources {
   readonly history: { readonly record: Pick<LineageRecord, 'generations'> };
 }
 
+interface Planning {
+  readonly makePlan: (offsiteRevision?: number) => Promise<RestorePlan>;
+  /** Returns the command for the same plan with this snapshot. */
+  readonly planCommand: (id: string, isForeign: boolean) => string;
+}
+
 /**
  * Makes a restore plan, and looks for newer off-site data meanwhile. Adds the command that fetches it to
  * the plan, or to the error if no host has a snapshot.
@@ -24,11 +30,11 @@ interface Sources {
  */
 export async function withNewerCopy(
   { offsite, history }: Sources,
-  makePlan: (offsiteRevision?: number) => Promise<RestorePlan>,
+  { makePlan, planCommand }: Planning,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
   if (offsite === undefined) return await makePlan();
-  const looking = findNewest(offsite.context, signal);
+  const looking = findNewest(offsite.context, planCommand, signal);
   try {
     const first = await makePlan();
     const found = await looking;
@@ -43,7 +49,7 @@ export async function withNewerCopy(
     const found = await looking;
     if ('problem' in found || found.newest === undefined) throw cause;
     const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
-    const proposals = [...others, proposalText(fetchProposal(found.newest))];
+    const proposals = [...others, proposalText(fetchProposal(found.newest, found.planCommand))];
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }
@@ -51,6 +57,7 @@ export async function withNewerCopy(
 /** Returns the copy with the newest data. After the loss of all hosts, its cluster is not the present one. */
 async function findNewest(
   context: OffsiteContext,
+  commandFor: Planning['planCommand'],
   signal: AbortSignal,
 ): Promise<NewestCopy & { readonly highestRevision: number }> {
   try {
@@ -60,7 +67,16 @@ async function findNewest(
       .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)
       .reduce((highest, { manifest }) => Math.max(highest, manifest.revision), 0);
     const { copy, rival } = findNewestOfAll(listed, context);
-    return { newest: copy?.manifest, otherClusterId: rival?.manifest.clusterId, highestRevision };
+    const here = (await context.catalog.list()).find(
+      ({ id, grade }) => id === copy?.manifest.id && grade !== 'failed',
+    );
+    const planCommand = here && commandFor(here.id, context.lineage(here) === 'foreign');
+    return {
+      newest: copy?.manifest,
+      planCommand,
+      otherClusterId: rival?.manifest.clusterId,
+      highestRevision,
+    };
   } catch (error) {
     const { code, message } = asAgentError(error);
     return { problem: `${code}: ${message}`, highestRevision: 0 };

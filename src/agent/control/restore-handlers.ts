@@ -11,6 +11,7 @@ import { findNewestMember } from '../../recovery/restore/find-newest-member.ts';
 import type { LocalOperation } from '../../recovery/restore/local-operation.ts';
 import { isEnded } from '../../recovery/restore/phases.ts';
 import { planOperation, planUndo } from '../../recovery/restore/plan-operation.ts';
+import { planCommandFor } from '../../recovery/restore/plan/plan-command.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import { withActualLoss, withActualLosses } from './actual-losses.ts';
@@ -38,7 +39,9 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
       const input = { ...inputOf(request), snapshot };
       const makePlan = (offsiteRevision = 0): Promise<RestorePlan> =>
         planOperation(planner(parts), { ...input, offsiteRevision }, signal);
-      const plan = await withNewerCopy(parts, makePlan, signal);
+      const planCommand = (id: string, isForeign: boolean): string =>
+        planCommandFor({ ...input, allowForeign: input.allowForeign || isForeign }, id);
+      const plan = await withNewerCopy(parts, { makePlan, planCommand }, signal);
       await plans.keep(plan);
       return plan;
     },

@@ -21,6 +21,8 @@ export interface CopyToFetch {
 
 export interface FetchedCopy {
   readonly manifest: SnapshotManifest;
+  /** This host has the snapshot, and there was no key with which to check the copy. */
+  readonly wasNotRead?: true;
   /**
    * For `latest`: the newest data, if the history of this host prefers another cluster with a lower
    * revision. For example, an empty one began after all hosts were lost.
@@ -39,8 +41,8 @@ const FAULTS_OF_ONE_COPY = ['SNAPSHOT_DAMAGED', 'IDENTITY_REJECTED', 'REMOTE_REF
 const downloads = new OneAtATime();
 
 /**
- * Downloads a copy, decrypts it, and adds it to the snapshots of this host. Does nothing if the host
- * has the snapshot. Checks the signature of the copy, and the SHA-256 of the stored file and of the
+ * Downloads a copy, decrypts it, and adds it to the snapshots of this host. If the host
+ * has the snapshot, only checks the copy. Checks the signature of the copy, and the SHA-256 of the stored file and of the
  * snapshot. Waits for other downloads of this process.
  *
  * After a failure, the download stays for a day, and the next call continues it. A damaged one is removed.
@@ -60,8 +62,8 @@ export async function fetchCopy(
   const copy = isLatest ? chooseLatest(listed, context) : chooseCopy(listed, which);
   options.onProgress({ phase: 'waiting for another download' });
   try {
-    const manifest = await downloads.run(() => fetchUnlessPresent(context, { copy, identities }, options));
-    return { manifest, ...(isLatest ? notesOnLatest(context, listed, copy) : {}) };
+    const fetched = await downloads.run(() => download(context, { copy, identities }, options));
+    return { ...fetched, ...(isLatest ? notesOnLatest(context, listed, copy) : {}) };
   } catch (error) {
     throw withOtherCopy(error, listed, copy.id);
   }
@@ -119,31 +121,44 @@ function proposeOther(
   ];
 }
 
-async function fetchUnlessPresent(
+interface Download {
+  readonly copy: CopyManifest;
+  readonly identities: readonly string[];
+}
+
+async function download(
   context: OffsiteContext,
-  { copy, identities }: { readonly copy: CopyManifest; readonly identities: readonly string[] },
+  { copy, identities }: Download,
   options: TransferOptions,
-): Promise<SnapshotManifest> {
+): Promise<Pick<FetchedCopy, 'manifest' | 'wasNotRead'>> {
   const { catalog, store } = context;
   const present = (await catalog.list()).find(({ id, grade }) => id === copy.id && grade !== 'failed');
-  if (present !== undefined) return present;
+  const lacksKey = identities.length === 0 && copy.stored.encoding[1] === 'age';
+  if (present !== undefined && lacksKey) return { manifest: present, wasNotRead: true };
   await catalog.requireSpace(copy.stored.sizeBytes + copy.sizeBytes);
   const sealedPath = `${catalog.incomingPath(copy.id)}.download`;
   const name = dataNameOf(copy);
   const { sizeBytes } = copy.stored;
-  const download = { name, sizeBytes, to: sealedPath };
-  await store.downloadFile(download, threadOptions(options, 'downloading', sizeBytes));
-  return await adopt(context, { copy, sealedPath, identities }, options);
+  await store.downloadFile(
+    { name, sizeBytes, to: sealedPath },
+    threadOptions(options, 'downloading', sizeBytes),
+  );
+  const to = catalog.incomingPath(copy.id);
+  await decrypt(context, { copy, identities, sealedPath, to }, options);
+  if (present !== undefined) {
+    await rm(to);
+    return { manifest: present };
+  }
+  const { stored, signature: _, ...manifest } = copy;
+  return { manifest: await catalog.adoptFile({ manifest, from: stored.by }, to, options.signal) };
 }
 
-async function adopt(
-  { catalog, threadProgram }: OffsiteContext,
-  { copy, sealedPath, identities }: { copy: CopyManifest; sealedPath: string; identities: readonly string[] },
+async function decrypt(
+  { threadProgram }: OffsiteContext,
+  { copy, identities, sealedPath, to }: Download & { readonly sealedPath: string; readonly to: string },
   options: TransferOptions,
-): Promise<SnapshotManifest> {
-  const { stored, signature: _, ...manifest } = copy;
-  const to = catalog.incomingPath(copy.id);
-  const { sizeBytes, sha256 } = manifest;
+): Promise<void> {
+  const { stored, sizeBytes, sha256 } = copy;
   const file = { from: sealedPath, sealed: stored, to, content: { sizeBytes, sha256 }, identities };
   try {
     await openSealed(threadProgram, file, threadOptions(options, 'decrypting', stored.sizeBytes));
@@ -154,5 +169,4 @@ async function adopt(
     throw error;
   }
   await rm(sealedPath, { force: true });
-  return await catalog.adoptFile({ manifest, from: stored.by }, to, options.signal);
 }

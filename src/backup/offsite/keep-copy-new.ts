@@ -1,6 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { canBeLatest } from '../catalog/grade.ts';
@@ -139,10 +140,7 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
   const newestCopy = usable.find(
     (copy) => isForRecipients(copy, recipients) && protects(context, copy.manifest, latest),
   )?.manifest;
-  if (newestCopy !== undefined) {
-    state.newestAt = newestCopy.stored.at;
-    state.dataAt = dataTimeOf(newestCopy);
-  }
+  if (newestCopy !== undefined) Object.assign(state, stateWith(newestCopy));
   await protectCopies(context, usable, latest, run.signal);
   const nowMs = clock.now();
   const again = nowMs >= ownDueAtMs(context, turn);
@@ -199,10 +197,7 @@ async function upload(
   const { manifest, isNew } = await pushCopy(context, id, { ...run, listed, again });
   if (!isNew) await forgetInterrupted(context);
   const stored = (await listCopies(context, signal, manifest.id)).copies;
-  if (stored.some(isUsable)) {
-    state.newestAt = manifest.stored.at;
-    state.dataAt = dataTimeOf(manifest);
-  }
+  if (stored.some(isUsable)) Object.assign(state, stateWith(manifest));
   delete state.waiting;
   run.onProgress({ phase: 'marking expired copies' });
   log.info({ id: manifest.id, revision: manifest.revision, isNew }, 'a copy is stored off-site');
@@ -211,6 +206,11 @@ async function upload(
   if (context.findings.current?.otherCluster === undefined)
     await markExpired(context, { keep, listed: { ...listed, copies } }, signal);
   return Math.max(isNew ? 0 : UNCHANGED_MS, Date.parse(manifest.stored.at) + everyMs - clock.now());
+}
+
+/** Returns what the status shows if this is the newest copy. */
+export function stateWith(copy: CopyManifest): Pick<CopyState, 'newestAt' | 'dataAt'> {
+  return { newestAt: copy.stored.at, dataAt: dataTimeOf(copy) };
 }
 
 function dataTimeOf(manifest: SnapshotManifest): string | undefined {

@@ -1,8 +1,10 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { isSnapshotId } from '../../formats/snapshot-manifest.ts';
+import { isSameButForEnding } from '../catalog/snapshot-id.ts';
 import { requireOwnStore } from './claim-store.ts';
 import { findOtherCluster, writerOf } from './clusters-in-store.ts';
-import { isTrusted, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
-import type { OffsiteContext } from './offsite-context.ts';
+import { isTrusted, isUsable, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
+import type { LastLook, OffsiteContext } from './offsite-context.ts';
 
 /**
  * Lists the copies that are not marked, and updates `context.findings`: whether this host may write,
@@ -24,6 +26,7 @@ export async function lookAtStore(context: OffsiteContext, signal: AbortSignal):
     ...(mayWrite ? {} : { isReadOnly: true }),
     ...(otherCluster === undefined ? {} : { otherCluster }),
     markedCount: listed.markedCount,
+    newerUnusable: findLastUnusable(listed),
     futureIds: listed.copies
       .filter((copy) => isTrusted(copy) && copy.isFutureDated)
       .map(({ manifest }) => manifest.id),
@@ -61,6 +64,14 @@ export async function recordClaim(context: OffsiteContext, signal: AbortSignal):
 function ownClusterIds({ cluster }: OffsiteContext): string[] {
   const { id } = cluster();
   return id === undefined ? [] : [id];
+}
+
+function findLastUnusable({ copies, unusable }: OffsiteCopies): LastLook['newerUnusable'] {
+  const usableIds = copies.filter(isUsable).map(({ manifest }) => manifest.id);
+  // IDs sort by time.
+  return unusable.find(
+    ({ id }) => isSnapshotId(id) && usableIds.every((other) => other < id && !isSameButForEnding(other, id)),
+  );
 }
 
 function isInUse({ copies, unusable, markedCount, marker, markerProblem }: OffsiteCopies): boolean {

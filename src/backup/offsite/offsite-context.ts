@@ -5,6 +5,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { MeshIdentity } from '../../mesh/agent-signature.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import type { Lineage } from '../catalog/ranking.ts';
+import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
 import type { OwnClaim } from './own-claim.ts';
 import type { WriteThrottle } from './throttle-during-writes.ts';
@@ -25,6 +26,8 @@ export interface LastLook extends StoreFindings {
   readonly markedCount: number;
   /** The trusted copies with a date in the future. */
   readonly futureIds: readonly string[];
+  /** A copy that cannot be used, and is newer than all usable ones. */
+  readonly newerUnusable?: UnusableSnapshot | undefined;
 }
 
 /** What off-site copies need from the agent. */

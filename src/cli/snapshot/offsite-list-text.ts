@@ -75,7 +75,7 @@ function legend(
   const isUnknown = copies.some(({ recipients }) => recipients === undefined);
   return [
     ...keys.map((key, index) => `key ${index + 1}: ${shownRecipient(key)}${noteOn(key)}`),
-    ...(isUnknown ? ['key ?: the copy has no record of its keys. Release 0.1.0 wrote none'] : []),
+    ...(isUnknown ? ['key ?: the copy is not trusted, or is from release 0.1.0'] : []),
   ];
 }
 

@@ -108,6 +108,9 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
           `${higherId} has a higher revision, but it is from another cluster than the one on this host.`,
           `If all hosts were lost, fetch that one: \`${fetchCommand(higherId)}\``,
         ]),
+    ...(fetched.wasNotRead
+      ? ['This host already had the snapshot. To check its copy, add --identity-file.']
+      : []),
     ...(otherClusterId === undefined ? [] : [otherClusterText(otherClusterId)]),
     ...(unusableId === undefined
       ? []

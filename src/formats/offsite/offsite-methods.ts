@@ -56,6 +56,8 @@ export const OFFSITE_METHODS = {
     result: z.object({
       manifest: snapshotManifest,
       path: z.string(),
+      /** This host has the snapshot, and there was no key with which to check the copy. */
+      wasNotRead: z.literal(true).optional(),
       /** For `latest`: a copy of another cluster with a higher revision. */
       higherId: z.string().optional(),
       /** For `latest`: a newer copy that is damaged or not signed. */

@@ -18,8 +18,9 @@ function readOnlyStore(hosts: Hosts): KnownProblem[] {
       found: `The store has the copies of another cluster, or of hosts that are gone. So there are no new copies from ${readers.join(', ')}`,
       hosts: readers,
       steps: [
+        { what: 'If this is a practice restore or a staging cluster, do nothing' },
         {
-          what: 'If this cluster replaces the one that stored the copies, restore the data first. Then take over the store. Never do this after a practice restore',
+          what: 'If the cluster that stored the copies is gone for good, restore its data here. Then take over the store',
           host,
           command: TAKE_OVER_STORE_COMMAND,
         },

@@ -9,6 +9,8 @@ import { revisionsRaisedSince } from '../history/raised-revisions.ts';
 export type NewestCopy =
   | {
       readonly newest: SnapshotManifest | undefined;
+      /** The command that plans its restore, if this host has fetched it. */
+      readonly planCommand?: string | undefined;
       /** Another cluster that stored copies at the same time. */
       readonly otherClusterId?: string | undefined;
     }
@@ -26,7 +28,7 @@ export function recommendCopy(
   }
   const { newest, otherClusterId } = found;
   const warned = otherClusterId === undefined ? plan : withWarning(plan, otherClusterText(otherClusterId));
-  return newest === undefined ? warned : withFetch(warned, newest, generations);
+  return newest === undefined ? warned : withFetch(warned, { ...found, newest }, generations);
 }
 
 export function otherClusterText(clusterId: string): string {
@@ -39,7 +41,7 @@ function withWarning(plan: RestorePlan, warning: string): RestorePlan {
 
 function withFetch(
   plan: RestorePlan,
-  newest: SnapshotManifest,
+  { newest, planCommand }: { readonly newest: SnapshotManifest; readonly planCommand?: string | undefined },
   generations: readonly Generation[],
 ): RestorePlan {
   const { decided, measured, hash } = plan;
@@ -48,15 +50,21 @@ function withFetch(
   const { proposals = [] } = measured;
   const isThisPlan = ({ command }: Proposal): boolean => command?.includes(shownHash(hash)) === true;
   const gentler = proposals.filter((proposal) => !isThisPlan(proposal));
-  const ordered = [...gentler, fetchProposal(newest), ...proposals.filter(isThisPlan)];
+  const ordered = [...gentler, fetchProposal(newest, planCommand), ...proposals.filter(isThisPlan)];
   return { ...plan, measured: { ...measured, proposals: ordered } };
 }
 
-export function fetchProposal({ id, revision, takenAt }: SnapshotManifest): Proposal {
+/** @param planCommand - See `NewestCopy`. */
+export function fetchProposal(
+  { id, revision, takenAt }: SnapshotManifest,
+  planCommand: string | undefined,
+): Proposal {
+  const copy = `the off-site copy ${id} (revision ${revision}, taken at ${takenAt})`;
   return {
     ...{ action: 'restore', hosts: [] },
-    what: `fetch the off-site copy ${id} (revision ${revision}, taken at ${takenAt}), and plan again`,
+    what:
+      planCommand === undefined ? `fetch ${copy}, and plan again` : `restore ${copy}, which this host has`,
     loss: `the writes after revision ${revision}`,
-    command: fetchCommand(id),
+    command: planCommand ?? fetchCommand(id),
   };
 }

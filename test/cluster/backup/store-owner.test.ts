@@ -57,6 +57,9 @@ test('a practice restore only reads, and after a take-over both clusters report 
   await using practice = await openCluster(store.path, 1);
   const spare = practice.lab.host(0);
   await practice.lab.json(spare, 'snapshot', 'fetch', 'latest');
+  expect((await practice.lab.cli(spare, 'restore', 'plan', '--discard-current')).stderr).toContain(
+    `--snapshot ${first} --discard-current --allow-foreign`,
+  );
   const made = await plan(
     practice,
     spare,

@@ -106,7 +106,7 @@ test('the list of off-site copies fits on a terminal with long host names', () =
     key 1: age1new
     key 2: age1spare (no copy)
     key 3: age1old (former)
-    key ?: the copy has no record of its keys. Release 0.1.0 wrote none
+    key ?: the copy is not trusted, or is from release 0.1.0
     not trusted: beef00: it is not signed
     damaged: dadada: the manifest is not JSON (12 characters)
     Remove expired copies: \`lifeboat snapshot prune --offsite\`"

@@ -50,7 +50,7 @@ interface Risk {
 }
 
 function risksOfCopies({ location, look, mayWrite, slowLink }: OffsiteFacts): Risk[] {
-  const { markedCount = 0, futureIds = [] } = look ?? {};
+  const { markedCount = 0, futureIds = [], newerUnusable } = look ?? {};
   const more = futureIds.length > 1 ? ` and ${futureIds.length - 1} more are` : ' is';
   return [
     {
@@ -63,6 +63,11 @@ function risksOfCopies({ location, look, mayWrite, slowLink }: OffsiteFacts): Ri
       found: `${formatCount(markedCount)} copies in ${location} are marked as expired, and nobody removes them`,
       hint: 'Run `lifeboat snapshot prune --offsite` regularly: see docs/offsite.md.',
     },
+    ...[newerUnusable ?? []].flat().map(({ id, problem }) => ({
+      applies: mayWrite,
+      found: `the newest copy, ${id}, cannot be used: ${problem}`,
+      hint: 'Store another one: `lifeboat snapshot push`.',
+    })),
     {
       applies: futureIds.length > 0,
       found: `the copy ${futureIds[0] ?? ''}${more} dated in the future, so it is never \`latest\``,

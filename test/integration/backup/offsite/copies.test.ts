@@ -7,6 +7,7 @@ import { withNewerCopy } from '../../../../src/agent/control/propose-copy.ts';
 import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/copy-names.ts';
 import { fetchCopy } from '../../../../src/backup/offsite/fetch-copy.ts';
 import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
+import { lookAtStore } from '../../../../src/backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { pushCopy } from '../../../../src/backup/offsite/push-copy.ts';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
@@ -77,6 +78,7 @@ test('an empty host fetches the copy of another one, with the key', async () => 
   expect(await readdir(join(h2.catalog.directory, 'incoming'))).toEqual([]);
   expect(await fetchCopy(h2, { which: snapshot.id, identities: [] }, options)).toEqual({
     manifest: fetched,
+    wasNotRead: true,
   });
   expect(await pushCopy(h2, 'latest', options)).toMatchObject({
     isNew: false,
@@ -114,7 +116,7 @@ test('a copy of somebody without the key of a host is listed, and never fetched'
 });
 
 test('a changed byte in a copy is found, and the next call downloads it again', async () => {
-  const { path, openHost, identities, copy } = await openStoreWithCopy();
+  const { path, openHost, identities, copy, h1 } = await openStoreWithCopy();
   const h2 = await openHost('h2');
   const directory = join(path, 'snapshots', copy.id);
   const name = (await readdir(directory)).find((file) => file.includes('.db.')) ?? '';
@@ -124,7 +126,12 @@ test('a changed byte in a copy is found, and the next call downloads it again', 
   await writeFile(join(directory, name), changed);
   const fetch = () => fetchCopy(h2, { which: 'latest', identities }, options);
   await expect(fetch()).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
+  // Also on the host that has the snapshot.
+  const check = () => fetchCopy(h1, { which: 'latest', identities }, options);
+  await expect(check()).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
   await writeFile(join(directory, name), bytes);
+  expect((await check()).manifest).not.toHaveProperty('receivedFrom');
+  expect(await readdir(join(h1.catalog.directory, 'incoming'))).toEqual([]);
   expect(await fetch()).toMatchObject({ manifest: { id: copy.id } });
   await writeFile(join(directory, name), bytes.subarray(1));
   const { copies, unusable } = await listCopies(h2, options.signal);
@@ -181,9 +188,11 @@ test('after a change of the keys, the same snapshot gets a copy that `latest` pr
 test.each([
   ['damaged', 'manifest.json', 'no manifest'],
   ['expired', 'expired.json', '{}'],
-])('a snapshot whose copy is %s gets another one', async (_name, file, text) => {
+])('a snapshot whose copy is %s gets another one', async (name, file, text) => {
   const { path, h1, copy } = await openStoreWithCopy();
   await writeFile(join(path, 'snapshots', copy.id, file), text);
+  await lookAtStore(h1, options.signal);
+  expect(h1.findings.current?.newerUnusable?.id).toBe(name === 'damaged' ? copy.id : undefined);
   expect(await pushCopy(h1, 'latest', options)).toMatchObject({
     isNew: true,
     manifest: { sha256: copy.sha256 },
@@ -258,14 +267,15 @@ test('two uploads and two downloads of one copy at the same time are harmless', 
 });
 
 test('a restore plan names a copy that is newer than all snapshots on the hosts', async () => {
-  const { path, h1: context, copy } = await openStoreWithCopy();
-  const planWith = async (revision: number) => {
+  const { path, openHost, h1, copy } = await openStoreWithCopy();
+  const empty = await openHost('h2');
+  const planWith = async (revision: number, context = empty) => {
     const { decided, ...plan } = samplePlan();
     const made = { ...plan, decided: { ...decided, snapshot: { ...decided.snapshot, revision } } };
     return (
       await withNewerCopy(
         { offsite: { context }, history: { record: { generations: [] } } },
-        () => Promise.resolve(made),
+        { makePlan: () => Promise.resolve(made), planCommand: (id) => `plan ${id}` },
         options.signal,
       )
     ).measured;
@@ -274,6 +284,10 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   const proposed = expect.objectContaining({ command }) as object;
   expect((await planWith(copy.revision - 1)).proposals).toContainEqual(proposed);
   expect((await planWith(copy.revision)).proposals ?? []).not.toContainEqual(proposed);
+  // A host that has fetched it gets the next step.
+  expect((await planWith(copy.revision - 1, h1)).proposals).toContainEqual(
+    expect.objectContaining({ command: `plan ${copy.id}` }),
+  );
   await rm(path, { recursive: true });
   await writeFile(path, 'no directory');
   expect((await planWith(1)).warnings.at(-1)).toContain('could not be listed');

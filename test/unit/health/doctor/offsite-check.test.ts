@@ -34,6 +34,10 @@ test.each([
   [{ look: { ...LOOK, markedCount: 1001 } }, '1,001 copies'],
   [{ look: { ...LOOK, futureIds: ['a', 'b'] } }, 'a and 1 more'],
   [{ slowLink: 'a part took too long' }, 'took too long'],
+  [
+    { look: { ...LOOK, newerUnusable: { id: 'a', state: 'damaged' as const, problem: 'cut off' } } },
+    'cut off',
+  ],
   [{ isSigned: false }, 'cannot sign'],
   [{ clockOffsetMs: -3_600_000 }, 'differ by'],
 ])('%o is a warning', (change, found) => {
