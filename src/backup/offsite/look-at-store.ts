@@ -75,9 +75,9 @@ function findLastUnusable({ copies, unusable }: OffsiteCopies): LastLook['newerU
 }
 
 function isInUse({ copies, unusable, markedCount, marker, markerProblem }: OffsiteCopies): boolean {
-  // Without the marker, it is unknown whether the untrusted copies are those of another cluster.
-  if (markerProblem !== undefined) return copies.length + unusable.length + markedCount > 0;
-  return copies.some(isTrusted) || (marker !== undefined && unusable.length + markedCount > 0);
+  // A copy that this host cannot check now can be a real one.
+  const hasCopies = copies.length + unusable.length + markedCount > 0;
+  return (marker ?? markerProblem) === undefined ? copies.some(isTrusted) : hasCopies;
 }
 
 function isClaimed({ claim, location }: OffsiteContext, { copies }: OffsiteCopies): boolean {

@@ -14,6 +14,8 @@ export async function ask(peer: RawPeer, method: string, params: unknown): Promi
   peer.send({ kind: 'request', id: 7, method, params, timeoutMs: 30_000 });
   for (;;) {
     const answer = await peer.next();
-    if (answer['kind'] !== 'request' && answer['id'] === 7) return answer;
+    // The agent numbers its own requests, too, and cancels those that get no answer.
+    const isAnswer = answer['kind'] === 'response' || answer['kind'] === 'failure';
+    if (isAnswer && answer['id'] === 7) return answer;
   }
 }

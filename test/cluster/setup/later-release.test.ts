@@ -97,7 +97,8 @@ test('a snapshot and a copy of a newer version are refused by name, are not call
   expect(chosen.code).toBe('FORMAT_TOO_NEW');
   await saveAndPush();
   expect((await plan(scene, host, '--discard-current')).measured.warnings.join()).toContain(UPGRADE);
-  for (const path of [local, offsite]) expect(await readdir(join(path, '..'))).toHaveLength(2);
+  expect(await readdir(join(local, '..'))).toHaveLength(2);
+  expect(await readdir(join(offsite, '..'))).toHaveLength(3);
 });
 
 test('the audit log verifies with an unknown field, and names the release of a newer line', async () => {

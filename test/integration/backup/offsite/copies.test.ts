@@ -200,6 +200,19 @@ test.each([
   expect(await pushCopy(h1, 'latest', options)).toMatchObject({ isNew: false });
 });
 
+test.each([
+  ['whole', (text: string) => text],
+  ['not trusted', (text: string) => text.replace('"by": "h1"', '"by": "h2"')],
+  ['damaged', () => 'no manifest'],
+])('a new host only reads a store whose only copy is %s', async (_name, change) => {
+  const { path, openHost, copy } = await openStoreWithCopy();
+  const file = join(path, manifestNameOf(copy.id));
+  await writeFile(file, change(await readFile(file, 'utf8')));
+  const host = { ...(await openHost('h2')), ...(await openClaim({ isOwner: false })) };
+  await host.catalog.importFile(FIXTURE, {}, options.signal);
+  await expect(pushCopy(host, 'latest', options)).rejects.toMatchObject({ code: 'REMOTE_READ_ONLY' });
+});
+
 test('a copy with a date in the future is fetched only by its ID', async () => {
   const { openHost, identities, h1, copy } = await openStoreWithCopy();
   const clock = { ...systemClock, now: () => systemClock.now() + 2 * 3_600_000 };
