@@ -6,5 +6,8 @@ import { hasFailed, play, reportOf } from './play.ts';
 
 test.each(GATE_SEEDS)('the disaster of seed %i violates none of the five checks', async (seed) => {
   const result = await play(scenarioOf(seed), { program: LIFEBOAT });
-  expect(hasFailed(result) ? reportOf(result) : '').toBe('');
+  const report = hasFailed(result) ? reportOf(result) : '';
+  // If the second attempt passes, the gate shows only the beginning of the message.
+  if (report !== '') process.stderr.write(`${report}\n`);
+  expect(report).toBe('');
 });
