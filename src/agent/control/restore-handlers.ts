@@ -11,7 +11,7 @@ import { findNewestMember } from '../../recovery/restore/find-newest-member.ts';
 import type { LocalOperation } from '../../recovery/restore/local-operation.ts';
 import { isEnded } from '../../recovery/restore/phases.ts';
 import { planOperation, planUndo } from '../../recovery/restore/plan-operation.ts';
-import { planCommandFor } from '../../recovery/restore/plan/plan-command.ts';
+import { planCommandFor } from '../../recovery/restore/plan-command.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import { withActualLoss, withActualLosses } from './actual-losses.ts';

@@ -9,7 +9,7 @@ import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import { isNamedCorrupt } from '../../../health/assessment/member-logs.ts';
 import { snapshotRelation } from '../../../health/history/ancestry.ts';
-import { planCommandFor } from './plan-command.ts';
+import { planCommandFor } from '../plan-command.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** A snapshot and the agents that hold it. */

@@ -73,7 +73,14 @@ test('each way in which another client can be first is told apart', async () => 
   await scene.put({ '/deleted': 'other' });
   using source = openSource(snapshot, scene.directory);
   const planned = await plan(scene, source);
-  expect(planned.counts).toEqual({ create: 4, overwrite: 1, unchanged: 0, conflict: 0, leased: 0 });
+  expect(planned.counts).toEqual({
+    create: 4,
+    overwrite: 1,
+    unchanged: 0,
+    conflict: 0,
+    present: 0,
+    leased: 0,
+  });
 
   await scene.put({ '/created': 'mine', '/equal': 'v', '/flicker': 'gone soon' });
   await scene.client.deleteRange({ key: '/deleted' }, never);
@@ -134,7 +141,7 @@ test('many keys of which a few differ are told apart exactly', async () => {
     },
     never,
   );
-  expect(counts).toEqual({ create: 10, unchanged: 287, conflict: 3, overwrite: 0, leased: 0 });
+  expect(counts).toEqual({ create: 10, unchanged: 287, conflict: 3, present: 0, overwrite: 0, leased: 0 });
   expect(touched.slice(0, 4)).toEqual([
     'conflict key-000007',
     'conflict key-000130',

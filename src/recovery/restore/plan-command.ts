@@ -1,6 +1,6 @@
-import { shellCommand } from '../../../base/shell-word.ts';
-import { PLAN_COMMAND } from '../../../health/assessment/commands.ts';
-import type { PlanInput } from './plan-request.ts';
+import { shellCommand } from '../../base/shell-word.ts';
+import { PLAN_COMMAND } from '../../health/assessment/commands.ts';
+import type { PlanInput } from './plan/plan-request.ts';
 
 /** Returns the command for the same plan with this snapshot. Without the other options, it could be refused. */
 export function planCommandFor(input: PlanInput, snapshotId: string): string {
