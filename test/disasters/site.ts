@@ -221,7 +221,9 @@ export function respelledUrlOf({ peerUrl }: LabHost): string {
 }
 
 async function knowsCluster({ directory }: LabHost): Promise<boolean> {
-  return (await readFile(join(directory, 'state', 'lineage.json'), 'utf8')).includes('clusterId');
+  const text = await readFile(join(directory, 'state', 'lineage.json'), 'utf8');
+  // The file can have the cluster IDs of the peers earlier.
+  return 'clusterId' in (JSON.parse(text) as object);
 }
 
 /** Replaces the values of flags in the command of etcd. */
