@@ -14,6 +14,11 @@ export interface MeshIdentity extends Pick<MeshOptions, 'self' | 'peers' | 'tls'
   readonly signers?: () => Signers;
 }
 
+/** Whether `signText` returns a signature. */
+export function canSign({ tls, secretFile }: Pick<MeshIdentity, 'tls' | 'secretFile'>): boolean {
+  return (tls ?? secretFile) !== undefined;
+}
+
 /**
  * Signs a text with the key of this agent's certificate. Without TLS, with the shared secret.
  *

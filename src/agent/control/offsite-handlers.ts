@@ -40,7 +40,7 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
     'snapshot.push': async ({ id, fullSpeed }, options) => {
       const { context, state, lookNow } = requireOffsite(parts);
       const pushed = await pushCopy(context, id, { ...options, fullSpeed });
-      // The reason for which the agent waited is gone, or the status lacks the first copy.
+      // Look again if the agent's last attempt failed, or if its status knows no copy yet.
       if (state.waiting !== undefined || state.newestAt === undefined) lookNow();
       else if (pushed.isNew && id === 'latest') Object.assign(state, stateWith(pushed.manifest));
       delete state.waiting;

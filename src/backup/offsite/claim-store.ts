@@ -3,7 +3,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import { textToSign } from '../../formats/offsite/copy-manifest.ts';
 import { parseStoreMarker, type StoreMarker } from '../../formats/offsite/store-marker.ts';
-import { signText } from '../../mesh/agent-signature.ts';
+import { canSign, signText } from '../../mesh/agent-signature.ts';
 import { MARKER_NAME } from './copy-names.ts';
 import { readCopyTrust } from './copy-trust.ts';
 import { isTrusted, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
@@ -60,8 +60,7 @@ async function findMarkerProblem(
   marker: StoreMarker,
   context: Pick<StoreContext, 'identity'>,
 ): Promise<string | undefined> {
-  const { tls, secretFile, self } = context.identity;
-  const canSign = tls !== undefined || secretFile !== undefined;
-  if (marker.signature === undefined && !canSign && marker.by === self) return undefined;
+  const { identity } = context;
+  if (marker.signature === undefined && !canSign(identity) && marker.by === identity.self) return undefined;
   return await (await readCopyTrust(context)).findSignatureProblem({ ...marker, document: marker });
 }

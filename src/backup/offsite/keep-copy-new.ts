@@ -107,7 +107,7 @@ async function uploadIfDue(context: Context, turn: Turn, run: Run): Promise<numb
   if (latest === undefined && knowsItMayWrite(context)) return NOT_READY_MS;
   run.onProgress({ phase: 'listing the copies' });
   const listed = await lookAtStore(context, run.signal);
-  // Soon at first: the peers may not be connected yet.
+  // Look again soon after the start, because the peers may not be connected yet.
   if (findings.current?.isReadOnly === true)
     return Math.min(UNCHANGED_MS, Math.max(FIRST_READ_ONLY_MS, clock.now() - turn.startedAtMs));
   if (latest === undefined) return NOT_READY_MS;
@@ -168,7 +168,7 @@ async function chooseSnapshot(
   return newestCopy !== undefined && hasAllDataOf(newestCopy, interrupted) ? latest.id : interrupted.id;
 }
 
-/** Whether the copy is one of the data of this host's cluster. */
+/** Whether the copy has the present data of this host's cluster, or earlier data of it. */
 function protects({ lineage }: Context, copy: SnapshotManifest, latest: SnapshotManifest): boolean {
   const isOwn = copy.clusterId === latest.clusterId || ['own', 'unknown'].includes(lineage(copy));
   return isOwn && !hasLostData(copy, latest);

@@ -19,7 +19,7 @@ export async function lookAtStore(context: OffsiteContext, signal: AbortSignal):
   const isUnused = !isInUse(listed);
   if (!isUnused && !isClaimed(context, listed)) await context.tellPeers(signal);
   const mayWrite = isUnused || isClaimed(context, listed);
-  // Then the first copy of this cluster shows this host that it is one of the owners.
+  // Record the cluster now. If a peer stores the first copy, this host can then recognize it.
   if (mayWrite) await claim.extend({ clusterIds: ownClusterIds(context) });
   const otherCluster = mayWrite ? findOtherCluster(listed, context.cluster()) : undefined;
   findings.current = {

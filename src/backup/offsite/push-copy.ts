@@ -3,7 +3,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { formatCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { signText } from '../../mesh/agent-signature.ts';
+import { canSign, signText } from '../../mesh/agent-signature.ts';
 import { isVerified } from '../catalog/grade.ts';
 import { isSameButForEnding, withOtherEnding } from '../catalog/snapshot-id.ts';
 import { claimStore } from './claim-store.ts';
@@ -87,7 +87,7 @@ async function pushNow(
   await claimStore(context, listed, signal);
   await recordClaim(context, signal);
   const wantedId = (await findPreparedId(context, snapshot.id)) ?? snapshot.id;
-  // The list is older than an upload for which this one has waited, and lacks the marked copies.
+  // Ask again for this ID. `listed` lacks the marked copies, and those that were stored since.
   const { copies, unusable } = await listCopies(context, signal, wantedId);
   const present = [...copies, ...listed.copies].find(
     (copy) => !copy.isArchived && isCopyOf(snapshot, copy, context),
@@ -95,7 +95,7 @@ async function pushNow(
   if (present !== undefined && !again) return { manifest: present.manifest, isNew: false };
   const isTaken = copies.length + unusable.length > 0;
   const id = isTaken ? withOtherEnding(snapshot.id, randomBytes(3)) : wantedId;
-  // The first copy stays for these reasons. Each further one would stay for ever, too.
+  // These fields keep a copy for ever. Only the first copy of a snapshot needs them.
   const { pin: _pin, endsHistory: _endsHistory, ...ordinary } = snapshot;
   const manifest = { ...(present === undefined ? snapshot : ordinary), id };
   return await upload(context, { id: snapshot.id, manifest }, options);
@@ -105,10 +105,10 @@ async function pushNow(
 function isCopyOf(snapshot: SnapshotManifest, copy: OffsiteCopy, context: OffsiteContext): boolean {
   const { id, sha256, stored } = copy.manifest;
   if (sha256 !== snapshot.sha256 || !isSameButForEnding(id, snapshot.id)) return false;
-  const { self, tls, secretFile } = context.identity;
-  // Another copy from this host would be as useless: without a signature, or with the same wrong date.
-  if ((tls ?? secretFile) === undefined) return true;
-  const isCredible = copy.isFutureDated !== true || stored.by === self;
+  // A second copy from this host would not be signed either.
+  if (!canSign(context.identity)) return true;
+  // If the clock of this host is wrong, a second copy would have a wrong date, too.
+  const isCredible = copy.isFutureDated !== true || stored.by === context.identity.self;
   const stays = copy.expiredAtMs === undefined || copy.pinReason !== undefined;
   return isTrusted(copy) && isCredible && stays && isForRecipients(copy, context.recipients);
 }
