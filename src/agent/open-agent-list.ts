@@ -38,10 +38,22 @@ export function openAgentExchange(
       return { agents: list.text };
     },
   });
-  const exchangeWith = async (peer: string, signal: AbortSignal): Promise<void> => {
-    const limits = { timeoutMs: TIMEOUT_MS, signal };
-    const { agents } = await methods.call(peer, 'agents.exchange', { agents: list.text }, limits);
-    await list.learn(peer, agents);
-  };
+  const exchangeWith = (peer: string, signal: AbortSignal): Promise<void> =>
+    exchangeAgents({ list, call: methods.call }, peer, signal);
   return new ListExchange({ noun: 'agents', text: () => list.text, exchangeWith, log });
+}
+
+/** Sends the list to a peer, and merges its answer. */
+export async function exchangeAgents(
+  { list, call }: { readonly list: AgentList; readonly call: PeerMethods['call'] },
+  peer: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { agents } = await call(
+    peer,
+    'agents.exchange',
+    { agents: list.text },
+    { timeoutMs: TIMEOUT_MS, signal },
+  );
+  await list.learn(peer, agents);
 }

@@ -3,14 +3,12 @@ import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
 import type { EtcdMember } from '../etcd/client/cluster.ts';
 import { readConnectedIds } from '../etcd/client/peer-links.ts';
-import { hasEtcdData, localIdentity } from '../etcd/data-directory/local-identity.ts';
-import { directoriesOf, memberPathsOf, type DataDirectories } from '../etcd/data-directory/paths.ts';
+import { localIdentity } from '../etcd/data-directory/local-identity.ts';
+import type { DataDirectories } from '../etcd/data-directory/paths.ts';
 import type { KnownMember } from '../formats/generation.ts';
 import type { MemberFacts } from '../formats/membership.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';
 import { HistoryExchange } from '../health/history/exchange.ts';
-import { historyStatus } from '../health/history/history-status.ts';
-import { readMemberData } from '../health/member-data/read-member-data.ts';
 import { checksReconfiguration } from '../host/discovery/etcd-settings.ts';
 import { findRunningEtcd } from '../host/discovery/next-settings.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
@@ -18,7 +16,6 @@ import type { Mesh } from '../mesh/mesh.ts';
 import { FenceController } from '../recovery/fence/fence-controller.ts';
 import { quorumOfRunningEtcd } from '../recovery/fence/running-quorum.ts';
 import { JoinRunner } from '../recovery/rejoin/join-runner.ts';
-import { observeEtcd } from '../recovery/rejoin/observe-etcd.ts';
 import { planJoin } from '../recovery/rejoin/plan-join.ts';
 import { factsOfMember, memberMethods } from '../recovery/rejoin/serve-members.ts';
 import type { Operations } from '../recovery/restore/operations.ts';
@@ -28,11 +25,12 @@ import { markChanged } from '../recovery/start-guard/start-guard.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { planner } from './control/restore-handlers.ts';
+import { formerAgents } from './forget-replaced.ts';
+import { membersOfPeers, readJoinFacts } from './join-facts.ts';
 import { openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { openSignerExchange } from './open-signers.ts';
 import type { PeerMethods } from './peer-methods.ts';
-import { requireConfiguredEtcd, requireCredentials } from './require-configured-etcd.ts';
 import { etcdOptions, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
@@ -83,7 +81,10 @@ export function openMembership(
   const wake = openWake(clock);
   const member = { agent: config.agent.name, etcd, identity };
   methods.serve({
-    ...{ ...memberMethods(member), ...joinMethods(joins, config, supervisor) },
+    ...{
+      ...memberMethods(member, () => membersOfPeers(config, history)),
+      ...joinMethods(joins, config, supervisor),
+    },
     ...knownMemberMethod(config.etcd, history, (signal) => factsOfMember(member, signal)),
     'generation.exchange': async (peer, params, signal) => {
       const answer = await gossip.serve(peer, params, signal);
@@ -159,27 +160,11 @@ function settledParts(
 
 function openJoins(
   { config, log }: AgentOptions,
-  { audit, clock, history, supervisor, etcd, joinStore, verifier }: LocalParts,
+  base: LocalParts & Pick<AgentParts, 'agentList'>,
   { operations, methods }: Running,
 ): JoinRunner {
-  const { memberName, peerUrls } = config.etcd;
-  const directories = directoriesOf(config.etcd);
-  const own = async (signal: AbortSignal) => {
-    await requireConfiguredEtcd(config, { supervisor, etcd, history }, signal);
-    await requireCredentials(config, { supervisor, clock }, signal);
-    const localEtcd = await observeEtcd({ supervisor, etcd, directories, clock }, signal);
-    const identity = await localIdentity(config.etcd, signal);
-    const status = identity === undefined ? undefined : historyStatus(identity, history.record.generations);
-    const hasData = await hasEtcdData(config.etcd);
-    const committedRevision =
-      localEtcd.runs === 'yes' ? undefined : await revisionOfStopped({ ...config.etcd, verifier }, signal);
-    const formerMembers = history.record.generations.flatMap(({ clusterId, members = [] }) =>
-      members
-        .filter(({ agent }) => agent === config.agent.name)
-        .map(({ id }) => ({ clusterId, memberId: id })),
-    );
-    return { memberName, peerUrls, identity, formerMembers, hasData, committedRevision, status, localEtcd };
-  };
+  const { audit, clock, history, supervisor, etcd, joinStore, agentList } = base;
+  const own = (signal: AbortSignal) => readJoinFacts(config, base, signal);
   const kind = configuredKind(config);
   const peers = config.mesh.peers.map(({ name }) => name);
   return new JoinRunner({
@@ -187,7 +172,8 @@ function openJoins(
     directories: config.etcd,
     supervisor,
     etcd,
-    decide: (input, signal) => planJoin({ peers, own, call: methods.call, log }, input, signal),
+    decide: (input, signal) =>
+      planJoin({ self: config.agent.name, peers, own, call: methods.call, log }, input, signal),
     insteadOfJoin: { stopped: kind.startCommand, failed: kind.logCommand },
     joinEtcd: async (signal) => ({
       ...(await kind.launchForJoin(signal)),
@@ -200,20 +186,12 @@ function openJoins(
       const listed = await etcd.members(new AbortController().signal).catch(() => undefined);
       await history.recordCluster(clusterId, listed?.members.map(seenMember) ?? history.record.members ?? []);
     },
+    formerAgents: formerAgents({ list: agentList, peers, call: methods.call, log }),
     call: methods.call,
     audit,
     clock,
     log,
   });
-}
-
-async function revisionOfStopped(
-  { verifier, ...directories }: DataDirectories & Pick<LocalParts, 'verifier'>,
-  signal: AbortSignal,
-): Promise<number | undefined> {
-  const files = memberPathsOf(directories);
-  const { data } = await readMemberData({ files, verifier }, signal);
-  return data?.committedRevision;
 }
 
 function seenMember({ id, name, peerUrls, clientUrls }: EtcdMember): KnownMember {

@@ -21,6 +21,7 @@ import { testRestoreFactory } from './open-test-restores.ts';
 import { PeerCallAudit } from './peer-call-audit.ts';
 import { PeerMethods } from './peer-methods.ts';
 import { etcdOptions, hostIdentity, meshOptions, restoreSettings, settingsCheck } from './settings.ts';
+import { readSetupFacts } from './setup-facts.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 interface Restores {
@@ -47,6 +48,7 @@ export async function openRestores(
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
     skipsFsync: async (signal) =>
       (await readSwitch('unsafeNoFsync', settingsCheck(config, supervisor), signal)) === true,
+    setupFacts: (signal) => readSetupFacts(config, supervisor, signal),
     etcd,
     catalog,
     verifier: verifications.urgent,

@@ -707,6 +707,11 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'Nothing was changed. Use a name from `etcdctl member list`.',
   },
+  MEMBER_IS_NEW: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Only if the cluster must grow and the dead members will return, run `lifeboat member rejoin --enlarge`.',
+  },
   MEMBER_NO_QUORUM: {
     retryable: true,
     exitStatus: 3,

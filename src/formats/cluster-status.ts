@@ -66,7 +66,15 @@ export const clusterStatus = z.object({
   operation: operationView.optional(),
   timeline,
   /** Hosts whose agent does not respond. */
-  silent: z.array(z.object({ agent: agentName, message: z.string(), release })),
+  silent: z.array(
+    z.object({
+      agent: agentName,
+      message: z.string(),
+      release,
+      /** The agent whose new key prevents the connection: this silent one, or the one that asked. */
+      reinstalled: agentName.optional(),
+    }),
+  ),
   /** The most urgent first. Missing if there are none. */
   problems: z.array(problem).optional(),
   /** What to do next, the least destructive action first. */

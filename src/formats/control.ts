@@ -182,6 +182,10 @@ const joinResult = z.object({
   memberId: etcdId.optional(),
   /** The renamed directories. They are kept. */
   setAside: z.array(z.object({ from: z.string(), to: z.string() })),
+  /** The agents of replaced hosts that are no peers any more. */
+  forgotten: z.array(z.string()).optional(),
+  /** Those that the operator must remove from `mesh.peers`. */
+  stillPeers: z.array(z.string()).optional(),
 });
 export type JoinResult = z.infer<typeof joinResult>;
 

@@ -105,6 +105,15 @@ export const hostFacts = z.object({
   dataProblem: z.string().max(8192).optional(),
   /** True if there is a data directory without a log. A start on an empty disk that failed leaves one. */
   isLogMissing: z.boolean().optional(),
+  /** True if the data directory has neither a log nor keys. */
+  isWiped: z.boolean().optional(),
+  /** The members in `--initial-cluster` of the next start. Missing if unknown. */
+  configuredMembers: z
+    .array(z.object({ name: memberName, peerUrls: memberUrls }))
+    .max(64)
+    .optional(),
+  /** True if hosts join with a token. Otherwise, the configuration names them. */
+  usesTokens: z.boolean().optional(),
   /** The last known members of the cluster, for when etcd does not respond. */
   knownMembers: z.array(knownMember).max(64),
   /** The last known members on the hosts of other agents. */

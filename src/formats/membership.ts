@@ -26,6 +26,11 @@ export const memberFacts = z.object({
   etcd: runningMember
     .extend({ isLearner: z.boolean(), revision: revision.optional(), members: z.array(memberSeen).max(64) })
     .optional(),
+  /** The last known members on the hosts of its peers. */
+  peerMembers: z
+    .array(memberIdentity.extend({ agent: agentName }))
+    .max(64)
+    .optional(),
 });
 export type MemberFacts = z.infer<typeof memberFacts>;
 
@@ -50,6 +55,8 @@ export const joinRequest = z.strictObject({
   replace: z.string().min(1).max(256).optional(),
   /** Stop an etcd that has a process but does not respond. */
   stopEtcd: z.boolean().optional(),
+  /** Add a new host as one more voter, although another one is dead. */
+  enlarge: z.boolean().optional(),
 });
 
 /** Parameters of `member.known`: the member that the configuration of the asking host describes. */
@@ -90,6 +97,8 @@ export const joinDecision = z.object({
   etcdIs: z.enum(['stopped', 'failed']).optional(),
   /** The operator allowed to stop an etcd that does not respond. */
   stopsEtcd: z.literal(true).optional(),
+  /** The agents on the hosts of the removed members. They are no peers afterwards. */
+  forget: z.array(agentName).max(64).optional(),
 });
 export type JoinDecision = z.infer<typeof joinDecision>;
 

@@ -1,6 +1,7 @@
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
+import { mismatchOf, type KeyMismatch } from './key-mismatch.ts';
 import type { Link } from './link/link.ts';
 
 /** The state of the connection to one peer. */
@@ -19,6 +20,8 @@ export interface LinkState {
   readonly roundTripMs?: number;
   /** Why there is no link, or why the last link ended. */
   readonly lastError?: string;
+  /** Set if a new key on one side prevents the link. */
+  readonly mismatch?: KeyMismatch;
 }
 
 interface Entry {
@@ -27,6 +30,7 @@ interface Entry {
   since: number;
   refused: boolean;
   lastError: string | undefined;
+  mismatch?: KeyMismatch | undefined;
 }
 
 /**
@@ -70,6 +74,7 @@ export class LinkTable {
     const older = entry.links.filter(({ direction }) => direction === link.direction);
     entry.links.push(link);
     entry.refused = false;
+    entry.mismatch = undefined;
     this.#update(link.party.name, entry);
     for (const old of older) old.close(`${link.party.name} opened another link`);
   }
@@ -78,6 +83,7 @@ export class LinkTable {
     const entry = this.#entry(link.party.name);
     entry.links = entry.links.filter((other) => other !== link);
     entry.lastError = reason;
+    entry.mismatch = undefined;
     this.#update(link.party.name, entry);
   }
 
@@ -85,6 +91,7 @@ export class LinkTable {
     const entry = this.#entry(peer);
     entry.refused = error.code === 'PEER_REFUSED' || error.code === 'PROTOCOL_MISMATCH';
     entry.lastError = error.message;
+    entry.mismatch = mismatchOf(error);
     this.#update(peer, entry);
   }
 
@@ -99,7 +106,9 @@ export class LinkTable {
     const link = open.find(({ direction }) => direction === 'dialled') ?? open[0];
     if (link !== undefined) return link;
     const reason = entry.lastError ?? 'the first connection is not established yet';
-    throw new AgentError('PEER_UNREACHABLE', `not connected to ${peer}: ${reason}`, { details: { peer } });
+    const { mismatch } = entry;
+    const message = mismatch === undefined ? `not connected to ${peer}: ${reason}` : reason;
+    throw new AgentError('PEER_UNREACHABLE', message, { details: { peer, ...mismatch } });
   }
 
   states(): LinkState[] {
@@ -113,6 +122,7 @@ export class LinkTable {
         ...(party && { release: party.release, protocol: party.protocol, journalId: party.journalId }),
         ...(link?.roundTripMs === undefined ? {} : { roundTripMs: link.roundTripMs }),
         ...(entry.lastError === undefined ? {} : { lastError: entry.lastError }),
+        ...(entry.mismatch === undefined ? {} : { mismatch: entry.mismatch }),
       };
     });
   }

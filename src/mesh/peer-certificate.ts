@@ -4,6 +4,9 @@ import type { PeerCertificate } from 'node:tls';
 import { fingerprintOf } from '../host/identity/known-agents.ts';
 import type { MeshPeer } from './mesh-options.ts';
 
+/** The code of the error for a certificate with the right name and another key. */
+export const OTHER_KEY = 'ERR_TLS_OTHER_KEY';
+
 /**
  * Returns true if `name` is a DNS name in the certificate. Wildcards and the common name do not
  * count. OpenSSL compares the names, because a name with a comma can forge the printed form of the
@@ -44,7 +47,7 @@ export function expectPeer(peer: Pick<MeshPeer, 'name' | 'certificateSha256'>): 
           ? `${name} has another key than before: ${fingerprintOf(certificate)}`
           : `the certificate does not contain the name ${name}, only ${found}`,
       );
-      error.code = 'ERR_TLS_CERT_ALTNAME_INVALID';
+      error.code = hasDnsName(certificate, name) ? OTHER_KEY : 'ERR_TLS_CERT_ALTNAME_INVALID';
       return error;
     },
   };

@@ -2,6 +2,7 @@ import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PeerHandlers, PeerResult } from '../../formats/peer-methods.ts';
 import { mostInformed, newestOperation, withOwnCommands } from '../../health/assessment/current-operation.ts';
+import { withCopyFirst } from '../../health/assessment/recommend-copy.ts';
 import { summarizeCluster, withOperation, withReleases } from '../../health/assessment/summarize-cluster.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
 import type { AgentParts } from '../agent-parts.ts';
@@ -10,6 +11,7 @@ import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { Fingerprints } from '../monitoring/cluster-watch.ts';
 import { agentStatus } from '../status.ts';
 import { withActualLoss, withActualLosses } from './actual-losses.ts';
+import { proposeCopyForEmptyHosts } from './propose-copy.ts';
 import { planner } from './restore-handlers.ts';
 
 const TIMEOUT_MS = 15_000;
@@ -40,7 +42,10 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
   const links = parts.mesh.links().filter(({ peer }) => silent.some(({ agent }) => agent === peer));
   const silentSinceMs = Math.max(0, ...links.map(({ since }) => since));
   const status = summarizeCluster(evidence, summaries, parts.clock.now(), silentSinceMs);
-  return withOperation(withReleases(status, releasesOf(parts)), operation);
+  const copy = await proposeCopyForEmptyHosts(parts, evidence, signal);
+  const advised =
+    copy === undefined ? status : { ...status, proposals: withCopyFirst(evidence, status.proposals, copy) };
+  return withOperation(withReleases(advised, releasesOf(parts)), operation);
 }
 
 /** Every release names itself in its greeting, also one whose other messages this agent cannot read. */

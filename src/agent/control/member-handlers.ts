@@ -7,7 +7,7 @@ type MemberMethod = Extract<keyof ControlHandlers, `member.${string}`>;
 
 type Parts = Pick<
   AgentParts,
-  'joins' | 'supervisor' | 'emptyStart' | 'startMarks' | 'audit' | 'history' | 'clock' | 'fence'
+  'joins' | 'supervisor' | 'emptyStart' | 'startMarks' | 'audit' | 'history' | 'clock' | 'fence' | 'agentList'
 >;
 
 const UNFENCE_TIMEOUT_MS = 60_000;
@@ -19,11 +19,11 @@ export function memberHandlers(parts: Parts): Pick<ControlHandlers, MemberMethod
   return {
     'member.start': async (request, { signal }) => await startMember(parts, request, signal),
     'member.unfence': async (request, { signal }) => await unfenceMember(parts, request, signal),
-    'member.plan': async ({ replace, stopEtcd = false }, { signal, onProgress }) => {
+    'member.plan': async ({ replace, stopEtcd = false, enlarge = false }, { signal, onProgress }) => {
       onProgress({ phase: 'collecting facts from all hosts' });
       const input =
         replace === undefined
-          ? { kind: 'rejoin' as const, stopEtcd }
+          ? { kind: 'rejoin' as const, stopEtcd, enlarge }
           : { kind: 'replace' as const, name: replace, stopEtcd };
       const { plan, begun } = await joins.plan(input, signal);
       if (begun === undefined) return { plan };
@@ -34,7 +34,9 @@ export function memberHandlers(parts: Parts): Pick<ControlHandlers, MemberMethod
       const { plan, memberId } = await joins.run(request, ({ step, message }) => {
         onProgress({ phase: message === undefined ? step : `${step}: ${message}` });
       });
+      const { forget } = plan.decided;
       return {
+        ...(forget && (parts.agentList === undefined ? { stillPeers: forget } : { forgotten: forget })),
         id: plan.id,
         clusterId: plan.decided.clusterId,
         ...(memberId === undefined ? {} : { memberId }),

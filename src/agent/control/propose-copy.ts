@@ -1,10 +1,18 @@
+import { isVerified } from '../../backup/catalog/grade.ts';
 import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
-import type { RestorePlan } from '../../formats/restore-plan.ts';
-import { fetchProposal, recommendCopy, type NewestCopy } from '../../health/assessment/recommend-copy.ts';
+import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
+import {
+  fetchProposal,
+  needsOffsiteCopy,
+  planCommandForCopy,
+  recommendCopy,
+  type NewestCopy,
+} from '../../health/assessment/recommend-copy.ts';
 import { proposalText } from '../../recovery/restore/plan-operation.ts';
 import type { Offsite } from '../agent-parts.ts';
 
@@ -52,6 +60,29 @@ export async function withNewerCopy(
     const proposals = [...others, proposalText(fetchProposal(found.newest, found.planCommand))];
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
+}
+
+/**
+ * Returns the way to an off-site copy if no host has data: all are new, and at most serve an empty cluster. Returns
+ * nothing if the store has no data either, or cannot be read.
+ */
+export async function proposeCopyForEmptyHosts(
+  { offsite }: Pick<Sources, 'offsite'>,
+  evidence: ClusterEvidence,
+  signal: AbortSignal,
+): Promise<Proposal | undefined> {
+  if (offsite === undefined || !needsOffsiteCopy(evidence)) return undefined;
+  const commandFor = (id: string, isForeign: boolean): string => planCommandForCopy(evidence, id, isForeign);
+  const found = await findNewest(offsite.context, commandFor, signal);
+  if ('problem' in found || found.newest === undefined || found.newest.revision <= 1) return undefined;
+  const { id, revision } = found.newest;
+  const stored = evidence.hosts
+    .flatMap(({ snapshots }) => snapshots)
+    .filter((one) => one.id !== id && isVerified(one));
+  // The usual advice covers the snapshots on the hosts.
+  if (stored.some((one) => one.revision >= revision)) return undefined;
+  const { what, ...proposal } = fetchProposal(found.newest, found.planCommand);
+  return { ...proposal, what: `no member has data: ${what}` };
 }
 
 /** Returns the copy with the newest data. After the loss of all hosts, its cluster is not the present one. */

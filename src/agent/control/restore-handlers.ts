@@ -80,12 +80,17 @@ export function planner({
   call,
   clock,
   history,
-}: Pick<AgentParts, 'config' | 'call' | 'clock' | 'history'>): Planner {
+  agentList,
+}: Pick<AgentParts, 'config' | 'call' | 'clock' | 'history' | 'agentList'>): Planner {
   const { name } = config.agent;
   const { rejected = [] } = history.record;
+  // The configuration in force keeps a forgotten agent until running work has ended.
+  const peers = config.mesh.peers.filter(
+    (peer) => agentList === undefined || agentList.find(peer.name)?.url !== undefined,
+  );
   return {
     coordinator: name,
-    agents: [name, ...config.mesh.peers.map((peer) => peer.name)],
+    agents: [name, ...peers.map((peer) => peer.name)],
     call,
     clock,
     rejected,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ControlResult, JoinResult } from '../../formats/control.ts';
+import type { AgentStatus, ControlResult, JoinResult } from '../../formats/control.ts';
 import type { JoinDecision, JoinPlan } from '../../formats/membership.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
@@ -15,10 +15,11 @@ interface StartOptions {
 
 interface JoinOptions {
   readonly stopEtcd?: boolean;
+  readonly enlarge?: boolean;
   readonly yes?: boolean;
 }
 
-const STOP_ETCD = 'stop etcd if it runs on this host but does not respond';
+const STOP_ETCD = 'stop etcd if it runs on this host but does not respond, or serves an empty cluster';
 
 /** `lifeboat member …` */
 export function addMemberCommands(program: Command, run: RunInSession): void {
@@ -45,14 +46,17 @@ export function addMemberCommands(program: Command, run: RunInSession): void {
       'Rejoin the cluster when a restore superseded this member, its data is lost, or etcd fails on it',
     )
     .option('--stop-etcd', STOP_ETCD)
+    .option('--enlarge', 'add this new host as one more member, although another member is down')
     .option('--yes', 'do not prompt')
     .action((options: JoinOptions, command: Command) =>
-      run(command, (session) => joinCluster(session, {}, options)),
+      run(command, (session) =>
+        joinCluster(session, options.enlarge === true ? { enlarge: true } : {}, options),
+      ),
     );
   member
     .command('replace')
     .description('Replace a lost member with this host while the cluster has quorum')
-    .argument('<name>', 'name of the lost member, as in `etcdctl member list`')
+    .argument('<name>', 'name of the lost host: that of its etcd member or of its agent')
     .option('--stop-etcd', STOP_ETCD)
     .option('--yes', 'do not prompt')
     .action((replace: string, options: JoinOptions, command: Command) =>
@@ -116,7 +120,7 @@ async function unfenceMember(
 /** Shows the steps, asks for confirmation, and follows them to their end. */
 async function joinCluster(
   session: Session,
-  input: { readonly replace?: string },
+  input: { readonly replace?: string; readonly enlarge?: boolean },
   { stopEtcd = false, yes }: JoinOptions,
 ): Promise<number> {
   const { requestedBy } = session.surroundings;
@@ -126,8 +130,31 @@ async function joinCluster(
   const consequences = joinConsequences(planned.plan, await session.thisHost());
   await confirmChange(session, { consequences, question: 'Continue?', yes });
   const result = await session.call('member.join', { planHash: planned.plan.hash, requestedBy });
+  if (result.forgotten !== undefined)
+    await untilReconnected(session, result.forgotten, planned.plan.decided.through);
   session.print(result, joinResultText);
   return 0;
+}
+
+const RECONNECT_MS = 15_000;
+/** Between two requests, the agent has the time to apply its new list of peers. */
+const POLL_MS = 700;
+
+/** Waits until the agent runs without the forgotten peers, so that the next command finds it. Gives up silently. */
+async function untilReconnected(
+  session: Session,
+  forgotten: readonly string[],
+  others: readonly string[],
+): Promise<void> {
+  const { clock, stdoutGone } = session.surroundings;
+  const endMs = clock.now() + RECONNECT_MS;
+  const isSettled = ({ name, state }: AgentStatus['peers'][number]): boolean =>
+    !forgotten.includes(name) && (state === 'connected' || !others.includes(name));
+  while (clock.now() < endMs) {
+    await clock.sleep(POLL_MS, stdoutGone);
+    const status = await session.call('status', {}).catch(() => undefined);
+    if (status?.peers.every(isSettled) === true) return;
+  }
 }
 
 function joinConsequences({ decided, setAside }: JoinPlan, hosts: string): Consequences {
@@ -169,9 +196,10 @@ function joinPlanText({ plan, done, failure }: ControlResult<'member.plan'>, pai
   ];
 }
 
-function currentDataText({ decided: { replaces }, setAside }: JoinPlan): string {
+function currentDataText({ decided: { replaces, etcdIs }, setAside }: JoinPlan): string {
   if (replaces !== undefined) return `member ${replaces.memberId} of cluster ${replaces.clusterId}`;
-  return setAside.length === 0 ? 'none' : 'present, but its member ID cannot be read';
+  if (setAside.length === 0) return 'none';
+  return etcdIs === undefined ? 'none: this host is wiped' : 'present, but its member ID cannot be read';
 }
 
 /** Names the alternative if the current data may be good. */
@@ -200,6 +228,7 @@ function stepsOf({ decided, setAside }: ControlResult<'member.plan'>['plan']): s
     entryStep(decided),
     'Start etcd once to join the cluster, then start it with its supervisor',
     ...(decided.asLearner ? ['Promote the learner to a voting member when its data is up to date'] : []),
+    ...(decided.forget ?? []).map((name) => `Forget the agent ${name}. Its off-site copies stay trusted`),
   ];
 }
 
@@ -210,9 +239,15 @@ function entryStep({ reuse, asLearner }: JoinDecision): string {
     : `Use the existing member entry ${reuse} (${as} that never started)`;
 }
 
-function joinResultText({ clusterId, memberId, setAside }: JoinResult, paint: Paint): string[] {
+function joinResultText(result: JoinResult, paint: Paint): string[] {
+  const { clusterId, memberId, setAside, forgotten = [], stillPeers = [] } = result;
   return [
     `${paint('green', 'joined')}  this host is voting member ${memberId ?? ''} of cluster ${clusterId}`,
     ...setAside.map(({ to }) => `old data: ${to} (remove it with \`lifeboat restore clean\`)`),
+    ...forgotten.map((name) => `${name} is no longer a peer`),
+    ...stillPeers.map(
+      (name) =>
+        `${paint('yellow', 'next')}  Remove ${name} from \`mesh.peers\` on all hosts, and run \`systemctl reload lifeboat.service\` there. Until then, a restore needs \`--without ${name}\``,
+    ),
   ];
 }

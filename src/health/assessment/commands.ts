@@ -1,5 +1,12 @@
+import { shellWord } from '../../base/shell-word.ts';
+
 /** Returns a member to the current cluster after its data was lost, refused or superseded. */
 export const REJOIN_COMMAND = 'lifeboat member rejoin';
+
+/** Gives the place of a dead member to a host with another name and address. */
+export function replaceCommand(name: string): string {
+  return `lifeboat member replace ${shellWord(name)}`;
+}
 
 /** Shows what a restore would do and lose. Changes nothing. */
 export const PLAN_COMMAND = 'lifeboat restore plan';

@@ -1,7 +1,7 @@
 import type { Generation } from '../../formats/generation.ts';
 import { historyStatus, type HistoryStatus } from '../history/history-status.ts';
 import { clusterOfHost, memberIdOf, servingHosts, type HostEvidence } from './evidence.ts';
-import { isBlank } from './member-logs.ts';
+import { hasWrites, isBlank } from './member-logs.ts';
 
 type Evidence = Pick<HostEvidence, 'agent' | 'etcd' | 'clusterId' | 'memberId' | 'data'>;
 
@@ -29,7 +29,7 @@ interface Holders {
 
 /**
  * Finds the current cluster: the newest one in the restore history, even if most hosts still have data of an older one.
- * The number of hosts decides only between clusters that no known restore connects.
+ * Between clusters that no known restore connects, writes decide, and then the number of hosts.
  */
 export function findClusters(
   hosts: readonly Evidence[],
@@ -71,13 +71,23 @@ function currentOf(
   generations: readonly Generation[],
 ): string | undefined {
   const votes = new Map<string, number>();
+  // Two new hosts can found an empty cluster. They must not outvote the last host with data.
+  const written = new Set<string>();
   for (const [id, { hosts, replaced }] of found) {
     const newest = replaced?.newest.clusterId ?? id;
     // A start on an empty disk with another token founds a cluster that nobody has used.
     const used = hosts.filter(({ data }) => data === undefined || !isBlank(data));
     votes.set(newest, (votes.get(newest) ?? 0) + used.length);
+    if (
+      replaced !== undefined ||
+      generations.some(({ clusterId }) => clusterId === id) ||
+      used.some(({ data }) => data === undefined || hasWrites(data))
+    )
+      written.add(newest);
   }
-  const [best] = [...votes].sort((a, b) => b[1] - a[1]);
+  const [best] = [...votes].sort(
+    (a, b) => Number(written.has(b[0])) - Number(written.has(a[0])) || b[1] - a[1],
+  );
   // Hosts that lost their data can still know the last restore.
   return best?.[0] ?? generations.findLast(({ revokedBy }) => revokedBy === undefined)?.clusterId;
 }

@@ -18,10 +18,15 @@ export interface HostDescription {
 
 /** Describes each host, sorted by name. Pure, and free of Node: the page runs it in the browser. */
 export function describeHosts({ hosts, silent, proposals }: ClusterStatus, nowMs: number): HostDescription[] {
-  const unreachable = { member: 'unreachable', revision: '-', verified: '-', booted: '-', offsite: '-' };
+  const unreachable = { revision: '-', verified: '-', booted: '-', offsite: '-' };
   return [
     ...hosts.map((host) => describeHost(host, nowMs)),
-    ...silent.map(({ agent, release = '-' }) => ({ agent, ...unreachable, release })),
+    ...silent.map(({ agent, release = '-', reinstalled }) => ({
+      agent,
+      member: silenceText(agent, reinstalled),
+      ...unreachable,
+      release,
+    })),
   ]
     .sort((a, b) => (a.agent < b.agent ? -1 : 1))
     .map((host) => {
@@ -30,6 +35,11 @@ export function describeHosts({ hosts, silent, proposals }: ClusterStatus, nowMs
       );
       return own?.command === undefined ? host : { ...host, next: own.command };
     });
+}
+
+function silenceText(agent: string, reinstalled: string | undefined): string {
+  if (reinstalled === undefined) return 'unreachable';
+  return reinstalled === agent ? 'reinstalled' : 'refuses us';
 }
 
 function describeHost(host: ClusterStatus['hosts'][number], nowMs: number): HostDescription {

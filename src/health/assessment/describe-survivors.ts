@@ -4,6 +4,7 @@ import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
 import { hasDataOf, type ClusterEvidence, type HostEvidence } from './evidence.ts';
+import { isBlank } from './member-logs.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
@@ -18,19 +19,28 @@ export function describeSurvivors(
   why: string,
 ): Pick<ClusterStatus, 'headline' | 'doubt'> {
   const names = listText(silent.map(({ agent }) => agent));
+  const absent = silent.filter(({ mismatch }) => mismatch === undefined).map(({ agent }) => agent);
+  const reinstalled = [...new Set(silent.flatMap(({ mismatch }) => mismatch?.reinstalled ?? []))];
   const saysNoMore = openUrls.length === 0 && hosts.every(({ etcd }) => quorumOfMember(etcd) === 'no');
   return {
-    headline: [...hosts.map(stateText), `${names} ${silent.length === 1 ? 'does' : 'do'} not answer.`].join(
-      ' ',
-    ),
+    headline: [
+      ...hosts.map(stateText),
+      ...sentenceAbout(reinstalled, 'was reinstalled', 'were reinstalled'),
+      ...sentenceAbout(absent, 'does not answer', 'do not answer'),
+    ].join(' '),
     doubt: saysNoMore
       ? `It is unknown whether the cluster works: etcd can still run on ${names}.`
       : `It is unknown whether the cluster works: ${why}.`,
   };
 }
 
+function sentenceAbout(names: readonly string[], ofOne: string, ofSeveral: string): string[] {
+  return names.length === 0 ? [] : [`${listText(names)} ${names.length === 1 ? ofOne : ofSeveral}.`];
+}
+
 function stateText(host: HostEvidence): string {
   const { agent, etcd, found } = host;
+  if (host.isWiped === true || (host.data !== undefined && isBlank(host.data))) return `${agent} is wiped.`;
   const revision = etcd?.revision ?? host.data?.revision;
   const at = revision === undefined ? '' : ` at revision ${formatCount(revision)}`;
   if (quorumOfMember(etcd) === 'no') return `${agent} runs without quorum${at}.`;

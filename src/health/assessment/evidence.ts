@@ -1,4 +1,6 @@
 import type { HostFacts } from '../../formats/host-facts.ts';
+import type { KeyMismatch } from '../../mesh/key-mismatch.ts';
+import { hasWrites } from './member-logs.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 /** The facts from one host that the assessment uses. */
@@ -17,6 +19,9 @@ export type HostEvidence = Pick<
   | 'data'
   | 'dataProblem'
   | 'isLogMissing'
+  | 'isWiped'
+  | 'configuredMembers'
+  | 'usesTokens'
   | 'knownMembers'
   | 'peerMembers'
   | 'problems'
@@ -55,6 +60,11 @@ export function hasDataOf(host: HostEvidence, clusterId: string | undefined): bo
   return host.found !== 'absent' && host.isLogMissing !== true && clusterOfHost(host) === clusterId;
 }
 
+/** Whether the host has no data, or only what etcd creates by itself on an empty disk. */
+export function hasNothing({ found, isWiped, data }: HostEvidence): boolean {
+  return found === 'absent' || isWiped === true || (data !== undefined && !hasWrites(data));
+}
+
 /** Returns the hosts whose members take part in a working quorum. */
 export function servingHosts<T extends Pick<HostFacts, 'etcd'>>(hosts: readonly T[]): T[] {
   return hosts.filter(({ etcd }) => quorumOfMember(etcd) === 'yes');
@@ -69,4 +79,6 @@ export interface SilentHost {
   readonly message: string;
   /** The agent runs, but its release is too old. */
   readonly isOutdated?: true;
+  /** The agent runs, but a new key on one side prevents the link. */
+  readonly mismatch?: KeyMismatch;
 }

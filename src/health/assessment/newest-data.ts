@@ -13,7 +13,7 @@ import {
 } from './member-logs.ts';
 
 type Evidence = Home &
-  Pick<HostEvidence, 'agent' | 'data' | 'dataProblem' | 'skipsFsync' | 'knownMembers'> & {
+  Pick<HostEvidence, 'agent' | 'data' | 'dataProblem' | 'isWiped' | 'skipsFsync' | 'knownMembers'> & {
     readonly snapshots: readonly SnapshotSeen[];
   };
 
@@ -197,9 +197,10 @@ function findDoubts(logs: readonly MemberLog[], { wiped, last, hosts }: Doubted)
 }
 
 function dataProblems(hosts: readonly Evidence[]): string[] {
-  return hosts.flatMap(({ agent, dataProblem }) =>
-    dataProblem === undefined ? [] : [`${agent}: ${dataProblem}`],
-  );
+  return hosts.flatMap(({ agent, dataProblem, isWiped }) => {
+    if (isWiped === true) return [`${agent} is wiped`];
+    return dataProblem === undefined ? [] : [`${agent}: ${dataProblem}`];
+  });
 }
 
 function votersOf({ members }: MemberLog): string[] {

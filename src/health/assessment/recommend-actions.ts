@@ -2,20 +2,26 @@ import { majorityOf } from '../../base/majority.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { historyStatus } from '../history/history-status.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
-import { REJOIN_COMMAND, undoCommand } from './commands.ts';
+import { REJOIN_COMMAND, replaceCommand, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
+  hasNothing,
   memberIdOf,
   servingHosts,
   type ClusterEvidence,
   type HostEvidence,
   type SilentHost,
 } from './evidence.ts';
+import { findReplacements, type Replacement } from './find-replacements.ts';
+import { isBlank } from './member-logs.ts';
 import { quorumOfMember } from './member-quorum.ts';
+import { addMissingAgents, recoverHosts } from './missing-agents.ts';
 import { urlsOfOtherMembers } from './other-members.ts';
 import { recommendPlan, restoreFrom, saveFirst } from './recommend-restore.ts';
 import { restoreLostData } from './restore-lost-data.ts';
+
+const START_COMMAND = 'lifeboat member start';
 
 /**
  * Returns the possible repairs of the cluster, the least destructive first. A restore discards all data that is not in
@@ -31,11 +37,20 @@ export function recommendActions(
   const { quorum, others } = assessment;
   const outdated = evidence.silent.filter(({ isOutdated }) => isOutdated);
   if (outdated.length > 0) return [upgradeHosts(outdated)];
-  const rivals = others.filter(({ serving }) => serving.length > 0);
+  const rivals = others.filter((other) => other.serving.length > 0 && !isFoundedEmpty(other, assessment));
   if (rivals.length > 0) return rivals.map((rival) => chooseCluster(rival, assessment));
   return 'value' in quorum && quorum.value
     ? repairMembers(evidence, assessment)
     : recoverCluster(evidence, assessment, plan);
+}
+
+/** Whether new hosts founded this cluster beside one with data, and nobody has used it. */
+function isFoundedEmpty(
+  { clusterId, agents, replacedBy }: OtherCluster,
+  { hosts, newest, generations }: ClusterAssessment,
+): boolean {
+  if (replacedBy !== undefined || generations.some((one) => one.clusterId === clusterId)) return false;
+  return (newest?.revision ?? 0) > 1 && hosts.filter(({ agent }) => agents.includes(agent)).every(hasNothing);
 }
 
 /** Only the operator can decide which of two clusters has the right data. */
@@ -67,14 +82,20 @@ function chooseCluster(
 /** A cluster with quorum needs no restore, unless it lost data. Its failed members can be repaired one by one. */
 function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
   const { hosts, silent } = evidence;
-  const serving = servingHosts(hosts);
+  const serving = servingHosts(hosts).filter(({ etcd }) => etcd?.clusterId === assessment.clusterId);
   const lostData = restoreLostData(serving, evidence);
   // The host that does not answer can have the real data.
-  if (lostData !== undefined) return [...silent.map(recoverHost), lostData];
+  if (lostData !== undefined) return [...recoverHosts(silent, hosts), lostData];
+  const cluster = serving[0]?.etcd;
+  const replacements = cluster === undefined ? [] : findReplacements(evidence, cluster);
   const repairs = hosts
     .filter((host) => !serving.includes(host) && host.etcd?.isLearner !== true)
-    .map((host) => repairMember(host, assessment));
-  const actions = [...repairs, ...silent.map(recoverHost)];
+    .map((host) => {
+      const replacement = replacements.find((one) => one.host === host && host.problems.length === 0);
+      return replacement === undefined ? repairMember(host, assessment) : replace(replacement);
+    });
+  const missing = silent.filter(({ agent }) => !replacements.some(({ agents }) => agents.includes(agent)));
+  const actions = [...repairs, ...recoverHosts(missing, hosts)];
   if (actions.length > 0) return actions;
   const unseen = urlsOfOtherMembers(hosts, serving);
   if (unseen.length > 0)
@@ -89,6 +110,8 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
 
 function repairMember(host: HostEvidence, assessment: ClusterAssessment): Proposal {
   const { agent, found } = host;
+  if (isStartedEmpty(host, assessment))
+    return rejoin(host, 'the host is wiped, and etcd was started there without data');
   if (hasDoubt(host)) return checkHost(host);
   const other = assessment.otherData.find(({ clusterId }) => clusterId === host.data?.clusterId);
   if (other !== undefined) {
@@ -100,6 +123,13 @@ function repairMember(host: HostEvidence, assessment: ClusterAssessment): Propos
     return rejoin(host, 'etcd exits again and again. If its log shows damaged data');
   if (found === 'running') return checkHost(host);
   return startMembers([host], `the cluster has quorum, and ${agent} still has its data`);
+}
+
+/** Whether etcd on this host waits for peers with an empty log, or has founded an empty cluster of its own. */
+function isStartedEmpty(host: HostEvidence, { clusterId }: ClusterAssessment): boolean {
+  const { data, problems, found, etcd } = host;
+  if (data === undefined || problems.length > 0 || found !== 'running' || !hasNothing(host)) return false;
+  return data.clusterId !== clusterId || (isBlank(data) && etcd === undefined);
 }
 
 function recoverCluster(
@@ -116,6 +146,8 @@ function recoverCluster(
   // After a start without quorum, etcd does not respond. That needs no check of its own.
   const isExpected = ({ isEtcdSilent, problems }: HostEvidence): boolean =>
     'value' in quorum && isEtcdSilent === true && problems.length === 0;
+  const unjoined = hosts.every(hasNothing) ? addMissingAgents(evidence) : [];
+  if (unjoined.length > 0) return [...recoverHosts(lost, hosts), ...unjoined, ...restoreFrom(plan)];
   const proposals = hosts.filter((host) => hasDoubt(host) && !isExpected(host)).map(checkHost);
   if (holders.length >= needed && down.length > 0) {
     const why = `${holders.length} of ${members} members still have their data, and a quorum needs ${needed}`;
@@ -123,11 +155,15 @@ function recoverCluster(
   } else if (holders.length >= needed && 'value' in quorum) {
     proposals.push(checkConnections(holders, members));
   } else if (holders.length + lost.length >= needed) {
-    proposals.push(...lost.map(recoverHost));
+    proposals.push(...recoverHosts(lost, hosts));
   }
+  // Such hosts are not dead, so no restore without them is recommended.
+  const reinstalled = lost.filter(({ mismatch }) => mismatch !== undefined);
+  if (plan === undefined && reinstalled.length > 0)
+    return [...proposals.filter(({ command }) => command === START_COMMAND), ...recoverHosts(lost, hosts)];
   if (plan !== undefined)
     return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
-  const repairs = proposals.length > 0 ? proposals : lost.map(recoverHost);
+  const repairs = proposals.length > 0 ? proposals : recoverHosts(lost, hosts);
   const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
   return [...checks, ...recommendPlan(evidence, assessment)];
 }
@@ -147,7 +183,7 @@ function startMembers(hosts: readonly HostEvidence[], why: string): Proposal {
       restarting.length === 0
         ? `start etcd on ${names(hosts)}: ${why}`
         : `read the etcd log on ${names(restarting)} to find out why etcd keeps stopping, then start etcd on ${names(hosts)}: ${why}`,
-    command: 'lifeboat member start',
+    command: START_COMMAND,
   };
 }
 
@@ -164,13 +200,31 @@ function checkMembers(why: string): Proposal {
   return { action: 'start', hosts: [], loss: 'nothing', what: `check the members without an agent: ${why}` };
 }
 
-function rejoin({ agent, found }: HostEvidence, why: string): Proposal {
+function rejoin(host: HostEvidence, why: string): Proposal {
+  const { agent, found } = host;
   const present = found === 'absent' ? '' : '; its present data is set aside';
   return {
     ...{ action: 'rejoin', hosts: [agent], loss: 'nothing: the running members have all data' },
     what: `${why}: add ${agent} to the running cluster with an empty data directory${present}. Run this on ${agent}`,
-    command: REJOIN_COMMAND,
+    command: `${REJOIN_COMMAND}${stopOption(host)}`,
   };
+}
+
+function replace({ host, member }: Replacement): Proposal {
+  const { agent } = host;
+  return {
+    ...{ action: 'rejoin', hosts: [agent], loss: 'nothing: the running members have all data' },
+    what: `${agent} is new, and member ${member.name} is dead: let ${agent} take its place. Run this on ${agent}`,
+    command: `${replaceCommand(member.name)}${stopOption(host)}`,
+  };
+}
+
+/** An empty cluster that had a leader can get clients at any time, so only the operator may stop it. */
+function stopOption(host: HostEvidence): string {
+  const { found, data } = host;
+  return found === 'running' && data !== undefined && hasNothing(host) && !isBlank(data)
+    ? ' --stop-etcd'
+    : '';
 }
 
 /** Whether the agent cannot tell the state of its etcd, for example because its configuration is wrong. */
@@ -194,14 +248,6 @@ function upgradeHosts(outdated: readonly SilentHost[]): Proposal {
   return {
     ...{ action: 'start', hosts, loss: 'nothing' },
     what: `upgrade etcd-lifeboat on ${hosts.join(', ')}, and restart the agent there: its release is too old to report its state`,
-  };
-}
-
-function recoverHost({ agent, message }: SilentHost): Proposal {
-  return {
-    ...{ action: 'start', hosts: [agent], loss: 'nothing' },
-    what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}). Run this on ${agent}`,
-    command: 'lifeboat doctor',
   };
 }
 

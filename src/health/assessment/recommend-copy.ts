@@ -4,6 +4,9 @@ import type { Generation } from '../../formats/generation.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { revisionsRaisedSince } from '../history/raised-revisions.ts';
+import { PLAN_COMMAND } from './commands.ts';
+import { hasNothing, servingHosts, type ClusterEvidence } from './evidence.ts';
+import { addMissingAgents } from './missing-agents.ts';
 
 /** The off-site copy with the newest data, or why the copies could not be listed. */
 export type NewestCopy =
@@ -67,4 +70,32 @@ export function fetchProposal(
     loss: `the writes after revision ${revision}`,
     command: planCommand ?? fetchCommand(id),
   };
+}
+
+/** Whether all hosts are there, and no member has any data. */
+export function needsOffsiteCopy({ hosts, silent }: ClusterEvidence): boolean {
+  return silent.length === 0 && hosts.every(hasNothing);
+}
+
+/** Returns the command that plans the restore of a fetched copy on hosts without data. */
+export function planCommandForCopy({ hosts }: ClusterEvidence, id: string, isForeign: boolean): string {
+  const options = [
+    ...(servingHosts(hosts).length > 0 ? ['--discard-current'] : []),
+    ...(isForeign ? ['--allow-foreign'] : []),
+  ];
+  return [PLAN_COMMAND, '--snapshot', id, ...options].join(' ');
+}
+
+/** Puts the way to an off-site copy in the place of advice that needs data on the hosts. */
+export function withCopyFirst(
+  evidence: ClusterEvidence,
+  proposals: readonly Proposal[],
+  copy: Proposal,
+): Proposal[] {
+  const checks = proposals.filter(({ hosts }) =>
+    evidence.hosts.some(
+      ({ agent, problems }) => problems.length > 0 && hosts.length === 1 && hosts[0] === agent,
+    ),
+  );
+  return [...addMissingAgents(evidence), ...checks, copy];
 }

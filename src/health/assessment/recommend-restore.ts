@@ -4,7 +4,7 @@ import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { assessCluster, lossOf, type ClusterAssessment } from './assess-cluster.ts';
 import { planCommandWithout } from './commands.ts';
-import type { ClusterEvidence, HostEvidence } from './evidence.ts';
+import { servingHosts, type ClusterEvidence, type HostEvidence } from './evidence.ts';
 import { lossOfPlan, lossText, type MeasuredLoss } from './loss-text.ts';
 import { isCorrupt, isNamedCorrupt } from './member-logs.ts';
 import type { NewestData } from './newest-data.ts';
@@ -25,7 +25,7 @@ export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessm
   const proposal: Proposal = save ?? {
     ...{ action: 'restore', hosts: [], loss: 'nothing' },
     what: 'find out what a restore would do and lose; this changes nothing',
-    command: nextPlanCommand(assessment.quorum, assumed),
+    command: nextPlanCommand(assessment, assumed),
   };
   const condition = lost.length === 0 ? '' : `if ${lost.join(' and ')} cannot be repaired: `;
   return [{ ...proposal, what: `${condition}${proposal.what}` }];
@@ -38,7 +38,7 @@ export function saveFirst(
   plan: RestorePlan | undefined,
 ): Proposal[] {
   const { hosts } = evidence;
-  const { newest, quorum } = assessment;
+  const { newest } = assessment;
   const host = hosts.find(({ agent }) => agent === newest?.agent);
   if (newest === undefined || host === undefined) return [];
   const snapshots = plan === undefined ? usableSnapshots(assessment) : [plan.decided.snapshot];
@@ -46,7 +46,7 @@ export function saveFirst(
   const { agent } = host;
   const loss = lossOfCopy(host, newest, assessment);
   const isStreamable = canStreamAll(host);
-  const planCommand = nextPlanCommand(quorum, evidence);
+  const planCommand = nextPlanCommand(assessment, evidence);
   return [
     {
       ...{ action: 'restore', hosts: isStreamable ? [agent] : hosts.map((one) => one.agent) },
@@ -105,8 +105,9 @@ function canStreamAll({ etcd, data }: HostEvidence): boolean {
 }
 
 /** Returns the command for another plan. Without the options of this plan, the next one would be refused. */
-function nextPlanCommand(quorum: ClusterAssessment['quorum'], { declaredDead }: ClusterEvidence): string {
-  return `${planCommandWithout(declaredDead)}${'unknown' in quorum ? ' --discard-current' : ''}`;
+function nextPlanCommand({ quorum, hosts }: ClusterAssessment, { declaredDead }: ClusterEvidence): string {
+  const mayServe = 'unknown' in quorum || servingHosts(hosts).length > 0;
+  return `${planCommandWithout(declaredDead)}${mayServe ? ' --discard-current' : ''}`;
 }
 
 export function restoreFrom(plan: RestorePlan | undefined): Proposal[] {

@@ -38,7 +38,11 @@ export function summarizeCluster(
     hosts: summaries
       .map(({ activity: _, vitals: _vitals, ...host }) => host)
       .sort((a, b) => (a.agent < b.agent ? -1 : 1)),
-    silent: evidence.silent.map(({ agent, message }) => ({ agent, message })),
+    silent: evidence.silent.map(({ agent, message, mismatch }) => ({
+      agent,
+      message,
+      ...(mismatch && { reinstalled: mismatch.reinstalled }),
+    })),
     ...(problems.length === 0 ? {} : { problems }),
     proposals: [...save, ...nextActions(evidence, assessment, problems)],
     timeline: mergeTimeline(activities, generations, nowMs),
@@ -105,7 +109,7 @@ function headlineOf(
 }
 
 function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessment): string {
-  const serving = servingHosts(hosts).length;
+  const serving = servingHosts(hosts).filter((host) => clusterOfHost(host) === clusterId).length;
   // A fenced host still knows the members of an older cluster.
   const lists = hosts
     .filter((host) => clusterOfHost(host) === clusterId)

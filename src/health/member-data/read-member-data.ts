@@ -4,6 +4,7 @@ import { pathExists } from '../../base/files/directories.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { databaseIn, snapDirIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
+import { isWiped, wipedText } from '../../etcd/data-directory/wiped.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import { LogTail, type TailStart } from '../../etcd/wal/log-tail.ts';
@@ -38,13 +39,14 @@ interface Source {
 export async function readMemberData(
   { files, verifier, running }: Source,
   signal: AbortSignal,
-): Promise<Pick<HostFacts, 'data' | 'dataProblem' | 'isLogMissing'>> {
+): Promise<Pick<HostFacts, 'data' | 'dataProblem' | 'isLogMissing' | 'isWiped'>> {
   try {
     if (running !== undefined) return { data: await readRunning({ files, verifier }, running, signal) };
     if (!(await pathExists(files.member))) return {};
     return { data: dataOfStoppedMember(await readStoppedMember(files, verifier, signal)) };
   } catch (error) {
     signal.throwIfAborted();
+    if (await isWiped(files)) return { dataProblem: wipedText(files), isLogMissing: true, isWiped: true };
     // A directory that cannot be read may have a log.
     const isMissing = !(await hasLog(files.wal).catch(() => true));
     return { dataProblem: messageOf(error).slice(0, 8192), ...(isMissing ? { isLogMissing: true } : {}) };

@@ -2,14 +2,17 @@ import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { WebSocket, type ClientOptions } from 'ws';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { mismatchError } from '../key-mismatch.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
-import { expectPeer } from '../peer-certificate.ts';
+import { expectPeer, OTHER_KEY } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';
 import { FrameSocket } from './frame-socket.ts';
 
 export const MESH_PATH = '/v1/mesh';
 
 const MAX_BODY_CHARS = 512;
+/** How `allowedPeersOf` refuses a key that it does not know, in all releases. */
+const UNKNOWN_KEY = /a client certificate .* is required|has another key than before/;
 
 /**
  * Opens a WebSocket to a peer, without the greeting. Reads the certificates on each call, so that
@@ -33,23 +36,38 @@ export async function dial(
   };
   signal.addEventListener('abort', cut, { once: true });
   try {
-    await Promise.race([once(socket, 'open'), rejectedUpgrade(peer, socket)]);
+    await Promise.race([once(socket, 'open'), rejectedUpgrade(peer, settings.self, socket)]);
     return frames;
   } catch (error) {
     socket.terminate();
     signal.throwIfAborted();
-    throw dialError(peer, error);
+    throw hasOtherKey(peer, error)
+      ? mismatchError({ reinstalled: peer.name, knownBy: settings.self }, peer.name, error)
+      : dialError(peer, error);
   } finally {
     signal.removeEventListener('abort', cut);
   }
 }
+
+/** Each agent signs its own certificate, so OpenSSL reports an unknown key as self-signed. */
+function hasOtherKey({ certificateSha256 }: MeshPeer, error: unknown): boolean {
+  if (certificateSha256 === undefined) return false;
+  const code = systemCodeOf(error);
+  return (
+    code === 'DEPTH_ZERO_SELF_SIGNED_CERT' || code === 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' || code === OTHER_KEY
+  );
+}
+
+/** Node.js recommends the CAs of the system, but agents never trust these. */
+const ADVICE_OF_NODE = /; if the root CA is installed locally.*/;
 
 /** Converts a connection error to `PEER_REFUSED` (rejected certificate) or `PEER_UNREACHABLE`. */
 export function dialError(peer: MeshPeer, error: unknown): AgentError {
   if (error instanceof AgentError) return error;
   const code = systemCodeOf(error) ?? '';
   const refused = /^(ERR_SSL|ERR_TLS|EPROTO|CERT_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code);
-  const text = `${peer.name} at ${peer.url}: ${messageOf(error).split('\n', 1)[0] ?? ''}`;
+  const [line = ''] = messageOf(error).split('\n', 1);
+  const text = `${peer.name} at ${peer.url}: ${line.replace(ADVICE_OF_NODE, '')}`;
   return new AgentError(refused ? 'PEER_REFUSED' : 'PEER_UNREACHABLE', text, {
     cause: error,
     details: { peer: peer.name },
@@ -69,11 +87,13 @@ async function dialOptions(peer: MeshPeer, { limits, self, tls }: MeshSettings):
   };
 }
 
-async function rejectedUpgrade(peer: MeshPeer, socket: WebSocket): Promise<never> {
+async function rejectedUpgrade(peer: MeshPeer, self: string, socket: WebSocket): Promise<never> {
   const [request, response] = (await once(socket, 'unexpected-response')) as [ClientRequest, IncomingMessage];
   const status = response.statusCode ?? 0;
   const body = await startOfBody(response);
   request.destroy();
+  if (status === 403 && peer.certificateSha256 !== undefined && UNKNOWN_KEY.test(body))
+    throw mismatchError({ reinstalled: self, knownBy: peer.name }, peer.name);
   const code = status === 401 || status === 403 ? 'PEER_REFUSED' : 'PEER_UNREACHABLE';
   throw new AgentError(code, `${peer.name} at ${peer.url} returned status ${status}: ${body}`, {
     details: { peer: peer.name, status },

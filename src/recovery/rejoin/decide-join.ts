@@ -7,15 +7,17 @@ import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { requireQuorumWithout } from '../../health/assessment/remaining-quorum.ts';
 import type { HistoryStatus } from '../../health/history/history-status.ts';
 import type { EtcdRun } from './assess-etcd.ts';
+import { agentsOfMember, namedMember, type KnownHosts } from './lost-hosts.ts';
 
 export type JoinInput = (
-  { readonly kind: 'rejoin' } | { readonly kind: 'replace'; readonly name: string }
+  | { readonly kind: 'rejoin'; readonly enlarge?: boolean }
+  | { readonly kind: 'replace'; readonly name: string }
 ) & {
   /** The operator allows to stop an etcd that has a process but does not respond. */
   readonly stopEtcd?: boolean;
 };
 
-export interface JoinCircumstances {
+export interface JoinCircumstances extends KnownHosts {
   readonly memberName: string;
   readonly peerUrls: readonly string[];
   /** The identity of the data on this host, if any. */
@@ -29,8 +31,8 @@ export interface JoinCircumstances {
   readonly committedRevision?: number | undefined;
   /** Whether etcd runs on this host. */
   readonly localEtcd: EtcdRun;
-  /** The facts from all reachable agents except this one. */
-  readonly peers: readonly MemberFacts[];
+  /** Set if etcd created the data on an empty disk. `blank`: it never had a leader. `empty`: it has no writes. */
+  readonly unused?: 'blank' | 'empty' | undefined;
 }
 
 type Member = NonNullable<MemberFacts['etcd']>['members'][number];
@@ -44,11 +46,10 @@ type Serving = MemberFacts & { readonly etcd: NonNullable<MemberFacts['etcd']> }
  *   `MEMBER_NO_ROOM`, `MEMBER_FORK`, `MEMBER_AHEAD`.
  */
 export function decideJoin(input: JoinInput, found: JoinCircumstances): JoinDecision {
-  const stopsEtcd = input.stopEtcd === true && found.localEtcd.runs === 'unknown';
-  const seen = stopsEtcd ? withFailedEtcd(found) : found;
-  const serving = servingPeers(input, seen);
+  const serving = servingPeers(input, found);
   const [first] = serving;
   const { clusterId, members } = first.etcd;
+  const { stopsEtcd, seen } = withStoppableEtcd(input, found, clusterId);
   const current = currentMember(seen, clusterId, members);
   refuseIfRunning(seen, clusterId, current);
   refuseIfAhead(seen, serving);
@@ -73,7 +74,35 @@ export function decideJoin(input: JoinInput, found: JoinCircumstances): JoinDeci
     ...(seen.identity === undefined ? {} : { replaces: seen.identity }),
     ...whyDown(seen, current),
     ...(stopsEtcd ? { stopsEtcd } : {}),
+    ...agentsToForget(remove, seen),
   };
+}
+
+/** Counts etcd as failed if the join may stop it: with the consent of the operator, or if it has only waited for peers. */
+function withStoppableEtcd(
+  { stopEtcd = false }: JoinInput,
+  found: JoinCircumstances,
+  clusterId: string,
+): { readonly stopsEtcd: boolean; readonly seen: JoinCircumstances } {
+  const { runs } = found.localEtcd;
+  const isForeign = hasUnusedCluster(found, clusterId);
+  if (found.unused === 'blank' && (runs !== 'yes' || isForeign))
+    return { stopsEtcd: false, seen: withFailedEtcd(found) };
+  const stopsEtcd = stopEtcd && (runs === 'unknown' || (runs === 'yes' && isForeign));
+  return { stopsEtcd, seen: stopsEtcd ? withFailedEtcd(found) : found };
+}
+
+/** Whether the data on this host is that of another cluster, which nobody has used. */
+function hasUnusedCluster({ unused, identity }: JoinCircumstances, clusterId: string): boolean {
+  return unused !== undefined && identity !== undefined && identity.clusterId !== clusterId;
+}
+
+function agentsToForget(
+  remove: JoinDecision['remove'],
+  seen: JoinCircumstances,
+): Pick<JoinDecision, 'forget'> {
+  const forget = [...new Set(remove.flatMap((member) => agentsOfMember(member, seen)))];
+  return forget.length === 0 ? {} : { forget };
 }
 
 function withFailedEtcd(seen: JoinCircumstances): JoinCircumstances {
@@ -105,7 +134,9 @@ function servingPeers(input: JoinInput, seen: JoinCircumstances): [Serving, ...S
   );
   const wanted = standing?.kind === 'superseded' ? standing.newest.clusterId : undefined;
   const clusters = [...new Set(serving.map(({ etcd }) => etcd.clusterId))];
-  const clusterId = wanted ?? (clusters.length === 1 ? clusters[0] : undefined);
+  // Other new hosts can serve the empty cluster of this one.
+  const real = clusters.length === 1 ? clusters : clusters.filter((id) => hasUnusedCluster(seen, id));
+  const clusterId = wanted ?? (real.length === 1 ? real[0] : undefined);
   const [first, ...others] = serving.filter(({ etcd }) => etcd.clusterId === clusterId);
   if (first !== undefined) return [first, ...others];
   const found =
@@ -136,12 +167,14 @@ function currentMember(
  * @throws {AgentError} `MEMBER_CURRENT` or `MEMBER_ALIVE` if etcd runs or may run on this host, or if
  *   its data belongs to an unrelated cluster.
  */
-function refuseIfRunning(
-  { identity, localEtcd, status: standing }: JoinCircumstances,
-  clusterId: string,
-  current: Member | undefined,
-): void {
+function refuseIfRunning(seen: JoinCircumstances, clusterId: string, current: Member | undefined): void {
+  const { identity, localEtcd, status: standing } = seen;
   if (standing?.kind === 'superseded') return;
+  if (hasUnusedCluster(seen, clusterId)) {
+    if (localEtcd.runs === 'no') return;
+    const message = `etcd on this host has founded an empty cluster. To stop it, add \`--stop-etcd\` to this command`;
+    throw new AgentError('MEMBER_ALIVE', message);
+  }
   if (current !== undefined && localEtcd.runs === 'yes') {
     throw new AgentError(
       'MEMBER_CURRENT',
@@ -237,15 +270,9 @@ function ownerOf(memberId: string, peers: readonly MemberFacts[]): MemberFacts |
   return peers.find((peer) => [peer.etcd?.memberId, peer.identity?.memberId].includes(memberId));
 }
 
-function requireDead(name: string, members: readonly Member[], { peers }: JoinCircumstances): Member {
-  // etcdctl prints IDs without leading zeros.
-  const named =
-    members.find(({ id }) => id === name.padStart(16, '0')) ?? members.find((member) => member.name === name);
-  if (named === undefined) {
-    const names = members.map((member) => member.name || member.id).join(', ');
-    throw new AgentError('MEMBER_UNKNOWN', `the cluster has no member ${name}. Its members are ${names}`);
-  }
-  const alive = peers.find(({ etcd }) => etcd?.memberId === named.id);
+function requireDead(name: string, members: readonly Member[], seen: JoinCircumstances): Member {
+  const named = namedMember(name, members, seen);
+  const alive = seen.peers.find(({ etcd }) => etcd?.memberId === named.id);
   if (alive === undefined) return named;
   throw new AgentError('MEMBER_ALIVE', `member ${name} (${named.id}) is running on ${alive.agent}`);
 }

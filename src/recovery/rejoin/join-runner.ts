@@ -17,7 +17,7 @@ import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { JoinInput } from './decide-join.ts';
 import type { JoinEtcdOptions } from './join-etcd.ts';
-import { joinSteps, type JoinContext } from './join-steps.ts';
+import { joinSteps, type FormerAgents, type JoinContext } from './join-steps.ts';
 import type { JoinStore } from './join-store.ts';
 import { factsOfPeers, type PlannedJoin } from './plan-join.ts';
 import { isHostUnchanged, releaseHost } from './release-host.ts';
@@ -41,6 +41,7 @@ export interface JoinRunnerOptions {
   readonly boundBy: () => string | undefined;
   /** Called after the host has become a member of the cluster. */
   readonly joined: (clusterId: string) => Promise<void>;
+  readonly formerAgents: FormerAgents;
   readonly call: CallAgent;
   readonly audit: Pick<AuditLog, 'append'>;
   readonly clock: Clock;
@@ -256,7 +257,7 @@ export class JoinRunner {
       throw new AgentError('PLAN_UNKNOWN', `this agent has no join plan ${planHash}`);
     const { kind, remove, stopsEtcd: stopEtcd = false } = planned.decided;
     const input: JoinInput =
-      kind === 'rejoin' ? { kind, stopEtcd } : { kind, stopEtcd, name: remove[0]?.id ?? '' };
+      kind === 'rejoin' ? { kind, stopEtcd, enlarge: true } : { kind, stopEtcd, name: remove[0]?.id ?? '' };
     const now = canonicalSha256((await this.#options.decide(input, this.#closing.signal)).decided);
     if (now !== planHash)
       throw new AgentError('GUARD_CHANGED', 'the members or the hosts have changed since the plan was made');
@@ -302,6 +303,7 @@ export class JoinRunner {
         await requireRoom(call, decided, await factsOfPeers({ peers: through, call, log }, signal), signal);
       },
       joinEtcd,
+      formerAgents: this.#options.formerAgents,
       clock,
       report: (words) => {
         this.#reportProgress({ step: record().started ?? '', message: words });

@@ -29,9 +29,17 @@ export interface JoinContext {
   /** @throws {AgentError} `MEMBER_VOTER_DOWN` if etcd would not add this host. */
   readonly requireRoom: (signal: AbortSignal) => Promise<void>;
   readonly joinEtcd: (signal: AbortSignal) => Promise<JoinEtcdOptions>;
+  readonly formerAgents: FormerAgents;
   readonly clock: Clock;
   /** Reports what the step is waiting for. */
   readonly report: (words: string) => void;
+}
+
+/** The agents on the hosts of removed members. */
+export interface FormerAgents {
+  /** False also if the configuration names the peers, because the agent cannot change it. */
+  readonly isPeer: (name: string) => boolean;
+  readonly forget: (names: readonly string[], requestedBy: string, signal: AbortSignal) => Promise<void>;
 }
 
 const RETRY_MS = 500;
@@ -50,6 +58,7 @@ export function joinSteps(context: JoinContext): RepeatableStep[] {
     start(context),
     promote(context),
     verify(context),
+    forgetAgents(context),
     release(context),
   ];
 }
@@ -286,6 +295,17 @@ function verify({ supervisor, etcd, clock, record, report: say }: JoinContext): 
       );
       verified = true;
     },
+  };
+}
+
+/** A restore would wait for the agent of a replaced host. This step is late, because the peers reconnect after it. */
+function forgetAgents({ formerAgents, record }: JoinContext): RepeatableStep {
+  const { plan, requestedBy } = record();
+  const { forget = [] } = plan.decided;
+  return {
+    name: 'forget-agents',
+    isDone: () => Promise.resolve(!forget.some(formerAgents.isPeer)),
+    run: (signal) => formerAgents.forget(forget, requestedBy, signal),
   };
 }
 

@@ -12,6 +12,8 @@ interface Observed {
   /** The data directory and the WAL directory. */
   readonly directories: readonly string[];
   readonly clock: Clock;
+  /** One look is enough, because this etcd has nothing to lose. */
+  readonly isBlank?: boolean;
 }
 
 const POLL_MS = 250;
@@ -26,7 +28,7 @@ const WATCH_MS = 45_000;
  */
 export async function observeEtcd(observed: Observed, signal: AbortSignal): Promise<EtcdRun> {
   const { clock } = observed;
-  const deadline = clock.now() + WATCH_MS;
+  const deadline = clock.now() + (observed.isBlank === true ? 0 : WATCH_MS);
   let seen: { readonly pid?: number; readonly exits: number } = { exits: 0 };
   for (;;) {
     try {

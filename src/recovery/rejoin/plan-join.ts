@@ -5,9 +5,11 @@ import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { EtcdRun } from './assess-etcd.ts';
 import { decideJoin, type JoinCircumstances, type JoinInput } from './decide-join.ts';
+import { newHostError, unattendedMembers } from './lost-hosts.ts';
 import { requireRoom } from './require-room.ts';
 
 interface Looking {
+  readonly self: string;
   /** All configured agents except this one. */
   readonly peers: readonly string[];
   /** Returns the facts about this host. */
@@ -38,15 +40,25 @@ export async function planJoin(
 ): Promise<PlannedJoin> {
   // The facts of this host can take a while. The facts of the peers must not be older.
   const own = await looking.own(signal);
-  const [peers, recorded] = await Promise.all([
+  const [answers, recorded] = await Promise.all([
     factsOfPeers(looking, signal),
     recordsOfPeers(looking, own, signal),
   ]);
   const formerMembers = [...(own.formerMembers ?? []), ...recorded];
-  const decided = decideJoin(input, { ...own, formerMembers, peers });
+  // This host never forgets itself.
+  const peers = answers.map((facts) => ({
+    ...facts,
+    peerMembers: facts.peerMembers?.filter(({ agent }) => agent !== looking.self),
+  }));
+  const seen = { ...own, formerMembers, peers, peerNames: looking.peers };
+  const decided = decideJoin(input, seen);
+  if (input.kind === 'rejoin' && input.enlarge !== true)
+    await refuseBesideDead(looking.call, decided, seen, signal);
   await requireRoom(looking.call, decided, peers, signal);
   const planned = { decided, localEtcd: own.localEtcd };
-  const urls = urlsOf(decided, peers);
+  const urls = urlsOf(decided, peers).filter(
+    (url) => own.unused === undefined || !own.peerUrls.includes(url),
+  );
   // The URLs of this host are probed once its etcd is stopped.
   if (input.kind === 'rejoin' || decided.etcdIs !== undefined || urls.length === 0) return planned;
   await Promise.all(
@@ -61,6 +73,23 @@ export async function planJoin(
     }),
   );
   return planned;
+}
+
+/** @throws {AgentError} `MEMBER_IS_NEW` if the rejoin would add a host that the cluster never had, and leave a dead voter. */
+async function refuseBesideDead(
+  call: CallAgent,
+  { remove, reuse, through: [agent = ''], memberName, voters }: JoinDecision,
+  seen: JoinCircumstances,
+  signal: AbortSignal,
+): Promise<void> {
+  if (remove.length > 0 || reuse !== undefined || seen.status?.kind === 'superseded') return;
+  const members = seen.peers.find((peer) => peer.agent === agent)?.etcd?.members ?? [];
+  const unattended = unattendedMembers(members, seen);
+  if (unattended.length === 0) return;
+  const urls = unattended.flatMap(({ peerUrls }) => peerUrls);
+  const { answering } = await call(agent, 'host.probe', { urls }, { timeoutMs: FACTS_TIMEOUT_MS, signal });
+  const dead = unattended.filter(({ peerUrls }) => !peerUrls.some((url) => answering.includes(url)));
+  if (dead.length > 0) throw newHostError(memberName, dead, voters);
 }
 
 /** Returns the members that the peers have seen on this host. */
@@ -81,7 +110,7 @@ async function recordsOfPeers(
 
 /** Returns the facts of the peers that respond. */
 export async function factsOfPeers(
-  { peers, call, log }: Omit<Looking, 'own'>,
+  { peers, call, log }: Omit<Looking, 'own' | 'self'>,
   signal: AbortSignal,
 ): Promise<MemberFacts[]> {
   const found = await Promise.all(

@@ -18,10 +18,14 @@ interface ServedMember {
 /** The mesh methods that a peer calls on this host to join the cluster. */
 export function memberMethods(
   served: ServedMember,
+  peerMembers: () => MemberFacts['peerMembers'],
 ): Pick<PeerHandlers, 'member.facts' | 'member.add' | 'member.remove' | 'member.promote'> {
   const { etcd } = served;
   return {
-    'member.facts': async (_peer, _params, signal) => await factsOfMember(served, signal),
+    'member.facts': async (_peer, _params, signal) => ({
+      ...(await factsOfMember(served, signal)),
+      peerMembers: peerMembers(),
+    }),
     'member.add': async (_peer, { clusterId, peerUrls, isLearner }, signal) => {
       await requireQuorum(served, clusterId, signal);
       const { id, members } = await etcd.addMember({ peerUrls, isLearner }, signal);

@@ -1,6 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
+import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 
 const NO_RESPONSE = new Set<ErrorCode>(['PEER_UNREACHABLE', 'PEER_TIMEOUT', 'TIMED_OUT', 'CANCELLED']);
@@ -19,7 +20,8 @@ export async function checkProposals(
 ): Promise<Proposal[]> {
   return await Promise.all(
     proposals.map(async (proposal) => {
-      if (proposal.action !== 'rejoin') return proposal;
+      // A host can check only the rejoin without options.
+      if (proposal.action !== 'rejoin' || proposal.command !== REJOIN_COMMAND) return proposal;
       const reason = await whyRefused(call, proposal.hosts, signal);
       if (reason === undefined) return proposal;
       const { command: _refused, ...others } = proposal;

@@ -48,8 +48,12 @@ interface Inspection {
   readonly startedRevision: number | undefined;
   readonly findDifferences: FindDifferences;
   readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
+  readonly setupFacts: ReadSetup | undefined;
   readonly clock: Clock;
 }
+
+/** Returns which other hosts the configurations of etcd and of the agent expect. */
+export type ReadSetup = (signal: AbortSignal) => Promise<Pick<HostFacts, 'configuredMembers' | 'usesTokens'>>;
 
 /**
  * Compares the configuration with the running etcd. Returns all differences in one sentence, or
@@ -93,6 +97,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     remarks: [...remarks, remark, tooNew].filter((each) => each !== undefined),
     ...(await bootFacts(host, signal)),
     ...(activeOperation === undefined ? {} : { activeOperation }),
+    ...(await inspection.setupFacts?.(signal)),
     ...identity,
     ...data,
     knownMembers: [...(history.record.members ?? [])],

@@ -10,7 +10,7 @@ import type { HistoryStore } from '../../health/history/history-store.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import type { FindDifferences, HostIdentity } from './inspect-host.ts';
+import type { FindDifferences, HostIdentity, ReadSetup } from './inspect-host.ts';
 import type { DownloadFile } from './plan-snapshot-source.ts';
 import type { HostSettings, TestRestore } from './steps/host-context.ts';
 
@@ -22,6 +22,7 @@ export interface OperationsOptions {
   readonly findDifferences: FindDifferences;
   /** Whether etcd starts with `--unsafe-no-fsync`. */
   readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
+  readonly setupFacts?: ReadSetup;
   readonly etcd: EtcdClient;
   readonly catalog: Catalog;
   readonly verifier: Verifier;

@@ -14,6 +14,7 @@ import {
 import { planCommandWithout } from '../../health/assessment/commands.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
 import { recommendActions } from '../../health/assessment/recommend-actions.ts';
+import { restoreFrom } from '../../health/assessment/recommend-restore.ts';
 import {
   collectFacts,
   FACTS_TIMEOUT_MS,
@@ -123,19 +124,23 @@ async function decideOrPropose(
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     const found = await checkProposals(call, proposalsFor(input, seen, undefined), signal);
-    const refused = planCommandWithout(input.without);
-    const proposals = found.filter(({ command }) => command !== refused).map(proposalText);
+    const proposals = found.map(proposalText);
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }
 
 function proposalsFor(
-  { without }: PlanInput,
+  { without, discardCurrent }: PlanInput,
   seen: PlanCircumstances,
   plan: RestorePlan | undefined,
 ): Proposal[] {
   const evidence = { hosts: seen.facts, silent: seen.silent, openUrls: seen.openUrls, declaredDead: without };
-  return recommendActions(evidence, assessSeen(seen, without), plan);
+  const plain = planCommandWithout(without);
+  const typed = [plain, ...(discardCurrent ? [`${plain} --discard-current`] : [])];
+  // The operator has just made this plan.
+  return recommendActions(evidence, assessSeen(seen, without), plan).flatMap((proposal) =>
+    typed.includes(proposal.command ?? '') ? restoreFrom(plan) : [proposal],
+  );
 }
 
 /** For example `start etcd on h2. Loses nothing. systemctl start etcd`. */

@@ -34,6 +34,7 @@ export function restoreMethods(
           activeOperation: operations.boundBy,
           startedRevision: operations.known.startedRevision,
           skipsFsync: options.skipsFsync,
+          setupFacts: options.setupFacts,
           clock: options.clock,
         },
         signal,

@@ -76,7 +76,11 @@ export function participantsOf(
   if (missing.length > 0) {
     throw new AgentError(
       'GUARD_HOSTS_MISSING',
-      missing.map(({ agent, message }) => `${agent} is unreachable: ${message}`).join('; '),
+      missing
+        .map(({ agent, message, mismatch }) =>
+          mismatch === undefined ? `${agent} is unreachable: ${message}` : message,
+        )
+        .join('; '),
       { details: { hosts: missing.map(({ agent }) => agent) } },
     );
   }

@@ -5,6 +5,7 @@ import { type ClusterAssessment, lossOf } from '../../../health/assessment/asses
 import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
 import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
 import { homeOf } from '../../../health/assessment/member-homes.ts';
+import { addAgentsText, membersWithoutAgent } from '../../../health/assessment/missing-agents.ts';
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
@@ -35,6 +36,7 @@ export function measure({ seen, facts, chosen, needs, assessment, decided }: Mea
     faultTolerance: facts.length - majorityOf(facts.length),
     warnings: [
       ...(loss.auth === undefined ? [] : [lostAuthWarning(loss.auth)]),
+      ...missingAgentWarnings(facts, seen),
       ...majorityWarnings(assessment, decided),
       ...assessment.contradictions,
       ...warningsOf(facts, decided),
@@ -69,6 +71,15 @@ export function newestMember({ newest }: ClusterAssessment): Pick<PlanMeasuremen
 export function revisionOf({ etcd, data }: HostFacts): { revision?: number } {
   const revision = etcd?.revision ?? data?.revision;
   return revision === undefined ? {} : { revision };
+}
+
+function missingAgentWarnings(hosts: readonly HostFacts[], { silent }: PlanCircumstances): string[] {
+  const names = membersWithoutAgent({ hosts, silent });
+  if (names.length === 0) return [];
+  const size = hosts.length === 1 ? 'one member' : `${hosts.length} members`;
+  return [
+    `etcd's configuration (--initial-cluster) names members that have no agent: ${names.join(', ')}. The restored cluster has only ${size}. ${addAgentsText(hosts)}. Then plan again.`,
+  ];
 }
 
 /** A majority that is only cut off keeps its quorum, and no fence stops it. */
