@@ -11,6 +11,7 @@ import { ageUploads, unfinishedUploads } from '../../support/stores/s3-store-fix
 import { startS3Server, whyNoS3Server, type S3Server } from '../../support/stores/s3-server.ts';
 import { fill, makeRoom, mountSmallDisk } from '../../support/host/small-disk.ts';
 import { TcpProxy, type Fault } from '../../support/tcp-proxy.ts';
+import { until } from '../../support/until.ts';
 import { openHealthyScene, PATIENT, save, type Scene } from '../restore-scene.ts';
 
 const skipped = whyNoS3Server();
@@ -154,16 +155,25 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     await expect.poll(() => unfinishedUploads(server), PATIENT).toEqual([]);
   });
 
-  /** Uploads the newest snapshot while a client writes. Returns the phases that the agent reported. */
+  /**
+   * Uploads the newest snapshot while a client writes. Returns the phases that the agent reported. The client writes only
+   * from the start of the transfer until it is throttled: on a busy machine, a whole throttled upload takes minutes.
+   */
   const phasesOfPush = async (fullSpeed: boolean): Promise<string[]> => {
     await removeCopies();
     const ended = new AbortController();
     const phases: string[] = [];
-    // On a busy machine, a whole throttled upload takes minutes.
-    const writing = (async () => {
-      while (!ended.signal.aborted && !phases.includes(THROTTLED))
-        await scene.lab.ctl(h1, 'put', 'written', 'during the upload');
-    })();
+    const needsWrites = (): boolean => !ended.signal.aborted && !phases.includes(THROTTLED);
+    // The transfer must last until the agent has seen the writes.
+    faultOf = () => (needsWrites() ? { bytesPerSecond: 4 << 20 } : {});
+    const writing = until(
+      'the throttle or the end of the upload',
+      async () => {
+        if (phases.includes('uploading')) await scene.lab.ctl(h1, 'put', 'written', 'during the upload');
+        return !needsWrites();
+      },
+      200_000,
+    );
     try {
       await callAgent({
         socketPath: h1.socket,

@@ -173,8 +173,13 @@ async function expectWorking(within = scene, at = host) {
       return connected.length === lab.hosts.length - 1 && etcd.hasQuorum === true;
     });
   });
-  const { manifest } = await lab.ask(at, 'snapshot.save', { skipUnchanged: false });
-  return await plan(within, at, '--snapshot', manifest?.id ?? '', '--discard-current');
+  // After its start, the agent first finishes a snapshot that a crash has interrupted.
+  let id = '';
+  await until('a new snapshot', async () => {
+    id = (await lab.ask(at, 'snapshot.save', { skipUnchanged: false })).manifest?.id ?? '';
+    return true;
+  });
+  return await plan(within, at, '--snapshot', id, '--discard-current');
 }
 
 function namesOf(patterns: readonly RegExp[]): string[] {
