@@ -69,7 +69,7 @@ export async function openRestores(
   const { agentList } = base;
   const mesh = await openMesh({
     ...meshOptions(config, { journalId, release }),
-    ...(agentList === undefined ? {} : { admit: (host) => agentList.admit(host) }),
+    ...(agentList === undefined ? {} : { admit: async (host) => ({ agents: await agentList.admit(host) }) }),
     clock,
     log,
     onRequest: (peer, method, params, signal) => methods.answer(peer, method, params, signal),

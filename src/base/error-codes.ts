@@ -140,6 +140,11 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'Nothing was changed. Write a configuration with `lifeboat config init --write` and complete it. Then run `lifeboat init` again.',
   },
+  AGENTS_EXIST: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. `lifeboat init` is only for the first host of a cluster. All other hosts use `lifeboat join`.',
+  },
   AGENT_NOT_STARTED: {
     retryable: true,
     exitStatus: 1,
@@ -402,7 +407,7 @@ export const ERROR_CODES = {
   JOIN_REFUSED: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Run `lifeboat invite` on a host of the cluster, and use the line that it prints. It is valid for one hour and one host.',
+    hint: 'Run `lifeboat invite` on a host of the cluster, with `--replace-key` if this host was reinstalled. Run the printed command here. It is valid for one hour and one host.',
   },
   PROTOCOL_MISMATCH: {
     retryable: false,

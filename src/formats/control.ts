@@ -324,12 +324,14 @@ export const CONTROL_METHODS = {
   /**
    * Issues a token for one new host, which can then run `lifeboat join ADDRESS TOKEN`.
    *
-   * `name`: only this agent can use it. `replaceKey`: it may replace the key of this agent.
+   * `name`: only this agent can use it. `replaceKey`: it may replace the key of this agent. `orNewHost`: a host
+   * with a new name can use it, too.
    */
   'mesh.invite': {
     params: z.strictObject({
       name: agentName.optional(),
       replaceKey: z.boolean(),
+      orNewHost: z.boolean().exactOptional(),
       requestedBy: z.string().max(256),
     }),
     result: z.object({ token: z.string().max(256), address: z.string().max(300), expiresAt: isoTime }),

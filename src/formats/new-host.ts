@@ -20,8 +20,19 @@ export type NewHostRequest = z.infer<typeof newHostRequest>;
 /** All agents of the cluster, as `formatAgents` writes them. */
 export const agentList = z.object({ agents: z.string().max(MAX_LIST_CHARS) });
 
-/** The answer to `POST /v1/join`: the list of agents, or why the host was refused. */
-export const newHostAnswer = z.union([agentList, z.object({ refused: z.string().max(1024) })]);
+/** What a host gets that has joined. */
+const admission = agentList;
+export type Admission = z.infer<typeof admission>;
+
+const refusal = z.object({
+  refused: z.string().max(1024),
+  /** The agent does not know the key of the host. Release 0.1.0 checks only the token. */
+  isKeyChecked: z.boolean().exactOptional(),
+});
+
+/** The answer to `POST /v1/join`. */
+export const newHostAnswer = z.union([admission, refusal]);
+export type NewHostAnswer = z.infer<typeof newHostAnswer>;
 
 /** A permission to join. It has no secret, only the hash of one. */
 const invitation = z.object({
@@ -31,12 +42,15 @@ const invitation = z.object({
   name: agentName.exactOptional(),
   /** Whether it may replace the key of this agent. */
   replacesKey: z.boolean(),
+  /** A host with a new name may use it, too, because it takes the place of this agent. */
+  orNewHost: z.boolean().exactOptional(),
   /** SHA-256 of the certificate that used it. The same host may repeat its request. */
   usedBy: sha256Hex.exactOptional(),
   /** How many times the secret was presented. */
   attempts: z.int().nonnegative(),
 });
 export type Invitation = z.infer<typeof invitation>;
+export type Permission = Pick<Invitation, 'name' | 'replacesKey' | 'orNewHost'>;
 
 /** `identity/invitations.json` */
 export const invitationFile = z.object({

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
-import type { NewHostRequest } from '../formats/new-host.ts';
+import type { Admission, NewHostRequest } from '../formats/new-host.ts';
 
 export interface MeshPeer {
   /** The agent name of the peer. With TLS, a DNS name in its certificate. */
@@ -62,10 +62,9 @@ export type RequestHandler = (
 /**
  * Admits a new host. `certificate` is the PEM of its TLS connection, so the host has its key.
  *
- * @returns The list of all agents, see `formatAgents`.
  * @throws {AgentError} `JOIN_REFUSED` with the reason.
  */
-export type AdmitHost = (host: NewHostRequest & { readonly certificate: string }) => Promise<string>;
+export type AdmitHost = (host: NewHostRequest & { readonly certificate: string }) => Promise<Admission>;
 
 export interface MeshOptions {
   /** The name of this agent. */

@@ -34,12 +34,12 @@ export async function serveJoin(
   }
   try {
     const host = parseMessage(newHostRequest, JSON.parse(await readBody(request)), 'request to join');
-    answer(response, 200, { agents: await admit({ ...host, certificate: certificate.toString() }) });
+    answer(response, 200, await admit({ ...host, certificate: certificate.toString() }));
   } catch (error) {
     const isExpected = error instanceof AgentError || error instanceof SyntaxError;
     if (!isExpected) throw error;
     unauthenticated.report(socket, `refused to join: ${error.message}`);
-    answer(response, 403, { refused: error.message.slice(0, 1000) });
+    answer(response, 403, { refused: error.message.slice(0, 1000), isKeyChecked: true });
   }
 }
 

@@ -15,8 +15,8 @@ export function inviteHandler({ agentList }: Pick<AgentParts, 'agentList'>): Pic
     );
   };
   return {
-    'mesh.invite': async ({ name, replaceKey, requestedBy }) => {
-      const permission = { replacesKey: replaceKey, ...(name === undefined ? {} : { name }) };
+    'mesh.invite': async ({ name, replaceKey, requestedBy, ...rest }) => {
+      const permission = { ...rest, replacesKey: replaceKey, ...(name === undefined ? {} : { name }) };
       return await required().invite(permission, requestedBy);
     },
     'mesh.forget': async ({ name, requestedBy }) => {

@@ -6,20 +6,26 @@ import type { Session } from '../session.ts';
 /** The newest verified snapshot of this host, or why there is none. */
 export type FirstSnapshot =
   | { readonly state: 'taken' | 'exists'; readonly manifest: SnapshotManifest }
-  | { readonly state: 'etcd-stopped' }
+  | { readonly state: 'etcd-stopped' | 'no-data' }
   | { readonly state: 'failed'; readonly error: AgentError };
 
 /**
  * Takes and verifies a snapshot, unless this host already has a verified one.
  *
+ * @param needsData - This host waits for a rejoin or a restore. Its etcd may run on an empty directory.
  * @throws {AgentError} `AGENT_UNREACHABLE`.
  */
-export async function takeFirstSnapshot(session: Session, signal: AbortSignal): Promise<FirstSnapshot> {
+export async function takeFirstSnapshot(
+  session: Session,
+  { needsData }: { readonly needsData: boolean },
+  signal: AbortSignal,
+): Promise<FirstSnapshot> {
   const { agent, etcd } = await session.call('status', {}, { signal });
   const { snapshots } = await session.call('snapshot.list', {}, { signal });
   const own = snapshots.find((manifest) => manifest.agent === agent && isVerified(manifest));
   if (own !== undefined) return { state: 'exists', manifest: own };
   if (etcd.process !== 'running') return { state: 'etcd-stopped' };
+  if (needsData && (etcd.revision ?? 1) <= 1) return { state: 'no-data' };
   try {
     const { manifest } = await session.call('snapshot.save', { skipUnchanged: false }, { signal });
     return manifest === undefined ? { state: 'etcd-stopped' } : { state: 'taken', manifest };

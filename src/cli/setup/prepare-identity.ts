@@ -3,13 +3,12 @@ import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.t
 import type { Config } from '../../host/config/config-schema.ts';
 import { isLoopback } from '../../host/discovery/choose-endpoint.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
-import { fingerprintOf, formatAgents } from '../../host/identity/known-agents.ts';
+import { formatAgents } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { formerAgentsIn } from '../../host/identity/recovery-file.ts';
 import type { AgentAccount } from '../../host/install/agent-account.ts';
 import { makeDirectoryOf } from '../../host/install/carry-out-setup.ts';
 import { joinCluster } from '../../mesh/invitation/join-cluster.ts';
-import { parseToken } from '../../mesh/invitation/token-text.ts';
 
 /** The arguments of `lifeboat join`. */
 export interface JoinArguments {
@@ -42,8 +41,7 @@ export async function prepareIdentity(input: IdentityInput, signal: AbortSignal)
   return await withRightsOf(account, async () => {
     const before = await knownAgents(stateDir);
     await createIdentity({ stateDir, ...self, ...(formerAgents === undefined ? {} : { formerAgents }) });
-    if (invitation !== undefined && !(await hasJoined(stateDir, invitation)))
-      await joinCluster({ ...invitation, self, stateDir, signal });
+    if (invitation !== undefined) await joinCluster({ ...invitation, self, stateDir, signal });
     return (await knownAgents(stateDir)) !== before;
   });
 }
@@ -71,15 +69,6 @@ async function withRightsOf<T>({ uid, gid }: AgentAccount, work: () => Promise<T
 async function knownAgents(stateDir: string): Promise<string | undefined> {
   const identity = await readIdentity(stateDir);
   return identity === undefined ? undefined : formatAgents(identity.agents);
-}
-
-/** A token expires, but the same command must also work later. */
-async function hasJoined(stateDir: string, { token }: JoinArguments): Promise<boolean> {
-  const { fingerprint } = parseToken(token);
-  const agents = (await readIdentity(stateDir))?.agents ?? [];
-  return agents.some(
-    ({ url, certificates: [certificate] }) => url !== undefined && fingerprintOf(certificate) === fingerprint,
-  );
 }
 
 /** Returns where the other agents reach this one: the host in the peer URL of its member, and the port of `mesh.listen`. */

@@ -15,12 +15,16 @@ import {
   type SetupPlan,
 } from '../../host/install/plan-setup.ts';
 import { writeInstallFile } from '../../host/install/write-install-file.ts';
+import { parseToken } from '../../mesh/invitation/token-text.ts';
+import { parseAddress } from '../../mesh/invitation/unchecked-connection.ts';
 import { activeRestore } from '../host/active-restore.ts';
 import { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
 import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-config.ts';
 import { takeFirstSnapshot } from './first-snapshot.ts';
-import { hostsWithoutAgent, inviteAll } from './invite.ts';
+import { inviteAll } from './invite.ts';
+import { nextAfterJoin } from './next-command.ts';
+import { askOtherHosts, joinAdvice } from './other-hosts.ts';
 import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
 import { otherUnitText, planText, resultText, type SetupResult } from './setup-text.ts';
 
@@ -35,7 +39,7 @@ export interface SetupOptions extends ConfigOptions {
  *
  * @param invitation - Joins the agents that sent it.
  * @returns The exit status: 1 if the agent runs and the snapshot failed.
- * @throws {AgentError} `SETUP_REFUSED`, `USAGE`, as `chooseConfig`, `planSetup` and `checkInstall`: nothing was changed. As `carryOutSetup`
+ * @throws {AgentError} `SETUP_REFUSED`, `AGENTS_EXIST`, `USAGE`, as `chooseConfig`, `planSetup` and `checkInstall`: nothing was changed. As `carryOutSetup`
  *   and `prepareIdentity`: another run continues.
  */
 export async function setUpHost(
@@ -45,7 +49,8 @@ export async function setUpHost(
 ): Promise<number> {
   requireRoot(session);
   const chosen = await chooseConfig(session, options, signal);
-  if (invitation !== undefined) requireOwnKey(chosen);
+  if (invitation === undefined) await requireFirstHost(chosen, signal);
+  else requireUsable(invitation, chosen);
   const plan = await makePlan(session, chosen, signal);
   if (options.dryRun === true) {
     session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => planText(plan, chosen));
@@ -60,7 +65,7 @@ export async function setUpHost(
   const result = await finish(sessionFor(session, chosen.path), { chosen, agent, isFirst }, signal);
   session.print({ dryRun: false, ...summaryOf(plan, chosen), ...result }, () => [
     ...(setupChangesAnything(plan) ? [] : otherUnitText(plan)),
-    ...resultText(result),
+    ...resultText(result, chosen.config),
   ]);
   if (result.snapshot.state !== 'failed') return 0;
   session.noteError(result.snapshot.error);
@@ -73,7 +78,16 @@ function requireRoot({ surroundings: { userId } }: Session): void {
   throw new AgentError('SETUP_REFUSED', message);
 }
 
-function requireOwnKey({ path, config }: ChosenConfig): void {
+/** A second group of agents would not know the snapshots of the first, and would advise its hosts to join. */
+async function requireFirstHost({ config }: ChosenConfig, signal: AbortSignal): Promise<void> {
+  if ((await readIdentity(config.agent.stateDir)) !== undefined) return;
+  const { withAgent } = await askOtherHosts(config, signal);
+  if (withAgent.length > 0) throw new AgentError('AGENTS_EXIST', joinAdvice(withAgent));
+}
+
+function requireUsable({ address, token }: JoinArguments, { path, config }: ChosenConfig): void {
+  parseAddress(address);
+  parseToken(token);
   if (config.mesh.tls?.isPinned === true) return;
   const message = `${path} names the peers and their certificates, so there is nothing to join. To use a token, remove \`tls\`, \`secretFile\` and \`peers\` from the section \`mesh\``;
   throw new AgentError('SETUP_REFUSED', message);
@@ -120,18 +134,19 @@ async function finish(
   signal: AbortSignal,
 ): Promise<SetupResult> {
   const silentPeers = await waitForPeers(session, signal);
-  const snapshot = await takeFirstSnapshot(session, signal);
+  const repair = isFirst ? undefined : await nextAfterJoin(session, signal);
+  const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
   const recoveryFile = await writeRecoveryFile(chosen, signal);
-  const config = await session.readConfig();
-  const canInvite = isFirst && config.mesh.tls?.isPinned === true;
-  const missing = canInvite ? await hostsWithoutAgent(config, signal) : [];
+  const check = `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
+  const done = { agent, snapshot, recoveryFile, silentPeers, otherAgents: [], joins: [], next: [check] };
+  if (repair !== undefined) return { ...done, reason: repair.reason, next: [repair.command] };
+  if (!isFirst) return done;
+  const { withAgent, withoutAgent } = await askOtherHosts(await session.readConfig(), signal);
+  if (withAgent.length > 0) return { ...done, otherAgents: withAgent };
+  if (withoutAgent.length === 0) return done;
   // Another run issues no new tokens.
-  const joins = agent === 'kept' ? [] : await inviteAll(session, missing, signal);
-  const next = [
-    ...(missing.length > joins.length ? [`${session.commandPrefix} invite`] : []),
-    `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`,
-  ];
-  return { agent, snapshot, recoveryFile, silentPeers, joins, next };
+  if (agent === 'kept') return { ...done, next: [`${session.commandPrefix} invite`, check] };
+  return { ...done, joins: await inviteAll(session, withoutAgent, signal) };
 }
 
 /** The agent of an instance has its own socket, which its configuration names. */

@@ -1,4 +1,5 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
+import type { Config } from '../../host/config/config-schema.ts';
 import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import type { FileChange } from '../../host/install/compare-file.ts';
 import type { InstallFile } from '../../host/install/install-layout.ts';
@@ -9,6 +10,7 @@ import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';
 import { joinText, type JoinCommand } from './invite.ts';
+import { joinAdvice } from './other-hosts.ts';
 
 /** What the command did, as JSON shows it. */
 export interface SetupResult {
@@ -17,8 +19,12 @@ export interface SetupResult {
   readonly recoveryFile: { readonly path: string; readonly isNew: boolean };
   /** Peers that did not connect yet. */
   readonly silentPeers: readonly string[];
+  /** Hosts of other members with an agent that is no peer of this one. */
+  readonly otherAgents: readonly string[];
   /** Commands for the other members of etcd. */
   readonly joins: readonly JoinCommand[];
+  /** Why `next` is a repair. */
+  readonly reason?: string;
   readonly next: readonly string[];
 }
 
@@ -76,14 +82,18 @@ const AGENT = {
 };
 
 /** Shows what was done, and what to do next. */
-export function resultText(result: SetupResult): string[] {
-  const { agent, snapshot, recoveryFile, silentPeers, joins, next } = result;
+export function resultText(result: SetupResult, config: Config): string[] {
+  const { agent, snapshot, recoveryFile, silentPeers, otherAgents, joins, reason, next } = result;
   return [
     AGENT[agent],
     snapshotText(snapshot),
     ...(recoveryFile.isNew ? [`Store ${recoveryFile.path} off-site. It contains no secrets.`] : []),
     ...(silentPeers.length === 0 ? [] : [`Not connected yet: ${silentPeers.join(', ')}.`]),
-    ...(joins.length === 0 ? [] : ['', ...joinText(joins)]),
+    ...(otherAgents.length === 0
+      ? []
+      : ['', `The agents do not know each other yet: ${joinAdvice(otherAgents)}.`]),
+    ...(joins.length === 0 ? [] : ['', ...joinText(joins, config)]),
+    ...(reason === undefined ? [] : ['', reason]),
     '',
     joins.length === 0 ? 'next' : 'then',
     ...indent(next),
@@ -100,6 +110,8 @@ function snapshotText(snapshot: FirstSnapshot): string {
     }
     case 'etcd-stopped':
       return 'etcd does not run, so there is no snapshot yet.';
+    case 'no-data':
+      return 'etcd has no data of the cluster, so there is no snapshot yet.';
     case 'failed':
       return 'The first snapshot failed. Run this command again to take it.';
   }

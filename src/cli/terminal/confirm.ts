@@ -34,6 +34,15 @@ export async function confirmChange(
   requirePrompt(session, yes);
   if (yes === true) return;
   showConsequences(session, consequences);
+  if (!(await askYesOrNo(session, question))) throw notConfirmed();
+}
+
+/**
+ * Asks at a terminal. The default is no.
+ *
+ * @throws {AgentError} `CANCELLED` for Ctrl-C.
+ */
+export async function askYesOrNo(session: Session, question: string): Promise<boolean> {
   const { stdin, stdout } = session.surroundings.terminal;
   const answer = await confirm({
     message: printable(question),
@@ -41,7 +50,12 @@ export async function confirmChange(
     input: stdin,
     output: stdout,
   });
-  if (answer !== true) throw new AgentError('CANCELLED', 'not confirmed; nothing was changed');
+  if (isCancel(answer)) throw notConfirmed();
+  return answer;
+}
+
+function notConfirmed(): AgentError {
+  return new AgentError('CANCELLED', 'not confirmed; nothing was changed');
 }
 
 export const YES_OR_DRY_RUN = 'use --yes, or --dry-run to see the changes first';

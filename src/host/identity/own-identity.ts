@@ -66,7 +66,6 @@ export async function requireIntactKey(stateDir: string, name: string): Promise<
     try {
       if (text !== undefined) parse(text);
     } catch (cause) {
-      // `lifeboat join` skips the token while this host still knows the agent that issued it.
       const wayOut =
         `Run ${setAsideCommand(dirname(path))}. On another host, run \`lifeboat invite ${name} --replace-key\`, and run the printed command here. ` +
         `If there is no other host, run only \`rm ${shellWord(keyFile)} ${shellWord(certFile)}\` and \`lifeboat init\``;

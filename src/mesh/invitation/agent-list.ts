@@ -2,7 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { Invitation, NewHostRequest } from '../../formats/new-host.ts';
+import type { Invitation, NewHostRequest, Permission } from '../../formats/new-host.ts';
 import type { Signers } from '../../formats/signers.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import {
@@ -91,13 +91,13 @@ export class AgentList {
    *
    * @throws {AgentError} `PEER_UNKNOWN` if the key to replace belongs to no known agent.
    */
-  async invite(
-    permission: Pick<Invitation, 'name' | 'replacesKey'>,
-    requestedBy: string,
-  ): Promise<IssuedToken> {
+  async invite(permission: Permission, requestedBy: string): Promise<IssuedToken> {
     const { name, replacesKey } = permission;
-    if (replacesKey && this.find(name)?.url === undefined)
-      throw new AgentError('PEER_UNKNOWN', `${name ?? ''} is not a known agent, so it has no key to replace`);
+    if (replacesKey && (name === this.#options.self || this.find(name)?.url === undefined))
+      throw new AgentError(
+        'PEER_UNKNOWN',
+        `${name ?? ''} is not a peer of this agent, so it has no key to replace`,
+      );
     const event = { event: 'agent-key', action: 'invited', replacesKey, by: requestedBy } as const;
     await this.#options.audit.append({ ...event, ...(name === undefined ? {} : { agent: name }) });
     const { secret, expiresAt } = await this.#changes.run(() => this.#invitations.create(permission));
@@ -107,7 +107,7 @@ export class AgentList {
   }
 
   /**
-   * Adds a new host that has a valid token.
+   * Adds a new host that has a valid token. A peer with its present key and address needs none.
    *
    * @returns The list of all agents, for the new host.
    * @throws {AgentError} `JOIN_REFUSED` with the reason.
@@ -115,6 +115,7 @@ export class AgentList {
   async admit(host: NewHost): Promise<string> {
     return await this.#changes.run(async () => {
       const { certificate, name, secret, url } = host;
+      if (this.#isPresentPeer(host)) return this.text;
       const certificateSha256 = fingerprintOf(certificate);
       const used = await this.#invitations.use(secret, { name, certificateSha256 }, (invitation) =>
         this.#problemOf(host, invitation),
@@ -125,8 +126,17 @@ export class AgentList {
         await this.#options.audit.append({ ...event, action: 'refused', reason: used.refused });
         throw new AgentError('JOIN_REFUSED', used.refused);
       }
-      await this.#options.audit.append({ ...event, action: 'joined', replacesKey: used.replacesKey });
-      await this.#replace(updateAgent(this.#agents, { name, url, certificate }));
+      const predecessor = this.#otherAgentAt(host)?.name;
+      if (predecessor !== undefined)
+        await this.#options.audit.append({
+          event: 'agent-key',
+          action: 'forgotten',
+          agent: predecessor,
+          by: name,
+        });
+      await this.#options.audit.append({ ...event, action: 'joined', replacesKey: mayReplace(used, name) });
+      const others = predecessor === undefined ? this.#agents : withoutPeer(this.#agents, predecessor);
+      await this.#replace(updateAgent(others, { name, url, certificate }));
       return this.text;
     });
   }
@@ -185,19 +195,40 @@ export class AgentList {
     await this.#changes.idle();
   }
 
-  #problemOf({ name, url, certificate }: NewHost, { replacesKey, usedBy }: Invitation): string | undefined {
+  #isPresentPeer({ name, url, certificate }: NewHost): boolean {
     const known = this.find(name);
+    const isSame = known?.url === url && known.certificates[0] === certificate;
+    return isSame && name !== this.#options.self && !this.#isDistrusted(name, certificate);
+  }
+
+  #otherAgentAt({ name, url }: NewHost): KnownAgent | undefined {
+    return this.#agents.find((agent) => agent.url === url && agent.name !== name);
+  }
+
+  #problemOf(host: NewHost, invitation: Invitation): string | undefined {
+    const { name, url, certificate } = host;
     if (name === this.#options.self) return `${name} is the name of the host that you ask`;
-    if (usedBy !== undefined && isRevoked(known, certificate))
+    if (invitation.usedBy !== undefined && isRevoked(this.find(name), certificate))
       return 'the token was used, and the host was removed or replaced afterwards';
     if (this.#isDistrusted(name, certificate))
       return `an operator distrusts this key of ${name}. For a new key, remove the directory \`identity\` from the state directory, and join with a new token`;
-    if (known?.url !== undefined && known.certificates[0] !== certificate && !replacesKey) {
-      return `another host has joined as ${name}. If it was replaced, run \`lifeboat invite ${name} --replace-key\``;
-    }
-    const sameUrl = this.#agents.find((agent) => agent.url === url && agent.name !== name);
-    if (sameUrl !== undefined) return `${sameUrl.name} already has the address ${url}`;
-    return listProblem(updateAgent(this.#agents, { name, url, certificate }));
+    return (
+      this.#conflictOf(host, invitation) ?? listProblem(updateAgent(this.#agents, { name, url, certificate }))
+    );
+  }
+
+  /** Returns why the host needs a token that may replace a known agent. */
+  #conflictOf(host: NewHost, invitation: Invitation): string | undefined {
+    const { name, url, certificate } = host;
+    const { self } = this.#options;
+    const known = this.find(name);
+    if (known?.url !== undefined && known.certificates[0] !== certificate && !mayReplace(invitation, name))
+      return `${self} knows another key for ${name}. If ${name} was reinstalled, run \`lifeboat invite ${name} --replace-key\` on ${self}`;
+    const other = this.#otherAgentAt(host)?.name;
+    if (other === undefined || mayReplace(invitation, other)) return undefined;
+    const advice =
+      other === self ? '' : `. If ${other} is gone, run \`lifeboat invite --replace-key\` on ${self}`;
+    return `${other} already has the address ${url}${advice}`;
   }
 
   #isDistrusted(name: string, certificate: string): boolean {
@@ -217,6 +248,10 @@ export class AgentList {
     this.#agents = agents;
     this.#options.onChange();
   }
+}
+
+function mayReplace(invitation: Invitation, name: string): boolean {
+  return invitation.replacesKey && invitation.name === name;
 }
 
 /** Whether an operator removed the host with this certificate, or replaced its key. */

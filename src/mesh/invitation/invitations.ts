@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { requireStateFile, startWithout } from '../../base/files/state-file.ts';
-import { invitationFile, type Invitation } from '../../formats/new-host.ts';
+import { invitationFile, type Invitation, type Permission } from '../../formats/new-host.ts';
 
 const VALID_MS = 3_600_000;
 /** Ended invitations are kept, so that the refusal of an old token names the reason. */
@@ -41,12 +41,9 @@ export class Invitations {
   /**
    * Creates an invitation for one host, valid for an hour.
    *
-   * @param permission - `name`: the only agent that may use it. `replacesKey`: it may replace the key of this agent.
    * @returns The secret, which is stored nowhere.
    */
-  async create(
-    permission: Pick<Invitation, 'name' | 'replacesKey'>,
-  ): Promise<{ readonly secret: string; readonly expiresAt: string }> {
+  async create(permission: Permission): Promise<{ readonly secret: string; readonly expiresAt: string }> {
     const nowMs = this.#clock.now();
     const secret = randomBytes(16).toString('hex');
     const expiresAt = new Date(nowMs + VALID_MS).toISOString();
@@ -83,7 +80,8 @@ export class Invitations {
     if (this.#clock.now() > Date.parse(found.expiresAt)) return `the token expired at ${found.expiresAt}`;
     if (found.usedBy !== undefined && found.usedBy !== certificateSha256)
       return 'another host has already used the token';
-    if (found.name !== undefined && found.name !== name) return `the token is for ${found.name}`;
+    if (found.name !== undefined && found.name !== name && found.orNewHost !== true)
+      return `the token is for ${found.name}`;
     return undefined;
   }
 

@@ -1,16 +1,18 @@
-import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
-import { request as httpRequest, type IncomingMessage } from 'node:http';
-import { connect, type TLSSocket } from 'node:tls';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { systemClock } from '../../base/clock.ts';
-import { newHostAnswer, MAX_LIST_CHARS } from '../../formats/new-host.ts';
-import { parseMessage } from '../../formats/parse-message.ts';
+import type { Admission } from '../../formats/new-host.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
-import { fingerprintOf, mergeAgents, parseAgents } from '../../host/identity/known-agents.ts';
+import {
+  fingerprintOf,
+  formatAgents,
+  mergeAgents,
+  parseAgents,
+  type KnownAgent,
+  type MergedAgents,
+} from '../../host/identity/known-agents.ts';
 import { identityFiles, readIdentity, writeAgents } from '../../host/identity/own-identity.ts';
-import { JOIN_PATH } from '../serve-join.ts';
-import { parseToken } from './token-text.ts';
+import { parseToken, type Token } from './token-text.ts';
+import { acceptsLink, askToJoin, connectUnchecked } from './unchecked-connection.ts';
 
 export interface NewHostInput {
   /** `host:port` of the agent that issued the token. */
@@ -23,46 +25,75 @@ export interface NewHostInput {
   readonly signal: AbortSignal;
 }
 
+export interface Joined extends Omit<Admission, 'agents'> {
+  /** The names of the other agents. */
+  readonly peers: readonly string[];
+}
+
 const TIMEOUT_MS = 10_000;
 /** An agent that has just learned of another host opens its listener again. */
 const RETRY_FOR_MS = 30_000;
 const RETRY_PAUSE_MS = 500;
 const NOT_LISTENING = ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'];
+/** Sent in place of the secret of a token that the asked agent did not issue. */
+const NO_SECRET = '0'.repeat(32);
 
 /**
  * Joins the agents of a cluster: makes the own key if it is missing, presents the token, and stores the certificates of
- * all agents. The running agent then needs a reload. Can be repeated with the same token after a failure.
+ * all agents. The running agent then needs a reload. Any token is enough if both hosts know the present key of the other.
  *
- * @returns The names of the other agents.
  * @throws {AgentError} `USAGE` for an incomplete token or address. `JOIN_REFUSED` with the reason. `PEER_REFUSED` if the
- *   address belongs to another host than the one that issued the token: nothing was sent to it then. `PEER_UNREACHABLE`.
+ *   address belongs to another host than the one that issued the token: the token was not sent to it then.
+ *   `PEER_UNREACHABLE`.
  */
-export async function joinCluster(input: NewHostInput): Promise<{ readonly peers: readonly string[] }> {
+export async function joinCluster(input: NewHostInput): Promise<Joined> {
   const { self, stateDir } = input;
-  const { secret, fingerprint } = parseToken(input.token);
+  const token = parseToken(input.token);
   await createIdentity({ stateDir, ...self });
-  const agents = parseAgents(await askUntilListening(input, { secret, fingerprint }));
-  const own = await readIdentity(stateDir);
-  const merged = mergeAgents(own?.agents ?? [], agents, self.name);
-  if (merged.refused.length > 0) {
-    const found = `this host knows other keys for ${merged.refused.join(', ')} than ${input.address}`;
-    const advice = `To forget them, remove ${identityFiles(stateDir).caFile}, and repeat the command`;
-    throw new AgentError('JOIN_REFUSED', `${found}. ${advice}`);
-  }
-  await writeAgents(stateDir, merged.agents);
-  return { peers: merged.agents.flatMap(({ name, url }) => (name === self.name || !url ? [] : [name])) };
+  const readOwn = async (): Promise<readonly KnownAgent[]> => (await readIdentity(stateDir))?.agents ?? [];
+  const { agents: offered, ...settings } = await askUntilListening(input, token, await readOwn());
+  const { agents, refused } = mergeAdmitted(await readOwn(), parseAgents(offered), self.name);
+  if (refused.length > 0) throw otherKeysError(input, refused);
+  await writeAgents(stateDir, agents);
+  return {
+    ...settings,
+    peers: agents.flatMap(({ name, url }) => (name === self.name || !url ? [] : [name])),
+  };
 }
 
-interface Wanted {
-  readonly secret: string;
-  readonly fingerprint: string;
+/**
+ * A host whose key the inviter has replaced was reinstalled. The keys that it learned since then can be those of other
+ * reinstalled hosts, so the list of the inviter counts. Any other host keeps the keys that it knows.
+ */
+function mergeAdmitted(
+  own: readonly KnownAgent[],
+  offered: readonly KnownAgent[],
+  self: string,
+): MergedAgents {
+  const merged = mergeAgents(own, offered, self);
+  const versionIn = (agents: readonly KnownAgent[]): number =>
+    agents.find(({ name }) => name === self)?.version ?? 0;
+  if (versionIn(offered) <= versionIn(own)) return merged;
+  const undisputed = own.filter(({ name }) => name === self || !merged.refused.includes(name));
+  return mergeAgents(undisputed, offered, self);
 }
 
-async function askUntilListening(input: NewHostInput, wanted: Wanted): Promise<string> {
+function otherKeysError({ address, stateDir }: NewHostInput, names: readonly string[]): AgentError {
+  const found = `this host knows other keys for ${names.join(', ')} than ${address}, so ${names.join(' and ')} got a new key`;
+  const leave = `If this host must leave its present peers instead, remove ${identityFiles(stateDir).caFile}, and repeat the command`;
+  const advice = `On a host that was not reinstalled, run \`lifeboat invite --replace-key\`. Run the printed command on ${names.join(' and ')}`;
+  return new AgentError('JOIN_REFUSED', `${found}. ${advice}. ${leave}`);
+}
+
+async function askUntilListening(
+  input: NewHostInput,
+  token: Token,
+  own: readonly KnownAgent[],
+): Promise<Admission> {
   const endMs = systemClock.now() + RETRY_FOR_MS;
   for (;;) {
     try {
-      return await ask(input, wanted);
+      return await ask(input, token, own);
     } catch (error) {
       if (error instanceof AgentError) throw error;
       input.signal.throwIfAborted();
@@ -75,67 +106,40 @@ async function askUntilListening(input: NewHostInput, wanted: Wanted): Promise<s
   }
 }
 
-async function ask(input: NewHostInput, { secret, fingerprint }: Wanted): Promise<string> {
+/** The fingerprint in the token, or a known key, replaces the usual checks of TLS. */
+async function ask(input: NewHostInput, token: Token, own: readonly KnownAgent[]): Promise<Admission> {
+  const { address, stateDir, self } = input;
   const signal = AbortSignal.any([input.signal, AbortSignal.timeout(TIMEOUT_MS)]);
-  const socket = await connectTo(input, signal);
-  try {
-    const found = socket.getPeerX509Certificate();
-    if (found === undefined || fingerprintOf(found) !== fingerprint) {
-      throw new AgentError(
-        'PEER_REFUSED',
-        `the agent at ${input.address} did not issue this token: it has another key. Nothing was sent to it`,
-      );
-    }
-    const sent = httpRequest({ method: 'POST', path: JOIN_PATH, createConnection: () => socket, signal });
-    sent.end(JSON.stringify({ secret, ...input.self }));
-    const [response] = (await once(sent, 'response', { signal })) as [IncomingMessage];
-    const answer = parseMessage(
-      newHostAnswer,
-      JSON.parse(await textOf(response)),
-      'answer to the request to join',
-    );
-    if ('agents' in answer) return answer.agents;
-    throw new AgentError('JOIN_REFUSED', `${input.address}: ${answer.refused}`);
-  } finally {
-    socket.destroy();
-  }
+  using connection = await connectUnchecked(address, identityFiles(stateDir), signal);
+  const fingerprint = connection.certificate === undefined ? '' : fingerprintOf(connection.certificate);
+  const isIssuer = fingerprint === token.fingerprint;
+  const isPeer = own.some(
+    ({ name, url, certificates }) =>
+      name !== self.name && url !== undefined && fingerprintOf(certificates[0]) === fingerprint,
+  );
+  if (!isIssuer && !isPeer) throw otherIssuerError(address);
+  const answer = await askToJoin(
+    connection,
+    { secret: isIssuer ? token.secret : NO_SECRET, ...self },
+    signal,
+  );
+  if ('agents' in answer) return answer;
+  if (isPeer && answer.isKeyChecked !== true && (await isLinked(input, fingerprint, signal)))
+    return { agents: formatAgents(own) };
+  throw isIssuer
+    ? new AgentError('JOIN_REFUSED', `${address}: ${answer.refused}`)
+    : otherIssuerError(address);
 }
 
-/** @throws {AgentError} `USAGE` */
-function parseAddress(address: string): { readonly host: string; readonly port: number } {
-  const [, v6, name, port] = /^(?:\[([0-9a-fA-F:.]+)\]|([^\s/:[\]]+)):(\d{1,5})$/.exec(address) ?? [];
-  const host = v6 ?? name;
-  if (host === undefined) throw new AgentError('USAGE', `${address} is not an address: host:port`);
-  return { host, port: Number(port) };
+/** An agent of release 0.1.0 refuses an old token, also from a host that it knows. */
+async function isLinked(input: NewHostInput, fingerprint: string, signal: AbortSignal): Promise<boolean> {
+  using connection = await connectUnchecked(input.address, identityFiles(input.stateDir), signal);
+  const { certificate } = connection;
+  if (certificate === undefined || fingerprintOf(certificate) !== fingerprint) return false;
+  return await acceptsLink(connection, signal);
 }
 
-async function connectTo({ address, stateDir }: NewHostInput, signal: AbortSignal): Promise<TLSSocket> {
-  const { certFile, keyFile } = identityFiles(stateDir);
-  const [cert, key] = await Promise.all([readFile(certFile), readFile(keyFile)]);
-  // The fingerprint in the token replaces the usual checks. TLS 1.3 hides the own certificate from listeners.
-  const options = {
-    ...parseAddress(address),
-    cert,
-    key,
-    minVersion: 'TLSv1.3',
-    rejectUnauthorized: false,
-  } as const;
-  const socket = connect(options);
-  try {
-    await once(socket, 'secureConnect', { signal });
-    return socket;
-  } catch (error) {
-    socket.destroy();
-    throw error;
-  }
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  let text = '';
-  for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
-    text += chunk;
-    // JSON has two characters for each newline in the list.
-    if (text.length > 2 * MAX_LIST_CHARS) throw new AgentError('FRAME_TOO_LARGE', 'the answer is too long');
-  }
-  return text;
+function otherIssuerError(address: string): AgentError {
+  const found = `the agent at ${address} did not issue this token: it has another key. The token was not sent to it`;
+  return new AgentError('PEER_REFUSED', `${found}. Run \`lifeboat invite\` on that host for a new one`);
 }

@@ -53,7 +53,7 @@ export async function makeHost(name: string, clock: Clock = systemClock): Promis
       clock: systemClock,
       onRequest: (peer) => Promise.resolve({ peer }),
       locateFile: () => Promise.resolve(undefined),
-      admit: (host) => list.admit(host),
+      admit: async (host) => ({ agents: await list.admit(host) }),
     });
     return { list, mesh };
   };

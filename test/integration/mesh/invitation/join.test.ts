@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { systemClock, type Clock } from '../../../../src/base/clock.ts';
 import { createIdentity } from '../../../../src/host/identity/create-identity.ts';
 import { parseAgents } from '../../../../src/host/identity/known-agents.ts';
+import { findsAgent } from '../../../../src/mesh/invitation/find-agent.ts';
 import { joinCluster } from '../../../../src/mesh/invitation/join-cluster.ts';
 import { formatToken, parseToken } from '../../../../src/mesh/invitation/token-text.ts';
 import { makeFirstHost, makeHost, NEVER, type Host } from './host.ts';
@@ -50,6 +51,126 @@ test('the same host can repeat its request, because it may not have received the
 
   expect(await h2.join(h1.address, token)).toEqual(['h1']);
   expect(h1.list.text).toBe(before);
+});
+
+test('a host whose present key the inviter knows joins again with any token, and learns the other hosts', async () => {
+  let nowMs = systemClock.now();
+  await using h1 = await makeFirstHost({ ...systemClock, now: () => nowMs });
+  await using h2 = await makeHost('h2');
+  await using h3 = await makeHost('h3');
+  await using stranger = await makeFirstHost();
+  const { token } = await h1.list.invite(ANY_HOST, 'root');
+  await h2.join(h1.address, token);
+  const ofOther = (await h1.list.invite(ANY_HOST, 'root')).token;
+  await h3.join(h1.address, ofOther);
+  nowMs += 61 * MINUTE_MS;
+  const audited = h1.audited.length;
+
+  for (const any of [token, ofOther, (await stranger.list.invite(ANY_HOST, 'root')).token])
+    expect(await h2.join(h1.address, any)).toEqual(['h1', 'h3']);
+  expect(h1.audited).toHaveLength(audited);
+});
+
+describe('a host that knows the inviter', () => {
+  /** The reinstalled h2 ran `init`, and the operator let h1 join it. */
+  async function joinBackwards(h1: Host, h2: Host): Promise<void> {
+    await createIdentity(h2);
+    await h2.open();
+    await expect(joinTo(h2, h1)).rejects.toThrow(
+      /knows other keys for h2 .* run `lifeboat invite --replace-key`. Run the printed command on h2/,
+    );
+  }
+
+  test('still needs a token that may replace its key', async () => {
+    await using h1 = await makeFirstHost();
+    await using lost = await makeHost('h2');
+    await using h2 = await makeHost('h2');
+    await joinTo(h1, lost);
+    const known = h1.list.text;
+    await joinBackwards(h1, h2);
+    await h1.open();
+    expect(h1.list.text).toBe(known);
+
+    await expect(joinTo(h1, h2)).rejects.toThrow('h1 knows another key for h2');
+    expect(await joinTo(h1, h2, true)).toEqual(['h1']);
+    await h1.open();
+    await expect.poll(() => h2.mesh.links()[0]?.state, { timeout: 10_000 }).toBe('connected');
+  });
+
+  test('is not taken for joined after it was forgotten', async () => {
+    await using h1 = await makeFirstHost();
+    await using h2 = await makeHost('h2');
+    const { token } = await h1.list.invite(ANY_HOST, 'root');
+    await h2.join(h1.address, token);
+    await h1.open();
+    await h1.list.forget('h2', 'root');
+    await expect(h2.join(h1.address, token)).rejects.toMatchObject({ code: 'JOIN_REFUSED' });
+  });
+});
+
+test('two reinstalled hosts that have joined each other can still join the survivor', async () => {
+  await using h1 = await makeFirstHost();
+  await using lost2 = await makeHost('h2');
+  await using lost3 = await makeHost('h3');
+  for (const host of [lost2, lost3]) await joinTo(h1, host);
+  await using h2 = await makeHost('h2');
+  await using h3 = await makeHost('h3');
+  await createIdentity(h2);
+  await h2.open();
+  await joinTo(h2, h3);
+
+  expect(await joinTo(h1, h2, true)).toEqual(['h1', 'h3']);
+  // h2 does not bring the key of h3 along.
+  expect(h2.list.text).toBe(h1.list.text);
+  expect(await joinTo(h1, h3, true)).toEqual(['h1', 'h2']);
+  expect(h3.list.text).toBe(h1.list.text);
+});
+
+describe('a token for a lost host or its successor', () => {
+  const FOR_H2 = { name: 'h2', replacesKey: true, orNewHost: true };
+
+  test('admits a host with a new name, and replaces no other key', async () => {
+    await using h1 = await makeFirstHost();
+    await using h2 = await makeHost('h2');
+    await using h3 = await makeHost('h3');
+    await using new3 = await makeHost('h3');
+    await using h4 = await makeHost('h4');
+    for (const host of [h2, h3]) await joinTo(h1, host);
+    const { token } = await h1.list.invite(FOR_H2, 'root');
+
+    await expect(new3.join(h1.address, token)).rejects.toThrow('h1 knows another key for h3');
+    expect(await h4.join(h1.address, token)).toEqual(['h1', 'h2', 'h3']);
+  });
+
+  test('lets a host with a new name take the address of the lost one', async () => {
+    await using h1 = await makeFirstHost();
+    await using h2 = await makeHost('h2');
+    await using h4 = await makeHost('h4');
+    await joinTo(h1, h2);
+    const joinWith = async (permission: typeof ANY_HOST) => {
+      const { token, address } = await h1.list.invite(permission, 'root');
+      const self = { name: 'h4', url: h2.url };
+      return await joinCluster({ address, token, self, stateDir: h4.stateDir, signal: NEVER });
+    };
+
+    await expect(joinWith(ANY_HOST)).rejects.toThrow(
+      'If h2 is gone, run `lifeboat invite --replace-key` on h1',
+    );
+    expect((await joinWith(FOR_H2)).peers).toEqual(['h1']);
+    expect(h1.list.find('h2')?.url).toBeUndefined();
+    expect(h1.audited.slice(-2)).toMatchObject([
+      { action: 'forgotten', agent: 'h2' },
+      { action: 'joined', agent: 'h4', replacesKey: false },
+    ]);
+  });
+});
+
+test('the certificate shows whether an agent listens', async () => {
+  await using h1 = await makeFirstHost();
+  await using h2 = await makeHost('h2');
+  expect(await findsAgent(h1.address, NEVER)).toBe(true);
+  expect(await findsAgent(h2.address, NEVER)).toBe(false);
+  expect(h1.audited).toEqual([]);
 });
 
 describe('refuses', () => {
@@ -108,7 +229,7 @@ describe('refuses', () => {
     const { token } = await h1.list.invite(ANY_HOST, 'root');
 
     await expect(reinstalled.join(h1.address, token)).rejects.toThrow(
-      'another host has joined as h2. If it was replaced, run `lifeboat invite h2 --replace-key`',
+      'h1 knows another key for h2. If h2 was reinstalled, run `lifeboat invite h2 --replace-key` on h1',
     );
     expect(h1.list.text).toBe(known);
 

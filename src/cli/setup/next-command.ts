@@ -1,0 +1,58 @@
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { Proposal } from '../../formats/restore-plan.ts';
+import type { Session } from '../session.ts';
+
+/** The one command that a new or wiped host needs next. */
+export interface NextRepair {
+  /** Whole sentences. */
+  readonly reason: string;
+  readonly command: string;
+}
+
+/**
+ * Asks all agents what this host needs. Returns `undefined` if it needs no repair.
+ *
+ * @throws {AgentError} `AGENT_UNREACHABLE`
+ */
+export async function nextAfterJoin(session: Session, signal: AbortSignal): Promise<NextRepair | undefined> {
+  const status = await session.call('cluster.status', {}, { signal });
+  const { agent } = await session.call('agent.name', {}, { signal });
+  const repair = chooseRepair(status, agent);
+  if (repair === undefined) return undefined;
+  return { ...repair, command: repair.command.replace(/^lifeboat\b/, () => session.commandPrefix) };
+}
+
+type Findings = Pick<ClusterStatus, 'headline' | 'hosts' | 'proposals' | 'quorum' | 'silent'>;
+
+/** Picks one of the proposals of `lifeboat status --all`. Those for other hosts count only while there is no quorum. */
+export function chooseRepair(status: Findings, self: string): NextRepair | undefined {
+  const { headline, proposals, quorum } = status;
+  const own = proposals.find(
+    ({ action, hosts }) => ['rejoin', 'decide'].includes(action) && hosts.includes(self),
+  );
+  if (own !== undefined || quorum === 'yes') return repairOf(headline, own);
+  const start = proposals.find(({ command }) => command?.startsWith('lifeboat member start'));
+  const fetch = proposals.find(({ command }) => command?.startsWith('lifeboat snapshot fetch'));
+  return repairOf(headline, start ?? fetch) ?? restoreOf(status);
+}
+
+function repairOf(headline: string, proposal: Proposal | undefined): NextRepair | undefined {
+  if (proposal?.command === undefined) return undefined;
+  const { what, command } = proposal;
+  return { reason: `${headline} ${what.charAt(0).toUpperCase()}${what.slice(1)}.`, command };
+}
+
+/** The command shows its plan and asks, so the operator still learns how to lose less. */
+function restoreOf({ headline, hosts, proposals, silent }: Findings): NextRepair | undefined {
+  const hasData = hosts.some(
+    ({ revision = 0, newestVerifiedAt }) => revision > 1 || newestVerifiedAt !== undefined,
+  );
+  const isProposed = proposals.some(({ action }) => action === 'restore');
+  if (!hasData || (!isProposed && silent.length === 0)) return undefined;
+  const missing = silent.map(({ agent }) => agent).join(' and ');
+  const first = silent.length === 0 ? '' : ` First bring back the agent of ${missing}.`;
+  return {
+    reason: `${headline}${first} To restore the cluster, run this on any host. It shows what is lost, and asks.`,
+    command: 'lifeboat restore run',
+  };
+}
