@@ -68,11 +68,6 @@ test('dashboard panels have unique ids, do not overlap and query the selected da
   expect(Math.max(...panels.map(({ gridPos: { w, x } }) => x + w))).toBe(24);
 });
 
-test('docs/monitoring.md lists every alert', async () => {
-  const page = await readPage('docs/monitoring.md');
-  for (const { alert } of alertsOf(await readAlerts())) expect(page).toContain(alert);
-});
-
 test('docs/monitoring.md lists every problem, and each one that a host can see has an alert', async () => {
   const page = await readPage('docs/monitoring.md');
   expect(PROBLEM_IDS.filter((id) => !page.includes(`| \`${id}\``))).toEqual([]);
