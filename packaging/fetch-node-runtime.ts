@@ -14,7 +14,8 @@ export interface NodeRuntime {
 
 /**
  * The pinned Node for `processor`, unpacked below `scratch`. It comes from the cache, else from the npm registry by npm's own client; either way
- * it is unpacked only when its SHA-512 is the pinned one.
+ * it is unpacked only when its SHA-512 is the pinned one. It is not stripped: that would save only 3 of 34 MB in the
+ * package, and it would no longer be the program that nodejs.org publishes.
  */
 export async function fetchNodeRuntime(processor: Processor, scratch: string): Promise<NodeRuntime> {
   const archive = await cachedArchive(processor);

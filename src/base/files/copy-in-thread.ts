@@ -9,7 +9,7 @@ import { LARGE_SYNC_STEP_BYTES } from './write-fully.ts';
 
 /**
  * For larger writes, Linux allocates the page cache in blocks of up to 2 MiB. A virtual machine must often get such
- * blocks back from its host, which took three times as long as the copy itself (docs/benchmarks.md).
+ * blocks back from its host, which took three times as long as the copy itself.
  */
 const PIECE_BYTES = 64 * 1024;
 

@@ -2,7 +2,7 @@ import type { FileHandle } from 'node:fs/promises';
 
 /**
  * Writers of large files sync after this many bytes, because etcd waits for each sync on the same
- * disk: with steps of 32 MiB, its slowest puts took 89 ms, with 1 MiB 6 ms (docs/benchmarks.md).
+ * disk: with steps of 32 MiB, its slowest puts took 89 ms, with 1 MiB 6 ms.
  */
 export const SYNC_STEP_BYTES = 1 << 20;
 

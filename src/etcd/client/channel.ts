@@ -29,6 +29,7 @@ const BY_PURPOSE: Record<ChannelPurpose, ChannelOptions> = {
   calls: { 'grpc.max_receive_message_length': 64 << 20 },
   stream: {
     'grpc.use_local_subchannel_pool': 1,
+    // With this window, a stream is as fast as `etcdctl snapshot save`.
     'grpc-node.flow_control_window': 1 << 20,
     'grpc.max_receive_message_length': 4 << 20,
   },

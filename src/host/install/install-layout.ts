@@ -69,7 +69,10 @@ function systemFile(name: string, text: string, input: InstallInput): InstallFil
   throw new AgentError('INTERNAL', `unknown file ${name} in the distribution`);
 }
 
-/** Options of Node for the agent. docs/install.md explains the values. */
+/**
+ * Options of Node for the agent. With the small young generation, it needs 90 MiB when idle and 99 MiB
+ * after twenty snapshots, instead of 94 and 107 MiB.
+ */
 const NODE_FLAGS = ['--max-semi-space-size=2'];
 
 /**

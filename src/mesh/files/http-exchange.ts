@@ -33,7 +33,7 @@ const MAX_HEAD_BYTES = 16_384;
 
 /**
  * One HTTP/1.1 request and its response, read into the memory of the receiver. The HTTP client of
- * Node.js needs a third more CPU time for a transfer, most of it in its parser (docs/benchmarks.md).
+ * Node.js needs a third more CPU time for a transfer, most of it in its parser.
  * Supports only the responses of file-server.ts: a head, and a body with a Content-Length.
  */
 export class HttpExchange {
