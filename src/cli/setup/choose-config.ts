@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import type { Config } from '../../host/config/config-schema.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { isRecoveryFile } from '../../host/identity/recovery-file.ts';
@@ -11,9 +10,12 @@ import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/conf
 import { configPathFor } from '../host/config-path.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
+import type { FormerSigners } from '../kit/read-kit.ts';
+import { applyOffsiteOptions, type OffsiteOptions } from './offsite-options.ts';
+import type { ConfigToWrite } from './offsite-settings.ts';
 
 /** What the operator said about etcd and the agent. */
-export interface ConfigOptions {
+export interface ConfigOptions extends OffsiteOptions {
   readonly unit?: string;
   readonly name?: string;
   readonly ca?: string;
@@ -22,26 +24,34 @@ export interface ConfigOptions {
 }
 
 /** The configuration of the agent: an existing file, or a new one for the etcd on this host. */
-export interface ChosenConfig {
-  readonly path: string;
-  readonly config: Config;
-  /** `undefined` for an existing file. */
-  readonly newText: string | undefined;
-  /** What the operator should check, one sentence each. */
-  readonly remarks: readonly string[];
+export interface ChosenConfig extends ConfigToWrite {
+  /** From `--recover`. */
+  readonly recovered?: FormerSigners;
 }
 
 /**
- * Reads the configuration file. If there is none, creates its content from the etcd on this host. Changes nothing.
+ * Reads the configuration file. If there is none, creates its content from the etcd on this host. Adds the off-site
+ * settings of the options. Changes nothing.
  *
  * @throws {AgentError} `CONFIG_INVALID` or `USAGE` for an existing file; `SETUP_REFUSED` if the settings of etcd are not enough for a
- *   configuration; as `findEtcd`.
+ *   configuration; as `findEtcd` and `applyOffsiteOptions`.
  */
 export async function chooseConfig(
   session: Session,
   options: ConfigOptions,
   signal: AbortSignal,
 ): Promise<ChosenConfig> {
+  const chosen = { ...(await readOrMake(session, options, signal)), extraFiles: [], missingSecrets: [] };
+  return await applyOffsiteOptions(session, chosen, options);
+}
+
+type PlainConfig = Omit<ConfigToWrite, 'extraFiles' | 'missingSecrets'>;
+
+async function readOrMake(
+  session: Session,
+  options: ConfigOptions,
+  signal: AbortSignal,
+): Promise<PlainConfig> {
   const path = resolve(session.surroundings.workingDirectory, session.configFile);
   const meshTls = certificatesOf(session, options);
   const wanted = { name: options.name, meshTls };
@@ -66,7 +76,7 @@ async function existing(
     name,
     meshTls,
   }: { readonly name: string | undefined; readonly meshTls: ReturnType<typeof certificatesOf> },
-): Promise<ChosenConfig> {
+): Promise<PlainConfig> {
   // `readConfig` explains why a file is unreadable.
   const toleratesMixture = await readInputText(path, MAX_SETTINGS_BYTES).then(isRecoveryFile, () => false);
   const config = await readConfig(path, { identity: FUTURE_IDENTITY, toleratesMixture });
@@ -83,7 +93,7 @@ async function existing(
   return { path, config, newText: undefined, remarks: [] };
 }
 
-function created(path: string, { yaml, draft, problems, unknown }: FirstConfig): ChosenConfig {
+function created(path: string, { yaml, draft, problems, unknown }: FirstConfig): PlainConfig {
   const remarks = [...unknown, ...draft.open.map(({ key, why }) => `${key}: ${why}`)];
   if (problems.length > 0) {
     const message = `the settings of etcd are not enough for a configuration:\n${[...remarks, ...problems].join('\n')}`;

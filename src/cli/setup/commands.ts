@@ -11,6 +11,17 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
     .option('--ca <file>', 'CA of your certificates between agents; requires --cert and --key')
     .option('--cert <file>', 'certificate of this host')
     .option('--key <file>', 'key of this certificate')
+    .option('--offsite <place>', 'store copies in s3://BUCKET/PREFIX, or in a mounted /DIRECTORY')
+    .option(
+      '--encrypt-to <key>',
+      'public key of age for the copies; repeat it for a second key',
+      (key: string, others: readonly string[] | undefined) => [...(others ?? []), key],
+    )
+    .option('--s3-endpoint <url>', 'URL of an S3-compatible server (default: AWS)')
+    .option('--s3-region <region>', 'region of the bucket')
+    .option('--s3-ca <file>', 'CA of the certificate of this server')
+    .option('--recover <file>', 'take the off-site settings and the signers from a recovery file')
+    .option('--read-only', 'with --recover: never write to the store, for staging or practice')
     .description('Set up the agent on this host: configuration, service and first snapshot')
     .action((options: SetupOptions, command: Command) =>
       run(command, (session) => withStop(session, (signal) => loadAndSetUp(session, options, signal))),
@@ -26,7 +37,7 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
         withStop(session, (signal) =>
           loadAndSetUp(
             session,
-            { ...options, invitation: { address: givenAddress(address), token } },
+            { ...options, isJoin: true, invitation: { address: givenAddress(address), token } },
             signal,
           ),
         ),
@@ -46,6 +57,7 @@ function withSetupOptions(command: Command): Command {
   return command
     .option('--unit <unit>', 'systemd unit of the etcd, if several run; it may be stopped')
     .option('--name <name>', 'name of the agent (default: the host name in the peer URL)')
+    .option('--s3-credentials <file>', 'credentials of the bucket, as in ~/.aws/credentials')
     .option('--yes', 'do not prompt')
     .option('--dry-run', 'show the changes without making them');
 }

@@ -10,6 +10,8 @@ import { missingIn, NO_SIGNERS } from './signers.ts';
 const FIRST_LINE = '# Recovery file of ';
 const AGENTS = '# Certificates of all agents. They show who signed the copies outside of the hosts:';
 const SIGNERS = '# Hosts that signed copies, and those that are distrusted: ';
+const CA = '# CA of the bucket:';
+const CA_BLOCK = new RegExp(`^${CA}\\n((?:# .*\\n)*?# -----END CERTIFICATE-----\\n(?!# -----BEGIN))`, 'm');
 const SIGNERS_LINE = new RegExp(`^${SIGNERS}(.*)\\r?\\n`, 'm');
 /** Ends at the last certificate, because an operator can add settings below it. */
 const AGENTS_BLOCK = new RegExp(`${AGENTS}\\n((?:# .*\\n)*# -----END CERTIFICATE-----)`);
@@ -19,7 +21,7 @@ export function recoveryPathOf(name: string): string {
 }
 
 export function isRecoveryFile(config: string): boolean {
-  return config.startsWith(FIRST_LINE);
+  return config.trimStart().startsWith(FIRST_LINE);
 }
 
 /**
@@ -42,33 +44,46 @@ export function isUpToDate(
   return hasAgents && hasSigners && withoutComments(recovery) === withoutComments(config);
 }
 
-/** The result is a valid configuration: everything else is in comments. */
-export function recoveryText(name: string, config: string, agents: string, signers?: Signers): string {
+/**
+ * The result is a valid configuration: everything else is in comments.
+ *
+ * @param ca - From `readBucketCa`.
+ */
+export function recoveryText(
+  name: string,
+  config: string,
+  agents: string,
+  signers?: Signers,
+  ca?: string,
+): string {
   const head = [
     `${FIRST_LINE}${name}. Store it off-site. It contains no secrets.`,
-    '# If the host is lost: install etcd and etcd-lifeboat on a new one, copy this file to',
-    `# ${CONFIG_DIRECTORY}/config.yaml, and run \`lifeboat init\`. See "All hosts are gone" in docs/runbook.md.`,
+    '# If all hosts are lost: install etcd and etcd-lifeboat on a new one, and run',
+    '# `lifeboat init --recover FILE`. See "All hosts are gone" in docs/runbook.md.',
     // In the head, because 0.1.0 takes no line of it for a part of the configuration.
     ...(signers === undefined ? [] : [`${SIGNERS}${JSON.stringify({ version: 1, ...signers })}`]),
+    ...(ca === undefined ? [] : [CA, ...asComments(ca)]),
     '',
   ];
-  const lines =
-    agents === ''
-      ? []
-      : [
-          '',
-          AGENTS,
-          ...agents
-            .trimEnd()
-            .split('\n')
-            .map((line) => `# ${line}`),
-        ];
+  const lines = agents === '' ? [] : ['', AGENTS, ...asComments(agents)];
   return [...head, withoutComments(config), ...lines, ''].join('\n');
+}
+
+function asComments(text: string): string[] {
+  return text
+    .trimEnd()
+    .split('\n')
+    .map((line) => `# ${line}`);
+}
+
+/** Returns the CA of the bucket that `recoveryText` added to a configuration. */
+export function bucketCaIn(config: string): string | undefined {
+  return CA_BLOCK.exec(tidy(config))?.[1]?.replaceAll(/^# /gm, '');
 }
 
 /** Returns the agents that `recoveryText` added to a configuration, in the format of `formatAgents`. */
 export function formerAgentsIn(config: string): string | undefined {
-  return AGENTS_BLOCK.exec(config)?.[1]?.replaceAll(/^# /gm, '').concat('\n');
+  return AGENTS_BLOCK.exec(tidy(config))?.[1]?.replaceAll(/^# /gm, '').concat('\n');
 }
 
 /**
@@ -78,7 +93,7 @@ export function formerAgentsIn(config: string): string | undefined {
  * @throws {AgentError} `CONFIG_INVALID`, `FORMAT_TOO_NEW`. Without the line, a distrusted host would be trusted.
  */
 export function signersIn(config: string, path: string): Signers | undefined {
-  const text = SIGNERS_LINE.exec(config)?.[1];
+  const text = SIGNERS_LINE.exec(tidy(config))?.[1];
   if (text === undefined) return undefined;
   const found = parseStoredJson(text, signersFile, 'line');
   if (found.state === 'read') return { names: found.value.names, distrusted: found.value.distrusted };
@@ -91,6 +106,12 @@ export function signersIn(config: string, path: string): Signers | undefined {
 
 /** Removes what `recoveryText` added, if the configuration was a recovery file. */
 function withoutComments(config: string): string {
-  const own = config.replace(AGENTS_BLOCK, '').replace(SIGNERS_LINE, '');
+  const own = tidy(config).replace(AGENTS_BLOCK, '').replace(CA_BLOCK, '').replace(SIGNERS_LINE, '');
   return (isRecoveryFile(own) ? own.replace(/^(#.*\n)+\n/, '') : own).trimEnd();
+}
+
+/** Removes the blanks that a mail or a password manager adds around comments. YAML ignores them, too. */
+function tidy(config: string): string {
+  const lines = config.split('\n').map((line) => (line.trimStart().startsWith('#') ? line.trimEnd() : line));
+  return lines.join('\n').replace(/^\s*\n/, '');
 }

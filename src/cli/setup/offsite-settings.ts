@@ -1,0 +1,228 @@
+import { basename, dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { readCredentials } from '../../backup/stores/read-credentials.ts';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import { MAX_SETTINGS_BYTES, readInputText, readPemFile } from '../../base/files/input-file.ts';
+import { isJsonObject } from '../../formats/former-fields.ts';
+import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import {
+  parseOffsite,
+  withOffsite,
+  type OffsiteConfig,
+  type WrittenOffsite,
+} from '../../host/config/offsite-text.ts';
+import { onlyCertificates } from '../../host/identity/bucket-ca.ts';
+import type { Session } from '../session.ts';
+import { readSecretFile } from '../snapshot/read-secret-file.ts';
+
+/** A file beside the configuration. Only root and the agent may read it. */
+interface ExtraFile {
+  readonly path: string;
+  readonly text: string;
+  /** Nothing may show its text. */
+  readonly isSecret: boolean;
+}
+
+/** A configuration, and what `init` or `join` must write for it. */
+export interface ConfigToWrite {
+  readonly path: string;
+  readonly config: Config;
+  /** `undefined` for an existing file that stays as it is. */
+  readonly newText: string | undefined;
+  /** What the operator should check, one sentence each. */
+  readonly remarks: readonly string[];
+  readonly extraFiles: readonly ExtraFile[];
+  /** Files that the off-site store needs. The agent runs without them, and its uploads wait. */
+  readonly missingSecrets: readonly { readonly path: string; readonly option: string }[];
+}
+
+/** The texts of the files of a bucket. */
+export interface BucketFiles {
+  readonly ca?: string | undefined;
+  readonly credentials?: string | undefined;
+}
+
+const FILES = [
+  { text: 'ca', key: 'caFile', name: 's3-ca.pem', option: '--s3-ca' },
+  { text: 'credentials', key: 'credentialsFile', name: 's3-credentials', option: '--s3-credentials' },
+] as const;
+
+/**
+ * Takes over the settings of the host that invited this one. A host must be able to join in a disaster, so settings
+ * that cannot be used here become a remark. Changes nothing.
+ *
+ * @param settings - From `readPortableOffsite`.
+ * @throws {AgentError} The errors of `readBucketCredentials`.
+ */
+export async function takeOffsiteSettings<T extends ConfigToWrite>(
+  session: Session,
+  chosen: T,
+  settings: PortableOffsite | undefined,
+  { s3Credentials }: { readonly s3Credentials?: string | undefined },
+): Promise<T> {
+  if (settings === undefined) return chosen;
+  const credentials = await readBucketCredentials(session, s3Credentials);
+  try {
+    return await withForeignSettings(chosen, settings, { source: 'the inviting host', credentials });
+  } catch (error) {
+    if (!(error instanceof AgentError)) throw error;
+    return {
+      ...chosen,
+      remarks: [...chosen.remarks, `The off-site settings were not taken over: ${error.message}`],
+    };
+  }
+}
+
+/**
+ * Adds the settings of a peer or of a recovery file. They choose no path that root writes: the files get fixed names,
+ * and a directory must exist.
+ *
+ * @throws {AgentError} `CONFIG_INVALID`, `SETUP_REFUSED`, and `USAGE` if the configuration has other settings.
+ */
+export async function withForeignSettings<T extends ConfigToWrite>(
+  chosen: T,
+  { section, ca }: PortableOffsite,
+  { source, ...given }: BucketFiles & { readonly source: string },
+): Promise<T> {
+  const { directory, s3 } = parseOffsite(section, source);
+  if (directory !== undefined && !(await pathExists(directory.path))) {
+    const message = `${source} names the directory ${directory.path}, which does not exist here. Mount it, and run this command again`;
+    throw new AgentError('SETUP_REFUSED', message);
+  }
+  const ownPaths = FILES.filter(({ key }) => s3?.[key] !== undefined).map(
+    ({ key, name }) => [key, pathBeside(chosen.path, name)] as const,
+  );
+  const own = isJsonObject(section['s3'])
+    ? { ...section, s3: { ...section['s3'], ...Object.fromEntries(ownPaths) } }
+    : section;
+  const result = await withSection(chosen, own, source);
+  const caFile = result.config.snapshots.offsite?.s3?.caFile;
+  const needsCa =
+    s3?.caFile !== undefined && (caFile === undefined || caFile === pathBeside(chosen.path, 's3-ca.pem'));
+  const foreignCa = needsCa ? await certificatesOf(ca, s3.caFile) : undefined;
+  const credentials = s3 === undefined ? undefined : given.credentials;
+  return await withBucketFiles(result, { ca: given.ca ?? foreignCa, credentials });
+}
+
+/** A CA that did not travel can be at the same path here, for example the list of the system. */
+async function certificatesOf(
+  ca: string | undefined,
+  caFile: string | undefined,
+): Promise<string | undefined> {
+  try {
+    return onlyCertificates(ca ?? String(await readPemFile(caFile ?? '')));
+  } catch {
+    // `missingSecrets` names the file.
+    return undefined;
+  }
+}
+
+/**
+ * Adds the section, unless the configuration has the same settings.
+ *
+ * @throws {AgentError} `CONFIG_INVALID`, and `USAGE` if it has other ones.
+ */
+export async function withSection<T extends ConfigToWrite>(
+  chosen: T,
+  section: WrittenOffsite,
+  source: string,
+): Promise<T> {
+  const wanted = parseOffsite(section, source);
+  const present = chosen.config.snapshots.offsite;
+  if (present === undefined) return changed(chosen, withOffsite(await textOf(chosen), [], section), wanted);
+  const keys = differentKeys(present, wanted);
+  if (keys.length === 0) return chosen;
+  const advice = 'Edit `snapshots.offsite` in this file, or remove this section and run the command again';
+  throw new AgentError(
+    'USAGE',
+    `${chosen.path} has other off-site settings than ${source}: ${keys.join(', ')}. ${advice}`,
+  );
+}
+
+function differentKeys(one: OffsiteConfig, other: OffsiteConfig): string[] {
+  const [left, right] = [comparable(one), comparable(other)];
+  return Object.keys({ ...left, ...right }).filter((key) => !isDeepStrictEqual(left[key], right[key]));
+}
+
+/** Each host has its own files. */
+function comparable({ s3, encryptTo, ...others }: OffsiteConfig): Record<string, unknown> {
+  const ofBucket = Object.entries(s3 ?? {})
+    .filter(([key]) => !key.endsWith('File'))
+    .map(([key, value]) => [`s3.${key}`, value] as const);
+  return { ...Object.fromEntries(ofBucket), encryptTo: encryptTo.toSorted(), ...others };
+}
+
+/**
+ * Puts the files beside the configuration, and names them in it. Also finds the files that are still missing.
+ *
+ * @throws {AgentError} `USAGE` if there are files, and the configuration has no bucket.
+ */
+export async function withBucketFiles<T extends ConfigToWrite>(chosen: T, texts: BucketFiles): Promise<T> {
+  let result = chosen;
+  for (const file of FILES) {
+    const text = texts[file.text];
+    if (text !== undefined) result = await withFile(result, file, text);
+  }
+  const missingSecrets = [];
+  for (const { key, option } of FILES) {
+    const path = result.config.snapshots.offsite?.s3?.[key];
+    if (path === undefined || result.extraFiles.some((file) => file.path === path)) continue;
+    if (!(await pathExists(path))) missingSecrets.push({ path, option });
+  }
+  return { ...result, missingSecrets };
+}
+
+async function withFile<T extends ConfigToWrite>(
+  chosen: T,
+  { key, name, option }: (typeof FILES)[number],
+  text: string,
+): Promise<T> {
+  const { offsite } = chosen.config.snapshots;
+  if (offsite?.s3 === undefined)
+    throw new AgentError('USAGE', `${option} needs a bucket: use --offsite s3://BUCKET/PREFIX`);
+  const path = pathBeside(chosen.path, name);
+  const others = chosen.extraFiles.filter((file) => file.path !== path);
+  const result = { ...chosen, extraFiles: [...others, { path, text, isSecret: key === 'credentialsFile' }] };
+  if (offsite.s3[key] === path) return result;
+  const newText = withOffsite(await textOf(chosen), ['s3', key], path);
+  return changed(result, newText, { ...offsite, s3: { ...offsite.s3, [key]: path } });
+}
+
+function changed<T extends ConfigToWrite>(chosen: T, newText: string, offsite: OffsiteConfig): T {
+  const { config } = chosen;
+  return { ...chosen, newText, config: { ...config, snapshots: { ...config.snapshots, offsite } } };
+}
+
+/** Returns the text that the configuration will have. */
+export async function textOf({ path, newText }: ConfigToWrite): Promise<string> {
+  return newText ?? (await readInputText(path, MAX_SETTINGS_BYTES));
+}
+
+/** Several agents on one host can use different buckets. */
+function pathBeside(configFile: string, name: string): string {
+  const instance = basename(configFile, '.yaml');
+  return join(dirname(configFile), instance === 'config' ? name : `${instance}-${name}`);
+}
+
+/**
+ * Reads the file of `--s3-credentials`, and returns it as the AWS SDK can read it.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE`, `REMOTE_CREDENTIALS_MISSING`.
+ */
+export async function readBucketCredentials(
+  session: Session,
+  file: string | undefined,
+): Promise<string | undefined> {
+  if (file === undefined) return undefined;
+  const text = await readSecretFile(session, file);
+  try {
+    if (!/^\s*(credential_process|role_arn)\s*=/m.test(text)) readCredentials(text);
+  } catch (cause) {
+    throw new AgentError('REMOTE_CREDENTIALS_MISSING', `--s3-credentials ${file}: ${messageOf(cause)}`, {
+      cause,
+    });
+  }
+  return /^\s*\[\s*default\s*\]/m.test(text) ? text : `[default]\n${text}`;
+}

@@ -1,0 +1,52 @@
+import { isMap, parseDocument } from 'yaml';
+import { AgentError } from '../../base/agent-error.ts';
+import { isJsonObject } from '../../formats/former-fields.ts';
+import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
+import type { Config } from './config-schema.ts';
+import { explainIssues } from './explain-issue.ts';
+import { offsiteSection } from './sections/offsite.ts';
+import { readYaml } from './yaml-text.ts';
+
+export type WrittenOffsite = PortableOffsite['section'];
+export type OffsiteConfig = NonNullable<Config['snapshots']['offsite']>;
+
+/** Returns `snapshots.offsite` of a configuration, without defaults. */
+export function offsiteIn(text: string): WrittenOffsite | undefined {
+  const { value } = readYaml(text);
+  const snapshots = isJsonObject(value) ? value['snapshots'] : undefined;
+  const section = isJsonObject(snapshots) ? snapshots['offsite'] : undefined;
+  return isJsonObject(section) ? section : undefined;
+}
+
+/**
+ * Checks a section that is not in a file yet.
+ *
+ * @param source - Where it comes from, for the error.
+ * @throws {AgentError} `CONFIG_INVALID`
+ */
+export function parseOffsite(section: WrittenOffsite, source: string): OffsiteConfig {
+  const parsed = offsiteSection.safeParse(section);
+  if (parsed.success) return parsed.data;
+  const lines = explainIssues(parsed.error.issues, section).map(
+    ({ path, message }) => `${source}: ${['snapshots.offsite', ...path].join('.')}: ${message}`,
+  );
+  throw new AgentError('CONFIG_INVALID', lines.join('\n'));
+}
+
+/**
+ * Sets `snapshots.offsite`, or one key below it, in a valid configuration. Comments stay.
+ *
+ * @throws {AgentError} `SETUP_REFUSED` if the way to the key leads through a YAML alias.
+ */
+export function withOffsite(text: string, keys: readonly string[], value: unknown): string {
+  const document = parseDocument(text);
+  const path = ['snapshots', 'offsite', ...keys];
+  const snapshots: unknown = document.get('snapshots');
+  if (snapshots === undefined || snapshots === null) document.set('snapshots', document.createNode({}));
+  if (!isMap(document.getIn(path.slice(0, -1)))) {
+    const message = `cannot set ${path.join('.')}, because the configuration uses a YAML alias there. Edit the file`;
+    throw new AgentError('SETUP_REFUSED', message);
+  }
+  document.setIn(path, document.createNode(value));
+  return document.toString({ lineWidth: 0, flowCollectionPadding: false });
+}
