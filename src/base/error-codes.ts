@@ -108,7 +108,7 @@ export const ERROR_CODES = {
   AGENT_UNREACHABLE: {
     retryable: true,
     exitStatus: 6,
-    hint: 'Start the agent on this host: `systemctl start lifeboat`. If it is running, run this command as root.',
+    hint: 'Start the agent on this host: `systemctl start lifeboat`. If it is running, run this command as root. If it does not start, or if this host is new or lost its disk, run `lifeboat doctor`.',
   },
   AGENT_ALREADY_RUNNING: {
     retryable: false,
@@ -593,7 +593,7 @@ export const ERROR_CODES = {
   GUARD_HOSTS_MISSING: {
     retryable: true,
     exitStatus: 3,
-    hint: 'Start the agents on the hosts named above. For each host that is dead, add `--without HOST`.',
+    hint: 'Start the agents on the hosts named above. A host that lost its disk must join again: `lifeboat status --all` shows how. For each host that is dead, add `--without HOST`.',
   },
   GUARD_HOST_ALIVE: {
     retryable: false,
@@ -720,7 +720,7 @@ export const ERROR_CODES = {
   MEMBER_NO_QUORUM: {
     retryable: true,
     exitStatus: 3,
-    hint: "Nothing was changed. Run `lifeboat status` on the other hosts: the cluster needs quorum, and this host needs a link to a member's agent.",
+    hint: "Nothing was changed. The cluster needs quorum, and this host needs a link to a member's agent. `lifeboat status --all` shows the next step, also if the quorum is lost.",
   },
   MEMBER_NO_ROOM: {
     retryable: true,

@@ -53,11 +53,15 @@ export async function withNewerCopy(
     return recommendCopy(plan, found, history.record.generations);
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
-    if (code !== 'NO_SNAPSHOT') throw cause;
+    // New hosts found an empty cluster by themselves.
+    const isEmpty = code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
+    if (code !== 'NO_SNAPSHOT' && !isEmpty) throw cause;
     const found = await looking;
     if ('problem' in found || found.newest === undefined) throw cause;
+    if (isEmpty && found.newest.revision <= 1) throw cause;
     const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
-    const proposals = [...others, proposalText(fetchProposal(found.newest, found.planCommand))];
+    const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
+    const proposals = [...others, proposalText(fetchProposal(found.newest, planAgain))];
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }

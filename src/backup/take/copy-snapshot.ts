@@ -2,7 +2,8 @@ import { stat } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
-import { databaseOf } from '../../etcd/data-directory/paths.ts';
+import { databaseOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
+import { isWiped, wipedText } from '../../etcd/data-directory/wiped.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { requireSound } from '../catalog/check-structure.ts';
 import { addLogEntries } from './add-log-entries.ts';
@@ -33,6 +34,8 @@ export async function copySnapshot(
   const startedMs = clock.now();
   onProgress({ phase: 'connecting', bytes: 0 });
   const status = await statusIfAvailable(context, signal);
+  const files = memberPathsOf(settings);
+  if (await isWiped(files)) throw new AgentError('DATA_DIR_MISSING', wipedText(files));
   const totalBytes = await requireSize(databaseOf(settings.dataDir));
   await makeRoom(context, totalBytes, trigger);
   const draft = await catalog.createDraft();

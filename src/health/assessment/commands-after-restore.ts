@@ -25,6 +25,7 @@ export function commandsAfterFinish(
   const vacated = 'undoes' in decided ? decided.hosts.filter(({ action }) => action === 'vacate') : [];
   return [
     ...vacated.map(({ agent }) => `${REJOIN_COMMAND}  # on ${agent}, which has no etcd member now`),
+    ...commandsForLeftOut(decided),
     ...measured.hosts.flatMap(({ agent, unitNotEnabled: unit }) =>
       unit === undefined
         ? []
@@ -37,6 +38,15 @@ export function commandsAfterFinish(
       : []),
     `lifeboat restore clean ${id}  # on each host, after you checked the cluster; deletes the set-aside data`,
   ];
+}
+
+/** A restore with `--without` makes a smaller cluster. Each host that rejoins adds a member again. */
+function commandsForLeftOut(decided: OperationPlan['decided']): string[] {
+  if ('undoes' in decided) return [];
+  return decided.without.flatMap(({ agent }) => [
+    `${REJOIN_COMMAND}  # on ${agent} when it is back, or on a new host after it has joined; adds the missing member`,
+    `lifeboat member forget ${agent}  # if ${agent} never returns under this name`,
+  ]);
 }
 
 /** False if the restore found too few members with data: the old cluster could not form a quorum again. */

@@ -8,6 +8,9 @@ export function replaceCommand(name: string): string {
   return `lifeboat member replace ${shellWord(name)}`;
 }
 
+/** Shows the next step for each host. */
+export const STATUS_COMMAND = 'lifeboat status --all';
+
 /** Shows what a restore would do and lose. Changes nothing. */
 export const PLAN_COMMAND = 'lifeboat restore plan';
 

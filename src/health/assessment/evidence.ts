@@ -1,5 +1,5 @@
 import type { HostFacts } from '../../formats/host-facts.ts';
-import type { KeyMismatch } from '../../mesh/key-mismatch.ts';
+import type { KeyMismatch } from '../../base/key-mismatch.ts';
 import { hasWrites } from './member-logs.ts';
 import { quorumOfMember } from './member-quorum.ts';
 

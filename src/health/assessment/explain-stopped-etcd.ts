@@ -1,7 +1,7 @@
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import type { EtcdState } from '../../host/supervisor/supervisor.ts';
 import { emptyStartText, type EmptyStart } from './assess-empty-start.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 
 /** What is known about an etcd that is not running. */
 export interface StoppedEtcdFacts {
@@ -11,6 +11,8 @@ export interface StoppedEtcdFacts {
   readonly fence: Fence | undefined;
   /** The data directory, or `member` in it, if it does not exist. */
   readonly missingPath: string | undefined;
+  /** Whether there is neither a log nor a database with keys. */
+  readonly isWiped?: boolean;
   /** Whether etcd may start without its data. `undefined` if the agent does not run, or if there is data. */
   readonly emptyStart?: EmptyStart | undefined;
   /** False if this host is the whole cluster. */
@@ -46,6 +48,8 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
     const found = missingData(missingPath, facts.emptyStart, hasPeers);
     if (found !== undefined) return found;
   }
+  if (facts.isWiped === true && missingPath === undefined && state.state !== 'stopped')
+    return { cause: `this host is wiped, and ${causeFrom(state)}`, command: STATUS_COMMAND };
   if (state.state === 'stopped') return { cause: 'etcd is stopped', command: startCommand };
   return { cause: causeFrom(state), command: logCommand };
 }

@@ -1,4 +1,4 @@
-import { inviteAgainCommand, inviteAgainText } from '../../mesh/key-mismatch.ts';
+import { inviteAgainCommand, inviteAgainText } from '../../base/key-mismatch.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import type { ClusterEvidence, HostEvidence, SilentHost } from './evidence.ts';
 import { homeOf } from './member-homes.ts';

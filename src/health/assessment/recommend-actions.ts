@@ -2,7 +2,7 @@ import { majorityOf } from '../../base/majority.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { historyStatus } from '../history/history-status.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
-import { REJOIN_COMMAND, replaceCommand, undoCommand } from './commands.ts';
+import { REJOIN_COMMAND, replaceCommand, STATUS_COMMAND, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
@@ -66,7 +66,7 @@ function chooseCluster(
       hosts: [...agents],
       loss: 'the data that you give up',
       what,
-      command: 'lifeboat status --all',
+      command: STATUS_COMMAND,
     };
   }
   const state = 'value' in quorum && quorum.value ? 'also has quorum' : 'has no quorum';

@@ -1,5 +1,6 @@
 import { pathExists } from '../../base/files/directories.ts';
-import { memberDirOf } from '../../etcd/data-directory/paths.ts';
+import { memberDirOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
+import { isWiped } from '../../etcd/data-directory/wiped.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import type { EtcdState, Supervisor } from '../../host/supervisor/supervisor.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
@@ -20,6 +21,7 @@ export async function findStopCause(
     heldBy: await supervisor.heldBy(),
     fence: await supervisor.fencedBy(),
     missingPath: await missingPathIn(etcd.dataDir),
+    isWiped: await isWiped(memberPathsOf(etcd)),
     emptyStart,
     hasPeers: mesh.peers.length > 0,
     startCommand,

@@ -10,7 +10,7 @@ import { readCertificate } from './read-certificate.ts';
 
 /** Checks of the links to the other agents. */
 export function peerSteps(context: DoctorContext): CheckGroup[] {
-  const { agent, release, clock } = context;
+  const { agent, config, release, clock } = context;
   const why = 'only a running agent has links to peers';
   return [
     { ids: ['mesh.certificate'], run: async () => [await identityCheck(context)] },
@@ -18,7 +18,9 @@ export function peerSteps(context: DoctorContext): CheckGroup[] {
       ids: ['mesh.peer'],
       run: () =>
         Promise.resolve(
-          agent === undefined ? [skipped('mesh.peer', why)] : checkPeers(agent.links(), release, clock.now()),
+          agent === undefined
+            ? [skipped('mesh.peer', why)]
+            : checkPeers(agent.links(), release, clock.now(), config.mesh.tls?.isPinned),
         ),
     },
     {

@@ -2,7 +2,7 @@ import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { mismatchOf } from '../../mesh/key-mismatch.ts';
+import { mismatchOf } from '../../base/key-mismatch.ts';
 import type { SilentHost } from '../assessment/evidence.ts';
 import { urlsToProbe } from '../assessment/other-members.ts';
 import { withoutOperations } from '../history/merge-generations.ts';

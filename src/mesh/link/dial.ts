@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { WebSocket, type ClientOptions } from 'ws';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { mismatchError } from '../key-mismatch.ts';
+import { mismatchError } from '../../base/key-mismatch.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer, OTHER_KEY } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';

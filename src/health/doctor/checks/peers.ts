@@ -1,3 +1,4 @@
+import { inviteAgainCommand, inviteAgainText, mismatchText } from '../../../base/key-mismatch.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { EtcdMember } from '../../../etcd/client/cluster.ts';
 import type { MemberIdentity } from '../../../formats/generation.ts';
@@ -5,28 +6,44 @@ import type { LinkState } from '../../../mesh/link-table.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
 
 /** Checks the link to each peer, and the release of the peer. */
-export function checkPeers(links: readonly LinkState[], release: string, nowMs: number): Check[] {
+export function checkPeers(
+  links: readonly LinkState[],
+  release: string,
+  nowMs: number,
+  usesTokens = false,
+): Check[] {
   if (links.length === 0) return [skipped('mesh.peer', 'no peers are configured')];
-  return links.map((link) => withSubject(link.peer, checkPeer(link, release, nowMs)));
+  return links.map((link) =>
+    withSubject(link.peer, checkLink(link, nowMs, usesTokens) ?? checkRelease(link, release)),
+  );
 }
 
-function checkPeer({ peer, state, since, release, lastError }: LinkState, own: string, nowMs: number): Check {
+/** Returns `undefined` for a connected peer. */
+function checkLink(link: LinkState, nowMs: number, usesTokens: boolean): Check | undefined {
   const id = 'mesh.peer';
+  const { peer, state, since, lastError, mismatch } = link;
+  if (state === 'connected') return undefined;
+  if (mismatch !== undefined) return fail(id, mismatchText(mismatch, peer), `${inviteAgainText(mismatch)}.`);
+  const lostDisk = `If ${peer} lost its disk, run \`${inviteAgainCommand(peer)}\` here, and the line that it prints on ${peer}.`;
   if (state === 'refused') {
     return fail(
       id,
       `the connection to ${peer} is refused: ${lastError ?? 'unknown reason'}`,
-      'Compare `mesh.tls` or `mesh.secretFile`, and `agent.name`, on both hosts. If the peer was reinstalled, run `lifeboat invite NAME --replace-key` here.',
+      usesTokens
+        ? `Run \`lifeboat doctor\` on ${peer}. ${lostDisk}`
+        : 'Compare `mesh.tls` or `mesh.secretFile`, and `agent.name`, on both hosts.',
     );
   }
-  if (state === 'connecting') {
-    const age = formatDuration(Math.max(0, nowMs - since));
-    return fail(
-      id,
-      `no connection to ${peer} for ${age}: ${lastError ?? 'not reached yet'}`,
-      `Run \`systemctl status lifeboat.service\` on ${peer}. If the agent is running, check the firewall there and \`mesh.peers\` here.`,
-    );
-  }
+  const age = formatDuration(Math.max(0, nowMs - since));
+  return fail(
+    id,
+    `no connection to ${peer} for ${age}: ${lastError ?? 'not reached yet'}`,
+    `Run \`systemctl status lifeboat.service\` on ${peer}. If the agent is running, check the firewall there${usesTokens ? `. ${lostDisk}` : ' and `mesh.peers` here.'}`,
+  );
+}
+
+function checkRelease({ peer, release }: LinkState, own: string): Check {
+  const id = 'mesh.peer';
   if (release !== undefined && release !== own) {
     return warn(
       id,

@@ -6,7 +6,7 @@ import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { Failure } from '../../../formats/identifiers.ts';
 import type { PlanTestRestore } from '../../../formats/restore-plan.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import type { Answer } from '../../../health/assessment/evidence.ts';
+import { hasNothing, type Answer } from '../../../health/assessment/evidence.ts';
 import type { Candidate } from './choose-snapshot.ts';
 import type { PlanCircumstances, PlanInput } from './plan-request.ts';
 
@@ -18,7 +18,7 @@ import type { PlanCircumstances, PlanInput } from './plan-request.ts';
  */
 export function refuseWorkingCluster(
   { discardCurrent }: PlanInput,
-  { quorum, others }: ClusterAssessment,
+  { quorum, others, hosts }: ClusterAssessment,
 ): void {
   if (discardCurrent) return;
   const other = others.find(({ serving }) => serving.length > 0);
@@ -29,7 +29,9 @@ export function refuseWorkingCluster(
     );
   }
   if ('unknown' in quorum || !quorum.value) return;
-  throw new AgentError('GUARD_QUORUM_ALIVE', `the cluster still has quorum: ${quorum.source}`);
+  throw new AgentError('GUARD_QUORUM_ALIVE', `the cluster still has quorum: ${quorum.source}`, {
+    details: hosts.every(hasNothing) ? { isEmpty: true } : {},
+  });
 }
 
 /**

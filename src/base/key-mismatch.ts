@@ -1,4 +1,4 @@
-import { AgentError } from '../base/agent-error.ts';
+import { AgentError } from './agent-error.ts';
 
 /** Two agents that know each other by their keys cannot connect, because one of them has a new key. */
 export interface KeyMismatch {
