@@ -218,6 +218,8 @@ snapshots:
   #  # Do not mix post-quantum keys (age1pq1…, age1tagpq1…) with classic ones.
   #  encryptTo:
   #    - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
+  #  # `true` for staging and practice: this cluster only fetches copies, and stores none.
+  #  readOnly: false
   #  everyMinutes: 30
   #  # Uploads have the lowest priority. `true` also slows them down while clients write to etcd: they
   #  # then take about six minutes for each GiB.

@@ -14,6 +14,7 @@ import type { OperationsOptions } from '../recovery/restore/operations-options.t
 import { Operations } from '../recovery/restore/operations.ts';
 import { restoreMethods } from '../recovery/restore/serve-peers.ts';
 import { sweepStaging } from '../recovery/restore/set-aside.ts';
+import { admitWithSettings } from './admit-host.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import type { LocalParts } from './open-local-parts.ts';
@@ -69,7 +70,7 @@ export async function openRestores(
   const { agentList } = base;
   const mesh = await openMesh({
     ...meshOptions(config, { journalId, release }),
-    ...(agentList === undefined ? {} : { admit: async (host) => ({ agents: await agentList.admit(host) }) }),
+    ...(agentList === undefined ? {} : { admit: admitWithSettings(agentList, options) }),
     clock,
     log,
     onRequest: (peer, method, params, signal) => methods.answer(peer, method, params, signal),

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { agentName, isoTime, sha256Hex } from './identifiers.ts';
+import { portableOffsite } from './offsite/portable-offsite.ts';
 
 /** For 32 agents with 8 certificates each. */
 export const MAX_LIST_CHARS = 256 * 1024;
@@ -21,7 +22,7 @@ export type NewHostRequest = z.infer<typeof newHostRequest>;
 export const agentList = z.object({ agents: z.string().max(MAX_LIST_CHARS) });
 
 /** What a host gets that has joined. */
-const admission = agentList;
+const admission = agentList.extend({ offsite: portableOffsite.exactOptional() });
 export type Admission = z.infer<typeof admission>;
 
 const refusal = z.object({

@@ -45,9 +45,9 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
     });
   program
     .command('invite')
-    .argument('[name]', 'agent that may join (default: any new host)')
-    .option('--replace-key', 'let a reinstalled host replace the key of this agent')
-    .description('Print the command with which a new host joins')
+    .argument('[name]', 'agent that may join (default: each host that needs it)')
+    .option('--replace-key', 'accept a new key for this agent, or for all that are not connected')
+    .description('Print the command with which a new or reinstalled host joins')
     .action((name: string | undefined, options: InviteOptions, command: Command) =>
       run(command, (session) => withStop(session, (signal) => loadAndInvite(session, name, options, signal))),
     );

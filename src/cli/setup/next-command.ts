@@ -24,16 +24,20 @@ export async function nextAfterJoin(session: Session, signal: AbortSignal): Prom
 
 type Findings = Pick<ClusterStatus, 'headline' | 'hosts' | 'proposals' | 'quorum' | 'silent'>;
 
-/** Picks one of the proposals of `lifeboat status --all`. Those for other hosts count only while there is no quorum. */
+/** Picks one of the proposals of `lifeboat status --all`: the repair of this host, or else that of the whole cluster. */
 export function chooseRepair(status: Findings, self: string): NextRepair | undefined {
   const { headline, proposals, quorum } = status;
   const own = proposals.find(
     ({ action, hosts }) => ['rejoin', 'decide'].includes(action) && hosts.includes(self),
   );
-  if (own !== undefined || quorum === 'yes') return repairOf(headline, own);
-  const start = proposals.find(({ command }) => command?.startsWith('lifeboat member start'));
-  const fetch = proposals.find(({ command }) => command?.startsWith('lifeboat snapshot fetch'));
-  return repairOf(headline, start ?? fetch) ?? restoreOf(status);
+  if (own !== undefined) return repairOf(headline, own);
+  const withCommand = (start: string): Proposal | undefined =>
+    proposals.find(({ command }) => command?.startsWith(start));
+  const fetch = withCommand('lifeboat snapshot fetch');
+  // A cluster with quorum can be an empty one that new hosts have founded.
+  if (quorum === 'yes')
+    return repairOf(headline, fetch ?? proposals.find(({ action }) => action === 'restore'));
+  return repairOf(headline, withCommand('lifeboat member start') ?? fetch) ?? restoreOf(status);
 }
 
 function repairOf(headline: string, proposal: Proposal | undefined): NextRepair | undefined {
@@ -49,10 +53,11 @@ function restoreOf({ headline, hosts, proposals, silent }: Findings): NextRepair
   );
   const isProposed = proposals.some(({ action }) => action === 'restore');
   if (!hasData || (!isProposed && silent.length === 0)) return undefined;
+  const mayServe = hosts.some(({ member }) => member === 'leader');
   const missing = silent.map(({ agent }) => agent).join(' and ');
   const first = silent.length === 0 ? '' : ` First bring back the agent of ${missing}.`;
   return {
     reason: `${headline}${first} To restore the cluster, run this on any host. It shows what is lost, and asks.`,
-    command: 'lifeboat restore run',
+    command: `lifeboat restore run${mayServe ? ' --discard-current' : ''}`,
   };
 }

@@ -54,16 +54,14 @@ const FILES = [
  * that cannot be used here become a remark. Changes nothing.
  *
  * @param settings - From `readPortableOffsite`.
- * @throws {AgentError} The errors of `readBucketCredentials`.
+ * @param credentials - From `readBucketCredentials`.
  */
 export async function takeOffsiteSettings<T extends ConfigToWrite>(
-  session: Session,
   chosen: T,
   settings: PortableOffsite | undefined,
-  { s3Credentials }: { readonly s3Credentials?: string | undefined },
+  credentials: string | undefined,
 ): Promise<T> {
   if (settings === undefined) return chosen;
-  const credentials = await readBucketCredentials(session, s3Credentials);
   try {
     return await withForeignSettings(chosen, settings, { source: 'the inviting host', credentials });
   } catch (error) {

@@ -1,7 +1,9 @@
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { isLoopback } from '../../host/discovery/choose-endpoint.ts';
+import { addSigners } from '../../host/identity/add-signers.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
 import { formatAgents } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
@@ -9,6 +11,7 @@ import { formerAgentsIn } from '../../host/identity/recovery-file.ts';
 import type { AgentAccount } from '../../host/install/agent-account.ts';
 import { makeDirectoryOf } from '../../host/install/carry-out-setup.ts';
 import { joinCluster } from '../../mesh/invitation/join-cluster.ts';
+import type { FormerSigners } from '../kit/read-kit.ts';
 
 /** The arguments of `lifeboat join`. */
 export interface JoinArguments {
@@ -22,27 +25,38 @@ interface IdentityInput {
   readonly configFile: string;
   readonly account: AgentAccount;
   readonly invitation: JoinArguments | undefined;
+  readonly recovered?: FormerSigners | undefined;
+}
+
+interface PreparedIdentity {
+  readonly isChanged: boolean;
+  /** The settings of the inviter. */
+  readonly offsite: PortableOffsite | undefined;
 }
 
 /**
  * Makes the key of this host if it is missing, and joins the agents that sent the invitation. Does nothing if the operator has
  * certificates.
  *
- * @returns Whether anything changed.
  * @throws {AgentError} as `createIdentity` and `joinCluster`. Another run continues.
  */
-export async function prepareIdentity(input: IdentityInput, signal: AbortSignal): Promise<boolean> {
-  const { config, configFile, account, invitation } = input;
-  if (config.mesh.tls?.isPinned !== true) return false;
+export async function prepareIdentity(input: IdentityInput, signal: AbortSignal): Promise<PreparedIdentity> {
+  const { config, configFile, account, invitation, recovered } = input;
   const { stateDir, name } = config.agent;
+  if (recovered !== undefined) await makeStateDirectory(stateDir, account);
+  const hasNewSigners =
+    recovered !== undefined && (await withRightsOf(account, () => addSigners(stateDir, recovered.signers)));
+  if (config.mesh.tls?.isPinned !== true) return { isChanged: hasNewSigners, offsite: undefined };
   const self = { name, url: meshUrlOf(config) };
-  const formerAgents = formerAgentsIn(await readInputText(configFile, MAX_SETTINGS_BYTES));
+  const formerAgents =
+    recovered?.agents ?? formerAgentsIn(await readInputText(configFile, MAX_SETTINGS_BYTES));
   await makeStateDirectory(stateDir, account);
   return await withRightsOf(account, async () => {
     const before = await knownAgents(stateDir);
     await createIdentity({ stateDir, ...self, ...(formerAgents === undefined ? {} : { formerAgents }) });
-    if (invitation !== undefined) await joinCluster({ ...invitation, self, stateDir, signal });
-    return (await knownAgents(stateDir)) !== before;
+    const joined =
+      invitation === undefined ? undefined : await joinCluster({ ...invitation, self, stateDir, signal });
+    return { isChanged: hasNewSigners || (await knownAgents(stateDir)) !== before, offsite: joined?.offsite };
   });
 }
 

@@ -1,12 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { formatAgents } from '../../host/identity/known-agents.ts';
+import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
-import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
-import { readSigners } from '../../host/identity/signers-file.ts';
 import { carryOutSetup, type SetupOutcome } from '../../host/install/carry-out-setup.ts';
-import { compareFile } from '../../host/install/compare-file.ts';
-import type { InstallFile } from '../../host/install/install-layout.ts';
 import { checkInstall } from '../../host/install/install.ts';
 import {
   planSetup,
@@ -14,19 +9,17 @@ import {
   setupInstalls,
   type SetupPlan,
 } from '../../host/install/plan-setup.ts';
-import { writeInstallFile } from '../../host/install/write-install-file.ts';
 import { parseToken } from '../../mesh/invitation/token-text.ts';
 import { parseAddress } from '../../mesh/invitation/unchecked-connection.ts';
 import { activeRestore } from '../host/active-restore.ts';
 import { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
 import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-config.ts';
-import { takeFirstSnapshot } from './first-snapshot.ts';
-import { inviteAll } from './invite.ts';
-import { nextAfterJoin } from './next-command.ts';
+import { finishSetup } from './finish-setup.ts';
+import { readBucketCredentials, takeOffsiteSettings } from './offsite-settings.ts';
 import { askOtherHosts, joinAdvice } from './other-hosts.ts';
 import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
-import { otherUnitText, planText, resultText, type SetupResult } from './setup-text.ts';
+import { otherUnitText, planText, resultText, type OffsiteTakeover } from './setup-text.ts';
 
 export interface SetupOptions extends ConfigOptions {
   readonly yes?: boolean;
@@ -51,25 +44,74 @@ export async function setUpHost(
   const chosen = await chooseConfig(session, options, signal);
   if (invitation === undefined) await requireFirstHost(chosen, signal);
   else requireUsable(invitation, chosen);
+  const credentials = await credentialsOf(session, chosen, options);
   const plan = await makePlan(session, chosen, signal);
   if (options.dryRun === true) {
     session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => planText(plan, chosen));
     return 0;
   }
-  const { userId, release } = session.surroundings;
+  const { userId } = session.surroundings;
   if (setupInstalls(plan)) await checkInstall({ userId, signal, activeRestore: () => activeRestore(signal) });
   if (setupChangesAnything(plan)) await showAndAsk(session, plan, chosen, options);
-  const identity = { config: chosen.config, configFile: chosen.path, account: plan.account, invitation };
-  const agent = await carryOutSetup(plan, release, () => prepareIdentity(identity, signal), signal);
+  const started = await start(session, { plan, chosen, invitation, credentials }, signal);
   const isFirst = invitation === undefined;
-  const result = await finish(sessionFor(session, chosen.path), { chosen, agent, isFirst }, signal);
+  const finished = await finishSetup(sessionFor(session, chosen.path), { ...started, isFirst }, signal);
+  const result = { ...finished, ...(started.offsite === undefined ? {} : { offsite: started.offsite }) };
   session.print({ dryRun: false, ...summaryOf(plan, chosen), ...result }, () => [
     ...(setupChangesAnything(plan) ? [] : otherUnitText(plan)),
-    ...resultText(result, chosen.config),
+    ...resultText(result, started.chosen.config),
   ]);
   if (result.snapshot.state !== 'failed') return 0;
   session.noteError(result.snapshot.error);
   return 1;
+}
+
+interface Confirmed {
+  readonly plan: SetupPlan;
+  readonly chosen: ChosenConfig;
+  readonly invitation: JoinArguments | undefined;
+  /** Of a bucket that the inviter may name. */
+  readonly credentials: string | undefined;
+}
+
+interface Started {
+  readonly chosen: ChosenConfig;
+  readonly agent: SetupOutcome;
+  readonly offsite?: OffsiteTakeover;
+}
+
+/** The inviter names its off-site settings only to a host that has joined. So they are a second change. */
+async function start(session: Session, confirmed: Confirmed, signal: AbortSignal): Promise<Started> {
+  const { plan, chosen, invitation, credentials } = confirmed;
+  const { release } = session.surroundings;
+  const { config, path: configFile, recovered } = chosen;
+  let offered: PortableOffsite | undefined;
+  const prepare = async (): Promise<boolean> => {
+    const input = { config, configFile, account: plan.account, invitation, recovered };
+    const { isChanged, offsite } = await prepareIdentity(input, signal);
+    offered = offsite;
+    return isChanged;
+  };
+  const agent = await carryOutSetup(plan, release, prepare, signal);
+  const complete = await takeOffsiteSettings(chosen, offered, credentials);
+  if (complete === chosen) return { chosen, agent };
+  const remarks = complete.remarks.slice(chosen.remarks.length);
+  const second = await makePlan(session, complete, signal);
+  const written = second.files.filter(({ change }) => change !== 'same').map(({ path }) => path);
+  if (written.length > 0) await carryOutSetup(second, release, () => Promise.resolve(false), signal);
+  const outcome = agent === 'kept' && written.length > 0 ? 'restarted' : agent;
+  return { chosen: complete, agent: outcome, offsite: { written, remarks } };
+}
+
+/** Reads the file only once, because it can be a pipe, and before any change. */
+async function credentialsOf(
+  session: Session,
+  { extraFiles }: ChosenConfig,
+  { s3Credentials }: SetupOptions,
+): Promise<string | undefined> {
+  return (
+    extraFiles.find(({ isSecret }) => isSecret)?.text ?? (await readBucketCredentials(session, s3Credentials))
+  );
 }
 
 function requireRoot({ surroundings: { userId } }: Session): void {
@@ -95,10 +137,10 @@ function requireUsable({ address, token }: JoinArguments, { path, config }: Chos
 
 async function makePlan(
   { surroundings: { programFile } }: Session,
-  { path, config, newText }: ChosenConfig,
+  { path, config, newText, extraFiles }: ChosenConfig,
   signal: AbortSignal,
 ): Promise<SetupPlan> {
-  return await planSetup({ config, configFile: path, newText, programFile }, signal);
+  return await planSetup({ config, configFile: path, newText, extraFiles, programFile }, signal);
 }
 
 async function showAndAsk(
@@ -118,35 +160,6 @@ async function showAndAsk(
     question: 'Write this and start the agent?',
     yes,
   });
-}
-
-interface Prepared {
-  readonly chosen: ChosenConfig;
-  readonly agent: SetupOutcome;
-  /** The other hosts join through this one. */
-  readonly isFirst: boolean;
-}
-
-/** What needs the running agent. */
-async function finish(
-  session: Session,
-  { chosen, agent, isFirst }: Prepared,
-  signal: AbortSignal,
-): Promise<SetupResult> {
-  const silentPeers = await waitForPeers(session, signal);
-  const repair = isFirst ? undefined : await nextAfterJoin(session, signal);
-  const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
-  const recoveryFile = await writeRecoveryFile(chosen, signal);
-  const check = `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
-  const done = { agent, snapshot, recoveryFile, silentPeers, otherAgents: [], joins: [], next: [check] };
-  if (repair !== undefined) return { ...done, reason: repair.reason, next: [repair.command] };
-  if (!isFirst) return done;
-  const { withAgent, withoutAgent } = await askOtherHosts(await session.readConfig(), signal);
-  if (withAgent.length > 0) return { ...done, otherAgents: withAgent };
-  if (withoutAgent.length === 0) return done;
-  // Another run issues no new tokens.
-  if (agent === 'kept') return { ...done, next: [`${session.commandPrefix} invite`, check] };
-  return { ...done, joins: await inviteAll(session, withoutAgent, signal) };
 }
 
 /** The agent of an instance has its own socket, which its configuration names. */
@@ -170,45 +183,4 @@ function summaryOf(plan: SetupPlan, { path, remarks }: ChosenConfig) {
     newlyReadable: plan.unreadable,
     remarks: [...remarks, ...otherUnitText(plan)],
   };
-}
-
-const TIMEOUT_MS = 20_000;
-const PAUSE_MS = 250;
-
-/**
- * Waits until the agent is connected to all peers, at most 20 s. A peer opens its listener again after it has learned of a new
- * host.
- *
- * @returns The peers that are not connected.
- */
-async function waitForPeers(session: Session, signal: AbortSignal): Promise<string[]> {
-  const { clock } = session.surroundings;
-  const endMs = clock.now() + TIMEOUT_MS;
-  for (;;) {
-    const { peers } = await session.call('status', {}, { signal });
-    const missing = peers.filter(({ state }) => state !== 'connected').map(({ name }) => name);
-    if (missing.length === 0 || clock.now() > endMs) return missing;
-    await clock.sleep(PAUSE_MS, signal);
-  }
-}
-
-/**
- * Writes what a new host needs to take the place of this one: the configuration, and who signed the copies. It
- * contains no secrets.
- */
-async function writeRecoveryFile(
-  { path, config }: ChosenConfig,
-  signal: AbortSignal,
-): Promise<{ path: string; isNew: boolean }> {
-  const { name, stateDir } = config.agent;
-  const agents = formatAgents((await readIdentity(stateDir))?.agents ?? []);
-  const text = await readInputText(path, MAX_SETTINGS_BYTES);
-  const file: InstallFile = {
-    path: recoveryPathOf(name),
-    mode: 0o644,
-    content: { text: recoveryText(name, text, agents, await readSigners(stateDir)) },
-  };
-  const isNew = (await compareFile(file, signal)) !== 'same';
-  if (isNew) await writeInstallFile(file, signal);
-  return { path: file.path, isNew };
 }

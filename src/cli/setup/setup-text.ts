@@ -1,8 +1,6 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
-import type { FileChange } from '../../host/install/compare-file.ts';
-import type { InstallFile } from '../../host/install/install-layout.ts';
 import type { InstallPlan } from '../../host/install/plan-install.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
@@ -12,11 +10,20 @@ import type { FirstSnapshot } from './first-snapshot.ts';
 import { joinText, type JoinCommand } from './invite.ts';
 import { joinAdvice } from './other-hosts.ts';
 
+/** What `join` made of the off-site settings of the inviter. */
+export interface OffsiteTakeover {
+  readonly written: readonly string[];
+  /** Why it did not take them over. */
+  readonly remarks: readonly string[];
+}
+
 /** What the command did, as JSON shows it. */
 export interface SetupResult {
   readonly agent: SetupOutcome;
   readonly snapshot: FirstSnapshot;
   readonly recoveryFile: { readonly path: string; readonly isNew: boolean };
+  readonly offsite?: OffsiteTakeover;
+  readonly missingSecrets: ChosenConfig['missingSecrets'];
   /** Peers that did not connect yet. */
   readonly silentPeers: readonly string[];
   /** Hosts of other members with an agent that is no peer of this one. */
@@ -69,9 +76,10 @@ function installationText({ input, files, stale }: InstallPlan): string[] {
   ];
 }
 
-function fileText({ path, change, content }: InstallFile & { readonly change: FileChange }): string[] {
+function fileText({ path, change, content, isSecret }: SetupPlan['files'][number]): string[] {
   if (change === 'same') return [`${path}: no change`];
-  const text = 'text' in content ? content.text.trimEnd().split('\n') : [];
+  const lines = 'text' in content ? content.text.trimEnd().split('\n') : [];
+  const text = isSecret === true ? ['(secret: only root and the agent can read it)'] : lines;
   return [`${change === 'new' ? 'new file' : 'changed file'} ${path}:`, ...indent(text), ''];
 }
 
@@ -88,6 +96,11 @@ export function resultText(result: SetupResult, config: Config): string[] {
     AGENT[agent],
     snapshotText(snapshot),
     ...(recoveryFile.isNew ? [`Store ${recoveryFile.path} off-site. It contains no secrets.`] : []),
+    ...takeoverText(result.offsite),
+    ...result.missingSecrets.map(
+      ({ path, option }) =>
+        `${path} is missing, so off-site copies wait. Add it: \`lifeboat init ${option} FILE\``,
+    ),
     ...(silentPeers.length === 0 ? [] : [`Not connected yet: ${silentPeers.join(', ')}.`]),
     ...(otherAgents.length === 0
       ? []
@@ -98,6 +111,11 @@ export function resultText(result: SetupResult, config: Config): string[] {
     joins.length === 0 ? 'next' : 'then',
     ...indent(next),
   ];
+}
+
+function takeoverText({ written, remarks }: OffsiteTakeover = { written: [], remarks: [] }): string[] {
+  if (written.length === 0) return [...remarks];
+  return [`Took over the off-site settings of the inviter: wrote ${written.join(', ')}.`, ...remarks];
 }
 
 function snapshotText(snapshot: FirstSnapshot): string {

@@ -19,6 +19,12 @@ export interface SetupInput {
   readonly configFile: string;
   /** The text to write. `undefined` keeps the existing file. */
   readonly newText: string | undefined;
+  /** Files beside the configuration. */
+  readonly extraFiles?: readonly {
+    readonly path: string;
+    readonly text: string;
+    readonly isSecret: boolean;
+  }[];
   /** The running program. The templates of the units are beside it. */
   readonly programFile: string;
 }
@@ -27,7 +33,8 @@ export interface SetupInput {
 export interface SetupPlan extends NpmInstall {
   readonly account: AgentAccount;
   readonly agentUnit: string;
-  readonly files: readonly (InstallFile & { readonly change: FileChange })[];
+  /** Nothing may show the content of a file with `isSecret`. */
+  readonly files: readonly (InstallFile & { readonly change: FileChange; readonly isSecret?: boolean })[];
   /** Directories of etcd that do not exist yet. */
   readonly missingDirectories: readonly string[];
   /** Files and directories of the configuration that the agent cannot read. They get its group. */
@@ -41,13 +48,14 @@ export interface SetupPlan extends NpmInstall {
  *   /etc/etcd-lifeboat; as `accountOfEtcd` and `planNpmInstall`.
  */
 export async function planSetup(input: SetupInput, signal: AbortSignal): Promise<SetupPlan> {
-  const { config, configFile, newText, programFile } = input;
+  const { config, configFile, newText, programFile, extraFiles = [] } = input;
   const account = await accountOfEtcd(config, signal);
   const agentUnit = agentUnitOf(configFile);
   const { etcdUnit, directories: ofSupervisor } = configuredKind(config).agentNeeds;
   const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
   const needs = { etcdUnit, agentUnit, user: account.user, directories };
   const wanted = [
+    ...extraFiles.map(({ path, text, isSecret }) => ({ ...configFileFor(path, text, account), isSecret })),
     ...(newText === undefined ? [] : [configFileFor(configFile, newText, account)]),
     ...hostFiles(needs, await readTemplates(templatesOf(programFile))),
   ];
@@ -55,7 +63,7 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   for (const file of wanted) files.push({ ...file, change: await compareFile(file, signal) });
   const missingDirectories: string[] = [];
   for (const path of writableRoots(directories)) if (!(await pathExists(path))) missingDirectories.push(path);
-  const read = [...(newText === undefined ? [configFile] : []), ...filesIn(config)];
+  const read = [...(newText === undefined ? [configFile] : []), ...(await filesToRead(input))];
   await requireFiles(read);
   return {
     ...{ account, agentUnit, files, missingDirectories },
@@ -80,7 +88,7 @@ export function setupInstalls({ installation }: SetupPlan): boolean {
   return installation !== undefined && changesAnything(installation);
 }
 
-/** The agent reads it, and only root can write it. It contains no secrets, but names of hosts and files. */
+/** The agent reads it, and only root can write it. Others cannot read it. */
 function configFileFor(path: string, text: string, { gid }: AgentAccount): InstallFile {
   return { path, mode: 0o640, groupId: gid, content: { text } };
 }
@@ -102,6 +110,17 @@ function writtenDirectoriesOf({ etcd, snapshots, agent }: Config): string[] {
     ...(isOwn ? [] : [snapshots.directory]),
     ...(snapshots.offsite?.directory === undefined ? [] : [snapshots.offsite.directory.path]),
   ];
+}
+
+/** The agent runs and restores without the files of the bucket, so they may come later. */
+async function filesToRead({ config, extraFiles = [] }: SetupInput): Promise<string[]> {
+  const ofBucket = filesIn(config.snapshots.offsite ?? {});
+  const paths: string[] = [];
+  for (const path of filesIn(config)) {
+    if (extraFiles.some((file) => file.path === path)) continue;
+    if (!ofBucket.includes(path) || (await pathExists(path))) paths.push(path);
+  }
+  return paths;
 }
 
 /** Returns the values of all keys such as `etcd.tls.keyFile` and `mesh.secretFile`. The agent makes its own key. */

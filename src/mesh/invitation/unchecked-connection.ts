@@ -50,7 +50,13 @@ export async function connectUnchecked(
   }
   // A listener that requires a client certificate says so only after the handshake.
   socket.on('error', () => undefined);
-  return { socket, certificate: socket.getPeerX509Certificate(), [Symbol.dispose]: () => socket.destroy() };
+  return {
+    socket,
+    certificate: socket.getPeerX509Certificate(),
+    [Symbol.dispose]: () => {
+      socket.destroy();
+    },
+  };
 }
 
 /** @throws {AgentError} `USAGE` */

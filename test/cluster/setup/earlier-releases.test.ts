@@ -1,9 +1,13 @@
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import { createIdentity } from '../../../src/host/identity/create-identity.ts';
+import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
+import { formatToken, parseToken } from '../../../src/mesh/invitation/token-text.ts';
 import { buildRelease, programIn } from '../../../tools/release/build-release.ts';
 import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
+import { identityOf } from '../../support/lab-identity.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { lifeboat } from '../../support/lifeboat-command.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
@@ -113,6 +117,27 @@ test(`agents of ${PREVIOUS} and of this release copy each other's snapshots`, as
       .poll(async () => (await lab.ask(receiver, 'snapshot.list', {})).snapshots, PATIENT)
       .toContainEqual(expect.objectContaining({ id, receivedFrom: holder.name }));
   }
+});
+
+test(`a host joins an agent of ${PREVIOUS}, and can repeat that with any token`, async () => {
+  await using scene = await openScene({
+    ...{ hosts: 2, started: 0, program: hostsWith(PREVIOUS, ['h2']).program },
+    configure: ({ mesh = {}, ...config }) => ({ ...config, mesh: { listen: mesh['listen'] } }),
+  });
+  const { lab } = scene;
+  const [h1, h2] = [lab.host(0), lab.host(1)];
+  await createIdentity(identityOf(h1));
+  await lab.startAgent(h1);
+  const { address, token } = await lab.ask(h1, 'mesh.invite', { replaceKey: false, requestedBy: 'test' });
+  const { stateDir, ...self } = identityOf(h2);
+  const { signal } = new AbortController();
+  const joinWith = async (given: string) =>
+    (await joinCluster({ address, token: given, self, stateDir, signal })).peers;
+  const wrong = formatToken({ ...parseToken(token), secret: '1'.repeat(32) });
+
+  await expect(joinWith(wrong)).rejects.toThrow('the token is wrong');
+  expect(await joinWith(token)).toEqual(['h1']);
+  await expect.poll(() => joinWith(wrong), PATIENT).toEqual(['h1']);
 });
 
 test(`a plan names the hosts that still run ${FIRST}, and after their upgrade its restore can be undone`, async () => {

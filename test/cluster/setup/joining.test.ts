@@ -1,20 +1,15 @@
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { doctorReport } from '../../../src/formats/doctor-report.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { freePorts } from '../../support/free-port.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
+import { identityOf } from '../../support/lab-identity.ts';
 import { openHealthyScene, PATIENT, plan, run, save, threeOf, type Scene } from '../restore-scene.ts';
-
-/** The identity of a host, as `lifeboat init` and `lifeboat join` pass it. */
-function selfOf({ name, directory, meshPort }: LabHost) {
-  return { name, url: `wss://127.0.0.1:${meshPort}`, stateDir: join(directory, 'state') };
-}
 
 async function joinThrough({ lab }: Scene, host: LabHost, newHost: LabHost): Promise<void> {
   const invited = await lab.ask(host, 'mesh.invite', { replaceKey: false, requestedBy: 'test' });
-  const { stateDir, ...self } = selfOf(newHost);
+  const { stateDir, ...self } = identityOf(newHost);
   const { signal } = new AbortController();
   await joinCluster({ address: invited.address, token: invited.token, self, stateDir, signal });
   process.kill(lab.agentPid(newHost), 'SIGHUP');
@@ -38,7 +33,7 @@ test('three agents learn each other from two tokens, restore the cluster, and re
     await lab.ask(h1, 'mesh.invite', { replaceKey: false, requestedBy: 'test' }).catch(String),
   ).toContain('mesh.peers');
 
-  await createIdentity(selfOf(h1));
+  await createIdentity(identityOf(h1));
   process.kill(lab.agentPid(h1), 'SIGHUP');
   await expect
     .poll(

@@ -8,6 +8,7 @@ import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
+import { identityOf } from '../../support/lab-identity.ts';
 import { until } from '../../support/until.ts';
 import {
   expectPhaseEverywhere,
@@ -141,19 +142,15 @@ async function filesOfAgent(): Promise<string[]> {
   return names;
 }
 
-function selfOf({ name, directory, meshPort }: LabHost) {
-  return { name, url: `wss://127.0.0.1:${meshPort}`, stateDir: join(directory, 'state') };
-}
-
 /** What `lifeboat init` does with the state. The command itself needs root and systemd. */
 async function initialize(one: LabHost): Promise<void> {
   await mkdir(pathOf('cache', one), { recursive: true });
-  await createIdentity(selfOf(one));
+  await createIdentity(identityOf(one));
 }
 
 /** What `lifeboat invite` and `lifeboat join` do with the state. */
 async function joinThrough(inviter: LabHost, one: LabHost, { replaceKey }: { replaceKey: boolean }) {
-  const { stateDir, ...self } = selfOf(one);
+  const { stateDir, ...self } = identityOf(one);
   const { signal } = new AbortController();
   // The inviter does not answer while it applies the previous change of its peers.
   await until(`that ${one.name} joins`, async () => {

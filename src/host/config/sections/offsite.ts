@@ -96,6 +96,12 @@ export const offsiteSection = z
     s3: s3.exactOptional(),
     directory: directory.exactOptional(),
     encryptTo,
+    readOnly: z
+      .boolean()
+      .exactOptional()
+      .describe(
+        '`true`: this cluster only fetches copies, and never writes to the store. For staging and practice: it has no off-site copies of its own.',
+      ),
     everyMinutes: z
       .int('must be a whole number')
       .min(1, 'must be at least 1')

@@ -8,7 +8,7 @@ import {
   type ChosenConfig,
   type ConfigOptions,
 } from '../../../../src/cli/setup/choose-config.ts';
-import { takeOffsiteSettings } from '../../../../src/cli/setup/offsite-settings.ts';
+import { readBucketCredentials, takeOffsiteSettings } from '../../../../src/cli/setup/offsite-settings.ts';
 import { parseConfig } from '../../../../src/host/config/load-config.ts';
 import { readPortableOffsite } from '../../../../src/host/config/portable-offsite.ts';
 import { createIdentity } from '../../../../src/host/identity/create-identity.ts';
@@ -132,12 +132,12 @@ test('the settings for another host have the certificates of the CA file, and no
 
 test('a joining host takes the settings, chooses the paths itself, and names the missing credentials', async () => {
   const chosen = await choose(PLAIN, { isJoin: true });
-  const taken = await takeOffsiteSettings(session, chosen, { section: SECTION, ca: CA }, {});
+  const taken = await takeOffsiteSettings(chosen, { section: SECTION, ca: CA }, undefined);
   expect(taken.newText).not.toContain('/etc/');
   expect(taken.extraFiles.map(({ path }) => path)).toEqual([at('s3-ca.pem')]);
   expect(taken.missingSecrets).toEqual([{ path: at('s3-credentials'), option: '--s3-credentials' }]);
-  const options = { s3Credentials: 'credentials' };
-  const complete = await takeOffsiteSettings(session, chosen, { section: SECTION, ca: CA }, options);
+  const credentials = await readBucketCredentials(session, 'credentials');
+  const complete = await takeOffsiteSettings(chosen, { section: SECTION, ca: CA }, credentials);
   expect(complete.missingSecrets).toEqual([]);
 });
 
@@ -145,7 +145,7 @@ test.each([
   [{ directory: { path: at('absent') }, encryptTo: 'none' }, 'which does not exist here'],
   [{ ...SECTION, later: true }, 'snapshots.offsite'],
 ])('settings that do not fit this host become a remark, and the host joins: %#', async (section, remark) => {
-  const taken = await takeOffsiteSettings(session, await choose(PLAIN), { section }, {});
+  const taken = await takeOffsiteSettings(await choose(PLAIN), { section }, undefined);
   expect(taken).toMatchObject({
     newText: undefined,
     extraFiles: [],

@@ -1,0 +1,100 @@
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { readBucketCa } from '../../host/identity/bucket-ca.ts';
+import { formatAgents } from '../../host/identity/known-agents.ts';
+import { readIdentity } from '../../host/identity/own-identity.ts';
+import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
+import { readSigners } from '../../host/identity/signers-file.ts';
+import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
+import { compareFile } from '../../host/install/compare-file.ts';
+import type { InstallFile } from '../../host/install/install-layout.ts';
+import { writeInstallFile } from '../../host/install/write-install-file.ts';
+import type { Session } from '../session.ts';
+import type { ChosenConfig } from './choose-config.ts';
+import { takeFirstSnapshot } from './first-snapshot.ts';
+import { inviteAll } from './invite.ts';
+import { nextAfterJoin } from './next-command.ts';
+import { askOtherHosts } from './other-hosts.ts';
+import type { SetupResult } from './setup-text.ts';
+
+interface Prepared {
+  readonly chosen: ChosenConfig;
+  readonly agent: SetupOutcome;
+  /** The other hosts join through this one. */
+  readonly isFirst: boolean;
+}
+
+/** Does what needs the running agent, and finds the next command. */
+export async function finishSetup(
+  session: Session,
+  { chosen, agent, isFirst }: Prepared,
+  signal: AbortSignal,
+): Promise<Omit<SetupResult, 'offsite'>> {
+  const silentPeers = await waitForPeers(session, signal);
+  const repair = isFirst ? undefined : await nextAfterJoin(session, signal);
+  const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
+  const recoveryFile = await writeRecoveryFile(chosen, signal);
+  const check = `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
+  const done = {
+    agent,
+    snapshot,
+    recoveryFile,
+    missingSecrets: chosen.missingSecrets,
+    silentPeers,
+    otherAgents: [],
+    joins: [],
+    next: [check],
+  };
+  if (repair !== undefined) return { ...done, reason: repair.reason, next: [repair.command] };
+  if (!isFirst) return done;
+  const { withAgent, withoutAgent } = await askOtherHosts(await session.readConfig(), signal);
+  if (withAgent.length > 0) return { ...done, otherAgents: withAgent };
+  if (withoutAgent.length === 0) return done;
+  // Another run issues no new tokens.
+  if (agent === 'kept') return { ...done, next: [`${session.commandPrefix} invite`, check] };
+  return { ...done, joins: await inviteAll(session, withoutAgent, signal) };
+}
+
+const TIMEOUT_MS = 20_000;
+/** Peers learn of a new host within seconds. The others are lost, and the cluster may be down while this one waits. */
+const AFTER_FIRST_PEER_MS = 10_000;
+const PAUSE_MS = 250;
+
+/**
+ * Waits until the agent is connected to all peers, at most 20 s. A peer opens its listener again after it has learned of a new
+ * host.
+ *
+ * @returns The peers that are not connected.
+ */
+async function waitForPeers(session: Session, signal: AbortSignal): Promise<string[]> {
+  const { clock } = session.surroundings;
+  let endMs = clock.now() + TIMEOUT_MS;
+  for (;;) {
+    const { peers } = await session.call('status', {}, { signal });
+    const missing = peers.filter(({ state }) => state !== 'connected').map(({ name }) => name);
+    if (missing.length < peers.length) endMs = Math.min(endMs, clock.now() + AFTER_FIRST_PEER_MS);
+    if (missing.length === 0 || clock.now() > endMs) return missing;
+    await clock.sleep(PAUSE_MS, signal);
+  }
+}
+
+/**
+ * Writes what a new host needs to take the place of this one: the configuration, and who signed the copies. It
+ * contains no secrets.
+ */
+async function writeRecoveryFile(
+  { path, config }: ChosenConfig,
+  signal: AbortSignal,
+): Promise<{ path: string; isNew: boolean }> {
+  const { name, stateDir } = config.agent;
+  const agents = formatAgents((await readIdentity(stateDir))?.agents ?? []);
+  const text = await readInputText(path, MAX_SETTINGS_BYTES);
+  const ca = await readBucketCa(config.snapshots.offsite?.s3?.caFile);
+  const file: InstallFile = {
+    path: recoveryPathOf(name),
+    mode: 0o644,
+    content: { text: recoveryText(name, text, agents, await readSigners(stateDir), ca) },
+  };
+  const isNew = (await compareFile(file, signal)) !== 'same';
+  if (isNew) await writeInstallFile(file, signal);
+  return { path: file.path, isNew };
+}

@@ -1,0 +1,7 @@
+import { join } from 'node:path';
+import type { LabHost } from './lab-cluster.ts';
+
+/** The identity of a host, as `lifeboat init` and `lifeboat join` pass it. */
+export function identityOf({ name, directory, meshPort }: LabHost) {
+  return { name, url: `wss://127.0.0.1:${meshPort}`, stateDir: join(directory, 'state') };
+}

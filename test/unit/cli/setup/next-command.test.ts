@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest';
+import { chooseRepair } from '../../../../src/cli/setup/next-command.ts';
+import type { ClusterStatus } from '../../../../src/formats/cluster-status.ts';
+import type { Proposal } from '../../../../src/formats/restore-plan.ts';
+
+const proposal = (action: Proposal['action'], command: string, ...hosts: string[]): Proposal => ({
+  ...{ action, hosts, command, what: 'do it', loss: 'nothing' },
+});
+const SURVIVOR = { agent: 'h1', member: 'no quorum', revision: 90 } as const;
+const EMPTY = { agent: 'h2', member: 'stopped' } as const;
+const PLAN = proposal('restore', 'lifeboat restore plan');
+const FETCH = 'lifeboat snapshot fetch latest --identity-file FILE';
+
+test.each<[string, Partial<ClusterStatus>, string | undefined]>([
+  ['a healthy cluster', { quorum: 'yes' }, undefined],
+  [
+    'the repair of this host, not that of another',
+    {
+      quorum: 'yes',
+      proposals: [
+        proposal('rejoin', 'lifeboat member rejoin', 'h3'),
+        proposal('rejoin', 'lifeboat member replace m4', 'h2'),
+      ],
+    },
+    'lifeboat member replace m4',
+  ],
+  [
+    'another host that needs a repair',
+    { quorum: 'yes', proposals: [proposal('rejoin', 'x', 'h3')] },
+    undefined,
+  ],
+  ['a lost quorum', { proposals: [PLAN] }, 'lifeboat restore run'],
+  [
+    'a host that has not joined yet, and is not given up',
+    {
+      silent: [{ agent: 'h3', message: '' }],
+      proposals: [proposal('restore', 'lifeboat restore plan --without h3')],
+    },
+    'lifeboat restore run',
+  ],
+  [
+    'a majority that still has its data',
+    { proposals: [proposal('start', 'lifeboat member start', 'h1', 'h3'), PLAN] },
+    'lifeboat member start',
+  ],
+  ['new hosts with an off-site copy', { hosts: [EMPTY], proposals: [proposal('restore', FETCH)] }, FETCH],
+  [
+    'new hosts that founded an empty cluster',
+    { quorum: 'yes', proposals: [proposal('restore', FETCH)] },
+    FETCH,
+  ],
+  ['a new cluster that has never run', { hosts: [EMPTY], proposals: [PLAN] }, undefined],
+])('after a join, the next command fits %s', (_, found, command) => {
+  const status = {
+    headline: 'So.',
+    quorum: 'no' as const,
+    hosts: [SURVIVOR, EMPTY],
+    silent: [],
+    proposals: [],
+  };
+  expect(chooseRepair({ ...status, ...found }, 'h2')?.command).toBe(command);
+});
