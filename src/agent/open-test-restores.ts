@@ -1,3 +1,4 @@
+import { orTimeout } from '../base/time-limit.ts';
 import type { EtcdClient } from '../etcd/client/client.ts';
 import { memberBuilder } from '../etcd/data-directory/member-builder.ts';
 import { hasPassedGate } from '../formats/gate-rehearsal.ts';
@@ -82,7 +83,7 @@ export function testRestoreFactory(
 
 async function versionOf(etcd: Pick<EtcdClient, 'status'>, signal: AbortSignal): Promise<string | undefined> {
   try {
-    return (await etcd.status(AbortSignal.any([signal, AbortSignal.timeout(VERSION_TIMEOUT_MS)]))).version;
+    return (await etcd.status(orTimeout(signal, VERSION_TIMEOUT_MS))).version;
   } catch {
     signal.throwIfAborted();
     // The member is down. The caller then uses the version of the etcd program.

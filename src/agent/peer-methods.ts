@@ -1,4 +1,5 @@
 import { AgentError } from '../base/agent-error.ts';
+import { orTimeout } from '../base/time-limit.ts';
 import { parseMessage } from '../formats/parse-message.ts';
 import { isPeerMethod, PEER_METHODS, type PeerHandlers, type PeerResult } from '../formats/peer-methods.ts';
 import type { CallAgent } from '../mesh/call-agent.ts';
@@ -27,7 +28,7 @@ export class PeerMethods {
     await this.#protocols?.require(agent, PEER_METHODS[method].since, { timeoutMs, signal });
     const result =
       agent === this.#self
-        ? await this.answer(agent, method, params, AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]))
+        ? await this.answer(agent, method, params, orTimeout(signal, timeoutMs))
         : await this.requireMesh().request(agent, method, params, { timeoutMs, signal });
     const checked = parseMessage(PEER_METHODS[method].result, result, `result of ${method} from ${agent}`);
     // TypeScript does not connect the method with its schema.

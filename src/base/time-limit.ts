@@ -48,3 +48,13 @@ export async function sleepUnlessAborted(clock: Clock, ms: number, signal: Abort
     return false;
   }
 }
+
+/**
+ * Returns a signal that aborts with `signal` or after `timeoutMs`. On Node.js 20, `AbortSignal.any` does not keep a
+ * timeout alive: after a garbage collection it never fires. A listener keeps it.
+ */
+export function orTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
+  const timeout = AbortSignal.timeout(timeoutMs);
+  timeout.addEventListener('abort', () => undefined);
+  return AbortSignal.any([signal, timeout]);
+}

@@ -61,7 +61,13 @@ export const clusterStatus = z.object({
   quorum: z.enum(['yes', 'no', 'unknown']),
   /** One sentence about what would be lost with all disks. */
   offsite: z.string(),
-  hosts: z.array(hostSummary.omit({ activity: true, vitals: true }).extend({ release })),
+  hosts: z.array(
+    hostSummary.omit({ activity: true, vitals: true }).extend({
+      release,
+      /** The host has no data of etcd, or only the empty log of a start without any. */
+      isWiped: z.boolean().optional(),
+    }),
+  ),
   /** The restore or undo that runs or is stuck, or else the newest one that ended within a day. */
   operation: operationView.optional(),
   timeline,

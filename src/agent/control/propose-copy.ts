@@ -3,6 +3,7 @@ import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
@@ -96,7 +97,7 @@ async function findNewest(
   signal: AbortSignal,
 ): Promise<NewestCopy & { readonly highestRevision: number }> {
   try {
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(LOOK_TIMEOUT_MS)]);
+    const limited = orTimeout(signal, LOOK_TIMEOUT_MS);
     const listed = await listLiveCopies(context, limited);
     const highestRevision = listed.copies
       .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)

@@ -1,3 +1,4 @@
+import { orTimeout } from '../../base/time-limit.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
@@ -59,7 +60,7 @@ async function readPresentFacts(
 ): Promise<KeyspaceFacts | undefined> {
   if (!(await isMemberRunning())) return undefined;
   // etcd writes its file in batches. It writes the open batch before it begins a snapshot stream.
-  const stream = etcd.snapshot(AbortSignal.any([signal, AbortSignal.timeout(COMMIT_TIMEOUT_MS)]));
+  const stream = etcd.snapshot(orTimeout(signal, COMMIT_TIMEOUT_MS));
   try {
     await stream[Symbol.asyncIterator]().next();
   } finally {

@@ -5,6 +5,7 @@ import { formatAge } from '../../base/age.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
+import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
 import {
   SNAPSHOT_AHEAD_COMMAND,
   snapshotAheadText,
@@ -79,8 +80,14 @@ async function showHost(session: Session): Promise<void> {
   const nowMs = session.surroundings.clock.now();
   session.print(status, (_, paint) => [
     ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
-    ...(cluster === undefined ? problemLines(status.problems ?? [], paint) : adviceText(cluster, paint)),
+    ...(cluster === undefined ? withoutCluster(status, paint) : adviceText(cluster, paint)),
   ]);
+}
+
+/** A silent etcd delays the facts of the cluster, and just then the operator needs their advice. */
+function withoutCluster({ etcd, problems = [] }: AgentStatus, paint: Paint): string[] {
+  const next = ['', paint('bold', 'next'), ...commandLines([STATUS_COMMAND], '  → ')];
+  return [...problemLines(problems, paint), ...(quorumOfMember(etcd) === 'yes' ? [] : next)];
 }
 
 function isProvenWritable({ etcd, problems = [] }: AgentStatus, cluster: ClusterStatus | undefined): boolean {

@@ -2,6 +2,7 @@ import { request as plainRequest, type IncomingMessage, type RequestOptions } fr
 import { request as tlsRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { readPemFile } from '../../base/files/input-file.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
 import { parseEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
@@ -24,7 +25,7 @@ export async function readClientPage(
   signal: AbortSignal,
 ): Promise<string> {
   const { target, secure, host } = parseEndpoint(options.endpoint);
-  const limited = AbortSignal.any([signal, AbortSignal.timeout(options.requestTimeoutMs)]);
+  const limited = orTimeout(signal, options.requestTimeoutMs);
   const request = { ...addressOf(target, host), path, signal: limited, agent: false };
   return await textOf(secure ? await overTls(request, options, host) : await plainly(request), maxBytes);
 }

@@ -34,6 +34,7 @@ export function unfenceCommand(operation: string): string {
 /** Recommendations for a problem that one check found, without an assessment of the cluster. */
 export const HINTS = {
   noQuorum: `Start the stopped members. If their data is lost, run \`${PLAN_COMMAND}\`.`,
+  waitsForPeers: `etcd is also silent while it waits for other members: \`${STATUS_COMMAND}\` shows the next step.`,
   fenced: `Run \`${REJOIN_COMMAND}\` to join the current cluster.`,
-  missingDirectory: `If this host lost its data, run \`${REJOIN_COMMAND}\`. If the path is wrong, correct \`etcd.dataDir\` or \`etcd.walDir\`.`,
+  missingDirectory: `If this host lost its data, run \`${REJOIN_COMMAND}\`, or without quorum \`${STATUS_COMMAND}\`. If the path is wrong, correct \`etcd.dataDir\` or \`etcd.walDir\`.`,
 } as const;

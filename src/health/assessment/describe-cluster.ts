@@ -50,7 +50,7 @@ function describeHost(host: ClusterStatus['hosts'][number], nowMs: number): Host
   };
   return {
     agent,
-    member,
+    member: host.isWiped === true && member !== 'fenced' ? 'wiped' : member,
     revision: revision === undefined ? '-' : formatCount(revision),
     verified: age(newestVerifiedAt, 'verified'),
     booted: age(newestBootedAt, 'booted'),

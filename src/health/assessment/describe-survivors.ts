@@ -3,8 +3,7 @@ import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts
 import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
-import { hasDataOf, type ClusterEvidence, type HostEvidence } from './evidence.ts';
-import { isBlank } from './member-logs.ts';
+import { hasDataOf, isWipedHost, type ClusterEvidence, type HostEvidence } from './evidence.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
@@ -40,13 +39,13 @@ function sentenceAbout(names: readonly string[], ofOne: string, ofSeveral: strin
 
 function stateText(host: HostEvidence): string {
   const { agent, etcd, found } = host;
-  if (host.isWiped === true || (host.data !== undefined && isBlank(host.data))) return `${agent} is wiped.`;
+  if (isWipedHost(host)) return `${agent} is wiped.`;
   const revision = etcd?.revision ?? host.data?.revision;
   const at = revision === undefined ? '' : ` at revision ${formatCount(revision)}`;
   if (quorumOfMember(etcd) === 'no') return `${agent} runs without quorum${at}.`;
   if (etcd !== undefined) return `${agent} runs${at}, and shows no quorum.`;
   if (found === 'running') return `${agent} runs${at}, but its agent cannot ask it.`;
-  return found === 'absent' ? `${agent} has no data.` : `etcd on ${agent} is down${at}.`;
+  return `etcd on ${agent} is down${at}.`;
 }
 
 function listText(names: readonly string[]): string {

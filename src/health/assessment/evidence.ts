@@ -1,6 +1,6 @@
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { KeyMismatch } from '../../base/key-mismatch.ts';
-import { hasWrites } from './member-logs.ts';
+import { hasWrites, isBlank } from './member-logs.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 /** The facts from one host that the assessment uses. */
@@ -63,6 +63,11 @@ export function hasDataOf(host: HostEvidence, clusterId: string | undefined): bo
 /** Whether the host has no data, or only what etcd creates by itself on an empty disk. */
 export function hasNothing({ found, isWiped, data }: HostEvidence): boolean {
   return found === 'absent' || isWiped === true || (data !== undefined && !hasWrites(data));
+}
+
+/** Whether the host has no data, or only a log that never had a leader. */
+export function isWipedHost({ found, isWiped, data }: HostEvidence): boolean {
+  return found === 'absent' || isWiped === true || (data !== undefined && isBlank(data));
 }
 
 /** Returns the hosts whose members take part in a working quorum. */

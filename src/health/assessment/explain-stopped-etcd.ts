@@ -26,6 +26,8 @@ export interface StoppedEtcd {
   readonly cause: string;
   /** The next command for the operator. */
   readonly command: string;
+  /** Set if no further start can succeed, because the data is lost. */
+  readonly isWiped?: true;
   /** The command to use instead in another situation. */
   readonly otherwise?: { readonly when: 'without quorum' | 'for a new cluster'; readonly command: string };
 }
@@ -49,7 +51,7 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
     if (found !== undefined) return found;
   }
   if (facts.isWiped === true && missingPath === undefined && state.state !== 'stopped')
-    return { cause: `this host is wiped, and ${causeFrom(state)}`, command: STATUS_COMMAND };
+    return { cause: `this host is wiped, and ${causeFrom(state)}`, command: STATUS_COMMAND, isWiped: true };
   if (state.state === 'stopped') return { cause: 'etcd is stopped', command: startCommand };
   return { cause: causeFrom(state), command: logCommand };
 }

@@ -1,6 +1,6 @@
 import { inviteAgainCommand, inviteAgainText } from '../../base/key-mismatch.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
-import type { ClusterEvidence, HostEvidence, SilentHost } from './evidence.ts';
+import { hasNothing, type ClusterEvidence, type HostEvidence, type SilentHost } from './evidence.ts';
 import { homeOf } from './member-homes.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
@@ -38,9 +38,9 @@ export function addMissingAgents(evidence: Evidence): Proposal[] {
   if (!usesTokens(hosts)) return [{ ...common, what: `${found}. ${addAgentsText(hosts)}` }];
   const otherwise =
     hosts.length > 1
-      ? ''
-      : `If one of them has an agent from before, run \`${inviteAgainCommand(first.agent)}\` there, and the line that it prints on ${first.agent}. Otherwise: `;
-  const what = `${found}. ${otherwise}Run this on ${first.agent} for each of them, and the line that it prints there`;
+      ? 'Run'
+      : `If one of them has an agent from before, run \`${inviteAgainCommand(first.agent)}\` there, and the line that it prints on ${first.agent}. Otherwise run`;
+  const what = `${found}. ${otherwise} this on ${first.agent} for each of them, and the line that it prints there`;
   return [{ ...common, what, command: 'lifeboat invite' }];
 }
 
@@ -53,10 +53,17 @@ export function recoverHosts(silent: readonly SilentHost[], hosts: readonly Host
       silent.findIndex((other) => other.mismatch?.reinstalled === mismatch.reinstalled) === index,
   );
   const others = silent.filter(({ mismatch }) => mismatch === undefined);
-  return [...mismatched, ...others].map((host) => recoverHost(host, hosts));
+  return [...mismatched, ...others].map((host) => recoverHost(host, inviterOf({ hosts, silent })));
 }
 
-function recoverHost({ agent, message, mismatch }: SilentHost, hosts: readonly HostEvidence[]): Proposal {
+/** Returns an agent that the others know. `undefined` if hosts do not join with a token. */
+function inviterOf({ hosts, silent }: Evidence): string | undefined {
+  if (!usesTokens(hosts)) return undefined;
+  const refusing = silent.find(({ agent, mismatch }) => mismatch?.knownBy === agent);
+  return (hosts.find((host) => !hasNothing(host)) ?? refusing ?? hosts[0])?.agent;
+}
+
+function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string | undefined): Proposal {
   if (mismatch !== undefined) {
     const { reinstalled, knownBy } = mismatch;
     return {
@@ -65,11 +72,10 @@ function recoverHost({ agent, message, mismatch }: SilentHost, hosts: readonly H
       command: inviteAgainCommand(reinstalled),
     };
   }
-  const inviter = hosts.find((host) => host.usesTokens === true);
   const lostDisk =
     inviter === undefined
       ? ''
-      : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter.agent })}.`;
+      : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter })}.`;
   return {
     ...{ action: 'start', hosts: [agent], loss: 'nothing' },
     what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}).${lostDisk} ${lostDisk === '' ? 'Run' : 'Otherwise run'} this on ${agent}`,

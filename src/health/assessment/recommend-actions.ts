@@ -7,6 +7,7 @@ import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
   hasNothing,
+  isWipedHost,
   memberIdOf,
   servingHosts,
   type ClusterEvidence,
@@ -118,7 +119,8 @@ function repairMember(host: HostEvidence, assessment: ClusterAssessment): Propos
     const loss = `what clients wrote to cluster ${other.clusterId} alone, up to revision ${other.newest.revision}`;
     return { ...rejoin(host, 'the host has the data of another cluster'), loss };
   }
-  if (!holdsData(host, assessment)) return rejoin(host, 'the host has no data of the cluster');
+  if (!holdsData(host, assessment))
+    return rejoin(host, isWipedHost(host) ? 'the host is wiped' : 'the host has no data of the cluster');
   if (found === 'restarting')
     return rejoin(host, 'etcd exits again and again. If its log shows damaged data');
   if (found === 'running') return checkHost(host);

@@ -7,7 +7,7 @@ import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
 import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
 import { isOver } from './current-operation.ts';
 import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
-import { clusterOfHost, servingHosts, type ClusterEvidence } from './evidence.ts';
+import { clusterOfHost, isWipedHost, servingHosts, type ClusterEvidence } from './evidence.ts';
 import { recommendActions } from './recommend-actions.ts';
 import { mergeTimeline } from './timeline.ts';
 
@@ -27,6 +27,11 @@ export function summarizeCluster(
   const generations = evidence.hosts.flatMap((host) => host.generations);
   const activities = summaries.map(({ activity = [] }) => activity);
   const problems = findClusterProblems(evidence, summaries);
+  // Before the first start of a cluster, no host has lost anything.
+  const wiped =
+    evidence.hosts.every(isWipedHost) && evidence.silent.length === 0
+      ? []
+      : evidence.hosts.filter(isWipedHost).map(({ agent }) => agent);
   const save = hasOnlySurvivors(evidence, assessment)
     ? saveSurvivor(evidence, assessment, { summaries, silentSinceMs })
     : [];
@@ -36,7 +41,9 @@ export function summarizeCluster(
     quorum: 'unknown' in quorum ? 'unknown' : quorum.value ? 'yes' : 'no',
     offsite: offsiteText(summaries, nowMs),
     hosts: summaries
-      .map(({ activity: _, vitals: _vitals, ...host }) => host)
+      .map(({ activity: _, vitals: _vitals, ...host }) =>
+        wiped.includes(host.agent) ? { ...host, isWiped: true } : host,
+      )
       .sort((a, b) => (a.agent < b.agent ? -1 : 1)),
     silent: evidence.silent.map(({ agent, message, mismatch }) => ({
       agent,

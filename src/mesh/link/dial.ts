@@ -12,7 +12,7 @@ export const MESH_PATH = '/v1/mesh';
 
 const MAX_BODY_CHARS = 512;
 /** How `allowedPeersOf` refuses a key that it does not know, in all releases. */
-const UNKNOWN_KEY = /a client certificate .* is required|has another key than before/;
+const UNKNOWN_KEY = /a client certificate .* is required/;
 
 /**
  * Opens a WebSocket to a peer, without the greeting. Reads the certificates on each call, so that

@@ -1,5 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { memberBuilder } from '../../etcd/data-directory/member-builder.ts';
 import { isUndo, type OperationPlan, type PlanHost } from '../../formats/restore-plan.ts';
@@ -173,7 +174,7 @@ export async function waitForPeersToStop(
 
 async function leads(etcd: StoppingMember['etcd'], signal: AbortSignal): Promise<boolean> {
   try {
-    const status = await etcd.status(AbortSignal.any([signal, AbortSignal.timeout(STATUS_TIMEOUT_MS)]));
+    const status = await etcd.status(orTimeout(signal, STATUS_TIMEOUT_MS));
     return status.leaderId === status.memberId;
   } catch {
     signal.throwIfAborted();

@@ -3,6 +3,7 @@ import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { PassPoint } from '../../base/crash-point.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { completeStep, type OnStepBytes } from '../../base/repeatable-step.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import type { Epoch, JournalEntry } from '../../formats/restore-journal.ts';
 import type { AdvanceRequest, ParticipantReport, PromiseRequest } from '../../formats/restore-messages.ts';
@@ -324,7 +325,7 @@ export class ParticipantRunner {
   }
 
   async #nextChange(waitMs: number, signal: AbortSignal): Promise<void> {
-    const either = AbortSignal.any([signal, AbortSignal.timeout(waitMs)]);
+    const either = orTimeout(signal, waitMs);
     await once(this.#changed, 'change', { signal: either }).catch(() => undefined);
   }
 }

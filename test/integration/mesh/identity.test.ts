@@ -76,7 +76,9 @@ test('rejects another certificate than the known one, although it has the name a
   const other = await fleet.open('a', { peers: [{ ...peer, certificateSha256: '0'.repeat(64) }] });
   const b = await fleet.open('b');
   await expectState(other, 'b', 'refused');
-  expect(lastErrorOf(other, 'b')).toContain('b has another key than before');
+  expect(lastErrorOf(other, 'b')).toContain(
+    'b was reinstalled: it has another key than the one that a knows',
+  );
   await expectState(b, 'a', 'refused');
   await other.close();
 

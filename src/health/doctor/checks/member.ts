@@ -44,11 +44,13 @@ const SITUATIONS = {
 
 /** Reports an etcd that is not running, with the cause and the next command. */
 export function stoppedProcess(state: EtcdState['state'], stopped: StoppedEtcd): Check {
-  const { cause, command, otherwise } = stopped;
+  const { cause, command, otherwise, isWiped = false } = stopped;
   const other =
     otherwise === undefined ? '' : ` ${SITUATIONS[otherwise.when]}, run \`${otherwise.command}\` instead.`;
   const hint = `Run \`${command}\`.${other}`;
-  return state === 'starting' ? warn('etcd.process', cause, hint) : fail('etcd.process', cause, hint);
+  return state === 'starting' && !isWiped
+    ? warn('etcd.process', cause, hint)
+    : fail('etcd.process', cause, hint);
 }
 
 /** Checks that `etcd.endpoint` is the member of this host, and that the member works. */
@@ -58,7 +60,7 @@ export function checkMember(facts: ExaminedMember, memberName: string, endpoint:
     return fail(
       id,
       `etcd does not respond: ${facts.problem}`,
-      facts.hint ?? 'Check that `etcd.endpoint` is a client URL of etcd on this host.',
+      `${facts.hint ?? 'Check that `etcd.endpoint` is a client URL of etcd on this host.'} ${HINTS.waitsForPeers}`,
     );
   }
   if (facts.name !== undefined && facts.name !== memberName) {

@@ -13,18 +13,26 @@ export function checkPeers(
   usesTokens = false,
 ): Check[] {
   if (links.length === 0) return [skipped('mesh.peer', 'no peers are configured')];
+  // A host that a peer refuses cannot invite others.
+  const refusing = links.find(({ peer, mismatch }) => mismatch?.knownBy === peer);
+  const inviteAt = usesTokens ? (refusing === undefined ? 'here' : `on ${refusing.peer}`) : undefined;
   return links.map((link) =>
-    withSubject(link.peer, checkLink(link, nowMs, usesTokens) ?? checkRelease(link, release)),
+    withSubject(link.peer, checkLink(link, nowMs, inviteAt) ?? checkRelease(link, release)),
   );
 }
 
-/** Returns `undefined` for a connected peer. */
-function checkLink(link: LinkState, nowMs: number, usesTokens: boolean): Check | undefined {
+/**
+ * Returns `undefined` for a connected peer.
+ *
+ * @param inviteAt - Where to get a token. `undefined` if the configuration names the peers.
+ */
+function checkLink(link: LinkState, nowMs: number, inviteAt: string | undefined): Check | undefined {
+  const usesTokens = inviteAt !== undefined;
   const id = 'mesh.peer';
   const { peer, state, since, lastError, mismatch } = link;
   if (state === 'connected') return undefined;
   if (mismatch !== undefined) return fail(id, mismatchText(mismatch, peer), `${inviteAgainText(mismatch)}.`);
-  const lostDisk = `If ${peer} lost its disk, run \`${inviteAgainCommand(peer)}\` here, and the line that it prints on ${peer}.`;
+  const lostDisk = `If ${peer} lost its disk, run \`${inviteAgainCommand(peer)}\` ${inviteAt ?? ''}, and the line that it prints on ${peer}.`;
   if (state === 'refused') {
     return fail(
       id,
