@@ -50,11 +50,11 @@ export async function sleepUnlessAborted(clock: Clock, ms: number, signal: Abort
 }
 
 /**
- * Returns a signal that aborts with `signal` or after `timeoutMs`. On Node.js 20, `AbortSignal.any` does not keep a
+ * Returns a signal that aborts with one of the signals or after `timeoutMs`. On Node.js 20, `AbortSignal.any` does not keep a
  * timeout alive: after a garbage collection it never fires. A listener keeps it.
  */
-export function orTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
+export function orTimeout(signal: AbortSignal, timeoutMs: number, ...others: AbortSignal[]): AbortSignal {
   const timeout = AbortSignal.timeout(timeoutMs);
   timeout.addEventListener('abort', () => undefined);
-  return AbortSignal.any([signal, timeout]);
+  return AbortSignal.any([signal, timeout, ...others]);
 }

@@ -1,8 +1,9 @@
 import { stat } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
+import { pathExists } from '../../base/files/directories.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
-import { databaseOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
+import { databaseIn, databaseOf, memberPathsOf, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import { isWiped, wipedText } from '../../etcd/data-directory/wiped.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { requireSound } from '../catalog/check-structure.ts';
@@ -34,8 +35,7 @@ export async function copySnapshot(
   const startedMs = clock.now();
   onProgress({ phase: 'connecting', bytes: 0 });
   const status = await statusIfAvailable(context, signal);
-  const files = memberPathsOf(settings);
-  if (await isWiped(files)) throw new AgentError('DATA_DIR_MISSING', wipedText(files));
+  await refuseWiped(memberPathsOf(settings));
   const totalBytes = await requireSize(databaseOf(settings.dataDir));
   await makeRoom(context, totalBytes, trigger);
   const draft = await catalog.createDraft();
@@ -109,6 +109,12 @@ async function statusIfAvailable(
     log.warn({ code: error.code, error: error.message }, 'cannot read the status of the member');
     return undefined;
   }
+}
+
+async function refuseWiped(files: MemberPaths): Promise<void> {
+  if (!(await isWiped(files))) return;
+  const code = (await pathExists(databaseIn(files.member))) ? 'SNAPSHOT_NOT_A_DATABASE' : 'FILE_UNREADABLE';
+  throw new AgentError(code, `${wipedText(files)}. \`lifeboat status --all\` shows which host has data`);
 }
 
 async function requireSize(path: string): Promise<number> {

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
 import { readDowngradeOf } from '../../etcd/data-directory/member-builder.ts';
@@ -64,8 +65,7 @@ const LOOKUP_TIMEOUT_MS = 15_000;
 
 async function findUnresolved(urls: readonly string[], signal: AbortSignal): Promise<string[]> {
   const done = new AbortController();
-  const timeout = AbortSignal.timeout(LOOKUP_TIMEOUT_MS);
-  const late = once(AbortSignal.any([signal, timeout, done.signal]), 'abort').then(() => false);
+  const late = once(orTimeout(done.signal, LOOKUP_TIMEOUT_MS, signal), 'abort').then(() => false);
   const resolved = await Promise.all(urls.map((url) => Promise.race([resolves(url), late])));
   done.abort();
   return urls.filter((_url, index) => resolved[index] !== true);
