@@ -327,3 +327,34 @@ test.each([
     isAdded ? '' : `m${count} (\`etcdctl member remove ${id(count)}\`)`,
   );
 });
+
+/** The peers report that member 4 ran on the host of the agent `old`. */
+function besideDead(more: readonly MemberFacts[] = []): JoinCircumstances {
+  const found = seen([...two, member(4)]);
+  const peerMembers = [{ agent: 'old', clusterId: CLUSTER, memberId: id(4) }];
+  return { ...found, peers: [...found.peers.map((one) => ({ ...one, peerMembers })), ...more] };
+}
+
+test.each(['m4', 'old', id(4)])('a member is replaced by the name %s, and its agent is forgotten', (name) => {
+  expect(decideJoin({ kind: 'replace', name }, besideDead())).toMatchObject({
+    remove: [{ id: id(4) }],
+    forget: ['old'],
+  });
+});
+
+test('a new host with the agent name of the replaced one stays a peer', () => {
+  expect(decideJoin({ kind: 'replace', name: 'm4' }, besideDead([{ agent: 'old' }])).forget).toBeUndefined();
+});
+
+test('beside agents of an earlier release, the agent with the name of the member is forgotten', () => {
+  const found = seen([...two, member(4)], { peerNames: ['h1', 'h2', 'm4'] });
+  expect(decideJoin({ kind: 'replace', name: 'm4' }, found).forget).toEqual(['m4']);
+});
+
+test('the data of an unrelated cluster is set aside only if it has no writes', () => {
+  const unrelated = { identity: { clusterId: OLD, memberId: id(3) }, hasData: true };
+  expect(() => decideJoin({ kind: 'rejoin', stopEtcd: true }, seen(two, unrelated))).toThrow(
+    `belongs to cluster ${OLD}`,
+  );
+  expect(decideJoin({ kind: 'rejoin' }, seen(two, { ...unrelated, unused: 'empty' })).voters).toBe(3);
+});
