@@ -26,6 +26,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   doctor: [
     ['Check this host', 'doctor'],
     ['Check every host of the cluster', 'doctor --all'],
+    ['List every check, also those that are ok', 'doctor --verbose'],
   ],
   'snapshot save': [
     ['Take a snapshot now', 'snapshot save'],

@@ -2,19 +2,12 @@ import type { Command } from 'commander';
 import type { LookWithoutAgent } from '../../agent/examine-without-agent.ts';
 import { asAgentError, type AgentError } from '../../base/agent-error.ts';
 import { shellWord } from '../../base/shell-word.ts';
-import {
-  reportOf,
-  type DoctorReport,
-  type HostReport,
-  type CheckStatus,
-} from '../../formats/doctor-report.ts';
+import { reportOf, type DoctorReport, type HostReport } from '../../formats/doctor-report.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { takeEnvironment } from '../../host/config/environment.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
-import type { Paint } from '../terminal/colour.ts';
-import { indent } from '../terminal/table.ts';
-import { stepLines } from './problem-text.ts';
+import { doctorText, verboseDoctorText } from './doctor-text.ts';
 
 /** `lifeboat doctor` */
 export function addDoctorCommand(program: Command, run: RunInSession): void {
@@ -22,10 +15,11 @@ export function addDoctorCommand(program: Command, run: RunInSession): void {
     .command('doctor')
     .description('Check that snapshots and restores will work on this host')
     .option('--all', 'check every host of the cluster')
-    .action((options: { readonly all?: boolean }, command: Command) =>
+    .option('--verbose', 'also list the checks that are ok')
+    .action((options: { readonly all?: boolean; readonly verbose?: boolean }, command: Command) =>
       run(command, async (session) => {
         const report = await runChecks(session, options.all === true);
-        session.print(report, doctorText);
+        session.print(report, options.verbose === true ? verboseDoctorText : doctorText);
         return report.status === 'fail' ? 1 : 0;
       }),
     );
@@ -93,44 +87,4 @@ function withoutConfig(
       },
     ],
   };
-}
-
-const STYLES = { ok: 'green', warn: 'yellow', fail: 'red', skipped: 'dim' } as const;
-
-/** Lists the findings of each host and their counts. */
-function doctorText(report: DoctorReport, paint: Paint): string[] {
-  return report.hosts.flatMap((host, index) => [...(index === 0 ? [] : ['']), ...hostLines(host, paint)]);
-}
-
-function hostLines(host: HostReport, paint: Paint): string[] {
-  const width = Math.max(...host.checks.map(({ id }) => id.length));
-  return [
-    headLine(host, paint),
-    ...host.checks.flatMap(({ id, status, found, hint, steps }) => {
-      const [first = '', ...more] = found.split('\n');
-      const label = `${paint(STYLES[status], status.padEnd('skipped'.length))}  ${id.padEnd(width)}  `;
-      const blank = ' '.repeat('skipped'.length + width + 4);
-      const advice = hint === undefined ? [] : [`→ ${hint}`];
-      return [
-        `${label}${first}`,
-        ...indent(more, blank),
-        ...indent(steps === undefined ? advice : stepLines(steps), blank),
-      ];
-    }),
-    countLine(host),
-  ];
-}
-
-function headLine({ agent, release, by, user }: HostReport, paint: Paint): string {
-  const checkedBy = {
-    agent: `checked by its agent, user ${user}`,
-    command: `checked by this command, user ${user}`,
-    nobody: 'not checked',
-  }[by];
-  return `${paint('bold', agent)}  ${release === undefined ? '' : `release ${release}, `}${checkedBy}`;
-}
-
-function countLine({ checks }: HostReport): string {
-  const count = (wanted: CheckStatus): number => checks.filter(({ status }) => status === wanted).length;
-  return `${count('ok')} ok, ${count('warn')} warn, ${count('fail')} fail, ${count('skipped')} skipped`;
 }

@@ -52,7 +52,9 @@ test('the doctor finds nothing on healthy hosts, and what is wrong on others', a
   const text = await lab.cli(h1, 'doctor', '--config', h1.configFile);
   expect(text.exitCode).toBe(0);
   expect(text.stdout).toMatch(/^h1 {2}release .*, checked by its agent, user /);
-  expect(text.stdout).toMatch(/^ok +etcd\.settings +memberName, .* match etcd \(process \d+\)$/m);
+  expect(text.stdout).not.toMatch(/^ok /m);
+  const verbose = await lab.cli(h1, 'doctor', '--verbose', '--config', h1.configFile);
+  expect(verbose.stdout).toMatch(/^ok +etcd\.settings +memberName, .* match etcd \(process \d+\)$/m);
   expect(text.stdout.trimEnd()).toMatch(/ 0 warn, 0 fail, \d+ skipped$/);
 
   // An agent that is down, a member that lost its process, a configuration that was edited into nonsense.
