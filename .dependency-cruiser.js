@@ -34,6 +34,7 @@ const LIBRARIES = [
   'age-encryption',
   'commander',
   'execa',
+  'fast-string-width',
   'hash-wasm',
   'http-proxy-agent',
   'https-proxy-agent',
@@ -103,6 +104,7 @@ const PURE = {
   'host/discovery': [
     'command-for',
     'compare-settings',
+    'draft-keep',
     'etcd-release',
     'etcd-settings',
     'launch',

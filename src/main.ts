@@ -30,7 +30,7 @@ process.exitCode = await runCommandLine(process.argv.slice(2), {
 });
 await flushed(process.stdout);
 if (output.failure !== undefined) {
-  process.stderr.write(printableLines(errorText(output.failure)));
+  process.stderr.write(printableLines(errorText(output.failure), process.stderr));
   process.exitCode = exitStatusOfError(output.failure.code);
 }
 await flushed(process.stderr);

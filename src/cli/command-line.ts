@@ -16,7 +16,8 @@ import { refuseControlCharacters, requirePlainPath } from './refuse-control-char
 import { addRestoreCommands } from './restore/run.ts';
 import { type RunInSession, errorText, Session, type GlobalOptions, type Surroundings } from './session.ts';
 import { addSetupCommands } from './setup/commands.ts';
-import { printableLines } from './terminal/printable.ts';
+import { columnsOf, printableLines } from './terminal/printable.ts';
+import type { OutputStream } from './terminal/terminal.ts';
 import { warningPrinter } from './terminal/warning.ts';
 import { addSnapshotCommands } from './snapshot/commands.ts';
 import { messageLines } from './terminal/table.ts';
@@ -86,11 +87,13 @@ export function buildProgram(
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({
       writeOut: (text) => {
-        stdout.write(text);
+        stdout.write(printableLines(helpLines(text), stdout));
       },
       writeErr: (text) => {
-        stderr.write(text);
+        stderr.write(printableLines(helpLines(text), stderr));
       },
+      getOutHelpWidth: () => helpWidth(stdout),
+      getErrHelpWidth: () => helpWidth(stderr),
       // printFailure prints errors in the requested format.
       outputError: () => undefined,
     })
@@ -111,6 +114,15 @@ export function buildProgram(
   return program;
 }
 
+function helpLines(text: string): string[] {
+  return text.replace(/\n$/, '').split('\n');
+}
+
+/** Commander would break a line inside a command. So on a terminal, it leaves the wrapping to `printableLines`. */
+function helpWidth(stream: OutputStream): number {
+  return columnsOf(stream) === Infinity ? 80 : Infinity;
+}
+
 /** Reports whether the command line names a group, such as `snapshot`, without a command. */
 function isHelp(error: unknown): boolean {
   return error instanceof CommanderError && error.code === 'commander.help';
@@ -129,7 +141,7 @@ function printFailure(error: AgentError, isJson: boolean, { terminal }: Surround
   }
   const stack =
     code === 'INTERNAL' && error.cause instanceof Error ? messageLines(error.cause.stack ?? '') : [];
-  terminal.stderr.write(printableLines([...errorText(error), ...stack]));
+  terminal.stderr.write(printableLines([...errorText(error), ...stack], terminal.stderr));
 }
 
 /** Reads the raw arguments, because the error to report can be that they cannot be parsed. */

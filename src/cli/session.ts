@@ -156,17 +156,20 @@ export class Session {
   }
 
   printJson(value: unknown): void {
-    this.printText([jsonWithFormerFields(value, FORMER_FIELDS[this.#firstWord])]);
+    const json = jsonWithFormerFields(value, FORMER_FIELDS[this.#firstWord]);
+    this.surroundings.terminal.stdout.write(printableLines([json]));
   }
 
-  /** Prints exactly one line for each entry. Control characters in it become escapes. */
+  /** Prints one line for each entry, which only a terminal gets wrapped. Control characters in it become escapes. */
   printText(lines: readonly string[]): void {
-    this.surroundings.terminal.stdout.write(printableLines(lines));
+    const { stdout } = this.surroundings.terminal;
+    stdout.write(printableLines(lines, stdout));
   }
 
   /** Prints a note on stderr, except with JSON output. */
   note(lines: readonly string[]): void {
-    if (!this.isJson) this.surroundings.terminal.stderr.write(printableLines(lines));
+    const { stderr } = this.surroundings.terminal;
+    if (!this.isJson) stderr.write(printableLines(lines, stderr));
   }
 
   /** Prints an error of a command that succeeded otherwise. JSON output contains it in the result. */

@@ -1,5 +1,6 @@
 import { Argument, type Command } from 'commander';
 import type { RunInSession } from '../session.ts';
+import { verbatim } from '../terminal/printable.ts';
 import { bashCompletion } from './bash.ts';
 import { commandTree } from './command-tree.ts';
 import { fishCompletion } from './fish.ts';
@@ -24,7 +25,7 @@ export function addCompletionCommand(program: Command, run: RunInSession): void 
     .action((shell: Shell, _options: object, command: Command) =>
       run(command, (session) => {
         const script = completionScript(shell, program);
-        session.print({ shell, script }, () => script.trimEnd().split('\n'));
+        session.print({ shell, script }, () => verbatim(script.trimEnd().split('\n')));
         return Promise.resolve(0);
       }),
     );

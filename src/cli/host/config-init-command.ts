@@ -7,6 +7,7 @@ import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { idOfGroup } from '../../host/discovery/user-names.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
+import { verbatim } from '../terminal/printable.ts';
 import type { ConfigInitInput, FirstConfig } from './config-init.ts';
 import { configPathFor } from './config-path.ts';
 
@@ -50,7 +51,7 @@ async function init(session: Session, options: InitOptions): Promise<number> {
   session.note(notes(made));
   if (options.write === undefined) {
     if (session.isJson) session.printJson(document(made));
-    else session.printText(made.yaml.trimEnd().split('\n'));
+    else session.printText(verbatim(made.yaml.trimEnd().split('\n')));
     return 0;
   }
   const path = pathFor(options.write, session, made);

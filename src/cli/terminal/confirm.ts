@@ -3,7 +3,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { shownHash } from '../../base/shown-hash.ts';
 import { beginsPlanHash } from '../../formats/plan-hash.ts';
 import type { Session } from '../session.ts';
-import { printable } from './printable.ts';
+import { columnsOf, fitted } from './printable.ts';
 import { formatFields } from './table.ts';
 
 /** What the operator must know to answer. It stands directly above the question, with one line for each. */
@@ -14,6 +14,9 @@ export interface Consequences {
   /** The data that is lost, or `nothing` with the reason. */
   readonly lost: string;
 }
+
+/** The columns that the prompt keeps free for its symbol. */
+const PROMPT_MARGIN = 3;
 
 interface Question {
   readonly consequences: Consequences;
@@ -36,7 +39,7 @@ export async function confirmChange(
   showConsequences(session, consequences);
   const { stdin, stdout } = session.surroundings.terminal;
   const answer = await confirm({
-    message: printable(question),
+    message: fitted(question, columnsOf(stdout) - PROMPT_MARGIN).join('\n'),
     initialValue: false,
     input: stdin,
     output: stdout,

@@ -1,5 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
-import { printable } from './printable.ts';
+import { fitted } from './printable.ts';
+import { widthOf } from './wrap-line.ts';
 
 interface TerminalStream {
   write(text: string): unknown;
@@ -8,6 +9,7 @@ interface TerminalStream {
 }
 
 const ERASE_BELOW = '\u001B[J';
+const END_COLOURS = '\u001B[0m';
 const DEFAULT_COLUMNS = 80;
 
 /** Lines at the bottom of a terminal that are redrawn in place. */
@@ -20,16 +22,26 @@ export class LiveBlock {
   }
 
   /**
-   * Replaces the previous lines. Cuts lines to the terminal width, because a wrapped line takes two rows.
-   * Leaves out lines that do not fit on the screen, because the cursor cannot return from below it.
+   * Replaces the previous lines. Leaves out lines that do not fit on the screen, because the cursor cannot return from
+   * below it.
    */
   show(lines: readonly string[]): void {
     const columns = known(this.#stream.columns) ?? DEFAULT_COLUMNS;
-    const rows = known(this.#stream.rows) ?? lines.length + 1;
-    const shown = lines.slice(0, Math.max(1, rows - 1));
-    const text = shown.map((line) => `${cut(printable(line), columns - 1)}\n`).join('');
+    const maxHeight = Math.max(1, (known(this.#stream.rows) ?? Infinity) - 1);
+    let text = '';
+    let height = 0;
+    for (const line of lines.flatMap((whole) => fitted(whole, columns))) {
+      const rows = rowsOf(line, columns);
+      if (height + rows > maxHeight) {
+        // The end of a colour can be in a line that is left out.
+        if (text.includes('\u001B')) text += END_COLOURS;
+        break;
+      }
+      text += `${line}\n`;
+      height += rows;
+    }
     this.#stream.write(this.#home() + text);
-    this.#height = shown.length;
+    this.#height = height;
   }
 
   /** Removes the block from the screen. */
@@ -48,8 +60,14 @@ function known(size: number | undefined): number | undefined {
   return size === 0 ? undefined : size;
 }
 
-/** Cuts a line. Removes its colours, because an incomplete escape sequence would affect the whole screen. */
-function cut(line: string, columns: number): string {
-  const bare = stripVTControlCharacters(line);
-  return bare.length <= columns ? line : `${bare.slice(0, Math.max(0, columns - 1))}…`;
+/** Counts the rows that the terminal needs for a line. It moves a wide character to the next row as a whole. */
+function rowsOf(line: string, columns: number): number {
+  if (widthOf(line) <= columns) return 1;
+  let [rows, used] = [1, 0];
+  for (const { segment } of new Intl.Segmenter().segment(stripVTControlCharacters(line))) {
+    const width = widthOf(segment);
+    if (used + width > columns) [rows, used] = [rows + 1, 0];
+    used += width;
+  }
+  return rows;
 }

@@ -1,5 +1,5 @@
-import { stripVTControlCharacters } from 'node:util';
 import { escaped } from './printable.ts';
+import { widthOf as columnsTaken, wrapLine } from './wrap-line.ts';
 
 export interface Column {
   readonly header: string;
@@ -36,18 +36,7 @@ export function lineWithText(line: string, text: string, gap = GAP): string[] {
 }
 
 function withTextBelow(line: string, text: string): string[] {
-  return [line.trimEnd(), ...indent(wrapWords(text, MAX_COLUMNS - 2 * GAP.length), GAP + GAP)];
-}
-
-/** Breaks text between words. A longer word, such as a path, stays whole, so that it can be copied. */
-function wrapWords(text: string, width: number): string[] {
-  const lines: string[] = [];
-  for (const word of text.split(' ')) {
-    const longer = `${lines.at(-1) ?? ''} ${word}`;
-    if (lines.length > 0 && widthOf(longer) <= width) lines[lines.length - 1] = longer;
-    else lines.push(word);
-  }
-  return lines;
+  return [line.trimEnd(), ...indent(wrapLine(escaped(text), MAX_COLUMNS - 2 * GAP.length), GAP + GAP)];
 }
 
 /** A label, and a value of one line or several. */
@@ -56,9 +45,9 @@ export type Field = readonly [label: string, value: string | readonly string[] |
 /** Formats `label  value` lines with aligned values. Skips pairs without a value. */
 export function formatFields(fields: readonly Field[]): string[] {
   const present = fields.filter(([, value]) => value !== undefined);
-  const width = Math.max(0, ...present.map(([label]) => label.length));
+  const width = Math.max(0, ...present.map(([label]) => widthOf(label)));
   return present.flatMap(([label, value = []]) =>
-    [value].flat().map((line, index) => `${(index === 0 ? label : '').padEnd(width)}${GAP}${line}`),
+    [value].flat().map((line, index) => `${pad(index === 0 ? label : '', width, 'left')}${GAP}${line}`),
   );
 }
 
@@ -74,7 +63,7 @@ export function indent(lines: readonly string[], by = GAP): string[] {
 }
 
 function widthOf(cell: string): number {
-  return stripVTControlCharacters(escaped(cell)).length;
+  return columnsTaken(escaped(cell));
 }
 
 function pad(cell: string, width: number, align: 'left' | 'right'): string {

@@ -5,7 +5,7 @@ import type { Terminal } from './terminal.ts';
 export function warningPrinter({ stderr }: Terminal): (text: string) => void {
   const printed = new Set<string>();
   return (text) => {
-    if (!printed.has(text)) stderr.write(printableLines([`warning: ${text}`]));
+    if (!printed.has(text)) stderr.write(printableLines([`warning: ${text}`], stderr));
     printed.add(text);
   };
 }

@@ -32,8 +32,6 @@ test('paths, units and URLs in printed commands go through shellWord', () => {
 test('only a few files write to the terminal without printableLines', () => {
   const places = placesOf(/\b(stdout|stderr|stream)\.write\((?!printableLines\(|$)/, 'cli');
   expect([...new Set(places.map((place) => place.replace(/:\d+$/, '')))].sort()).toEqual([
-    // The help.
-    'command-line.ts',
     // The exact bytes of a value, for a pipe or a file.
     'snapshot/keys.ts',
     // These two call `printable` for each line.

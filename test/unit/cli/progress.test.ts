@@ -93,20 +93,32 @@ test('on a terminal, overwrites one line and removes it at the end', () => {
   expect(readWritten(stream)).toBe('connecting\n\u001B[1A\r\u001B[Jstreaming  1.0 MiB\n\u001B[1A\r\u001B[J');
 });
 
-test('cuts a line to the terminal width and removes its colours', () => {
-  const stream = Object.assign(new PassThrough(), { columns: 10 });
-  new LiveBlock(stream).show(
-    ['\u001B[31m0123456789abc\u001B[39m', '\u001B[31mred\u001B[39m'].map(markColours),
-  );
+test('wraps a line, cuts no word, and returns over all rows that the terminal needed', () => {
+  const stream = Object.assign(new PassThrough(), { columns: 30 });
+  const block = new LiveBlock(stream);
+  const path = `/${'x'.repeat(60)}`;
+  // 60 columns, but the terminal does not split a wide character.
+  const wide = `/${'鍵'.repeat(29)}/`;
+  block.show(['the member has no leader, and two hosts are silent', path, wide]);
+  block.clear();
 
-  expect(readWritten(stream)).toBe('01234567…\n\u001B[31mred\u001B[39m\n');
+  expect(readWritten(stream)).toBe(
+    `the member has no leader, and\ntwo hosts are silent\n${path}\n${wide}\n\u001B[8A\r\u001B[J`,
+  );
+});
+
+test('ends a colour whose end is not on the screen', () => {
+  const stream = Object.assign(new PassThrough(), { columns: 30, rows: 2 });
+  new LiveBlock(stream).show([markColours('\u001B[31mthe member has no leader, and no quorum\u001B[39m')]);
+
+  expect(readWritten(stream)).toBe('\u001B[31mthe member has no leader, and\n\u001B[0m');
 });
 
 test('uses 80 columns when the terminal reports 0', () => {
   const stream = Object.assign(new PassThrough(), { columns: 0, rows: 0 });
-  new LiveBlock(stream).show(['x'.repeat(100)]);
+  new LiveBlock(stream).show([`${'x'.repeat(78)} y z`]);
 
-  expect(readWritten(stream)).toBe(`${'x'.repeat(78)}…\n`);
+  expect(readWritten(stream)).toBe(`${'x'.repeat(78)} y\nz\n`);
 });
 
 test('leaves out lines below the last row of the screen', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { markColours, printable } from '../../../src/cli/terminal/printable.ts';
-import { formatFields, formatTable, indent } from '../../../src/cli/terminal/table.ts';
+import { formatFields, formatTable, indent, lineWithText } from '../../../src/cli/terminal/table.ts';
 
 test('pads columns to their widest cell, without trailing spaces', () => {
   const lines = formatTable(
@@ -51,6 +51,20 @@ test('a text that does not fit on the line follows below it', () => {
     'c      1',
     `    ${path}`,
   ]);
+});
+
+test('a text below its line keeps a command whole', () => {
+  const command = 'lifeboat restore clean 20261123T150000Z-a1b2c3';
+
+  expect(lineWithText('h1', `newest set-aside data; to remove it: ${command}`)).toEqual([
+    'h1',
+    '    newest set-aside data; to remove it:',
+    `    ${command}`,
+  ]);
+});
+
+test('a wide character takes two columns', () => {
+  expect(formatTable([{ header: 'KEY' }, { header: 'B' }], [['鍵鍵', 'x']])).toEqual(['KEY   B', '鍵鍵  x']);
 });
 
 test('prints only the headers of an empty table', () => {
