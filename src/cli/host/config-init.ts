@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { runCommand } from '../../base/run-command.ts';
 import { connectEtcd } from '../../etcd/client/client.ts';
@@ -6,6 +7,7 @@ import type { ConfigDraft } from '../../host/config/config-draft.ts';
 import { draftText } from '../../host/config/draft-text.ts';
 import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
+import { DEFAULT_STATE_DIR } from '../../host/config/sections/agent.ts';
 import {
   draftConfig,
   otherMembers,
@@ -14,6 +16,7 @@ import {
 } from '../../host/discovery/draft-config.ts';
 import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
 import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 
 export interface ConfigInitInput extends Pick<
@@ -68,7 +71,8 @@ export async function makeFirstConfig(
   const first = draftConfig(etcd, { ...seen, members: undefined });
   const members = etcd.pid === undefined ? undefined : await askMembers(first, { found, unknown }, signal);
   noteOtherUrls(etcd, members, unknown);
-  const draft = draftConfig(etcd, { ...seen, members });
+  const disk = await readDiskFacts(etcd, join(first.agent.stateDir ?? DEFAULT_STATE_DIR, 'snapshots'));
+  const draft = draftConfig(etcd, { ...seen, members, disk });
   const yaml = draftText(draft);
   const others = otherMembers(etcd, members);
   return { etcd, draft, others, yaml, found, unknown, problems: problemsOf(yaml, fileName) };

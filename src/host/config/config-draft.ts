@@ -22,6 +22,8 @@ export interface ConfigDraft {
     readonly tls?: { readonly caFile: string; readonly certFile: string; readonly keyFile: string };
   };
   readonly cron: string;
+  readonly keep: DraftKeep;
+  readonly testRestore: DraftTestRestore;
   /** The keys that the operator must complete or check. */
   readonly open: readonly OpenKey[];
 }
@@ -32,6 +34,19 @@ export interface OpenKey {
   readonly key: string;
   /** One sentence that states what the operator must do. */
   readonly why: string;
+}
+
+export interface DraftKeep {
+  /** The rules of `snapshots.keep`. Omitted if the default applies. */
+  readonly rules?: Readonly<Record<string, number>>;
+  /** The lines of a comment. */
+  readonly why: readonly string[];
+}
+
+export interface DraftTestRestore {
+  readonly cron: string;
+  /** Why this host cannot run a test restore. The schedule is then only a comment. */
+  readonly obstacle?: string;
 }
 
 interface DraftTls {

@@ -12,6 +12,7 @@ export function draftText(draft: ConfigDraft): string {
     etcdLines(draft),
     supervisorLines(draft),
     meshLines(draft),
+    testRestoreLines(draft),
     snapshotLines(draft),
   ];
   return `${sections.map((lines) => lines.join('\n')).join('\n\n')}\n`;
@@ -110,8 +111,25 @@ function meshLines({ mesh, open }: ConfigDraft): string[] {
   ];
 }
 
-function snapshotLines({ cron }: ConfigDraft): string[] {
-  return ['snapshots:', '  schedule:', ...entry('cron', cron, '    ')];
+function testRestoreLines({ testRestore: { cron, obstacle } }: ConfigDraft): string[] {
+  const lines = ['testRestore:', '  schedule:', `    cron: ${quoted(cron)}`];
+  if (obstacle === undefined)
+    return [
+      '# Once a week, a temporary etcd starts on the newest snapshot. Each host has its own time (UTC).',
+      ...lines,
+    ];
+  return [`# No weekly test restore: ${obstacle}.`, ...lines.map((line) => `#${line}`)];
+}
+
+function snapshotLines({ cron, keep: { rules, why } }: ConfigDraft): string[] {
+  return [
+    'snapshots:',
+    ...why.map((line) => `  # ${line}`),
+    ...(rules === undefined ? [] : ['  keep:']),
+    ...Object.entries(rules ?? {}).map(([rule, count]) => `    ${rule}: ${count}`),
+    '  schedule:',
+    ...entry('cron', cron, '    '),
+  ];
 }
 
 function entry(key: string, value: string | readonly string[] | undefined, indent = '  '): string[] {

@@ -2,8 +2,11 @@ import { isIP } from 'node:net';
 import type { ConfigDraft, OpenKey } from '../config/config-draft.ts';
 import { chooseEndpoint, isLoopback } from './choose-endpoint.ts';
 import { commandFor } from './command-for.ts';
+import { draftKeep, type DiskFacts } from './draft-keep.ts';
+import { draftTestRestore } from './draft-test-restore.ts';
 import { draftTls, type ServerCertificate } from './draft-tls.ts';
 import type { FoundEtcd } from './find-etcd.ts';
+import { limitsOf } from './next-settings.ts';
 
 /** The input of a draft besides the etcd itself. */
 export interface DraftContext {
@@ -13,6 +16,8 @@ export interface DraftContext {
   readonly hostName: string;
   /** The server certificate of etcd, if the agent can read it. */
   readonly certificate: ServerCertificate | undefined;
+  /** Absent if it is unknown. */
+  readonly disk?: DiskFacts | undefined;
   /** Set by the operator. Takes precedence over the discovered name. */
   readonly agentName?: string;
   readonly supervisor?: 'systemd' | 'process';
@@ -49,6 +54,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
     });
   }
   const tls = draftTls(settings, endpoint, seen.certificate, open);
+  const otherNames = otherMembers(etcd, seen.members).map((member) => member.name);
   return {
     agent: { name, ...pathsFor(etcd.unit) },
     etcd: {
@@ -64,6 +70,8 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
     supervisor: supervisorFor(etcd, seen, open),
     mesh: meshFor(etcd, seen, open),
     cron: EVERY_HALF_HOUR,
+    keep: draftKeep(seen.disk, limitsOf(launch).quotaBytes),
+    testRestore: draftTestRestore(etcd, otherNames, seen.disk),
     open,
   };
 }

@@ -5,13 +5,15 @@ import { absolutePath, agentName } from './fields.ts';
 const SOCKET_PATH_BYTES = 107;
 
 /** `agent`: the name, the directories and the log of this agent. */
+export const DEFAULT_STATE_DIR = '/var/lib/etcd-lifeboat';
+
 export const agentSection = z
   .strictObject({
     name: agentName().describe(
       "The name of this agent, unique in the etcd cluster. With TLS, it must be a DNS name in this host's certificate.",
     ),
     stateDir: absolutePath()
-      .prefault('/var/lib/etcd-lifeboat')
+      .prefault(DEFAULT_STATE_DIR)
       .describe('The directory for journals, records and, by default, snapshots. Each agent needs its own.'),
     controlSocket: absolutePath()
       .refine((path) => Buffer.byteLength(path) <= SOCKET_PATH_BYTES, {

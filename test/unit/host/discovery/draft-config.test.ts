@@ -153,3 +153,68 @@ test.each([
 ])('of %j the agent dials %s', (urls, url) => {
   expect(chooseEndpoint(urls, '/var/lib')?.url).toBe(url);
 });
+
+const GIB = 1024 ** 3;
+
+function configOf(etcd: FoundEtcd, disk?: DraftContext['disk']) {
+  const text = draftText(draftConfig(etcd, { ...ALONE, disk }));
+  return { text, ...parseConfig(text, 'draft') };
+}
+
+const WEEK = { last: 24, hourly: 48, daily: 7 };
+const DAYS = { last: 24, daily: 7 };
+const DEFAULT = { last: 24 };
+
+test.each([
+  ['a small database', 20_000, 20, [], WEEK],
+  ['a small database on a small disk', 20_000, 8, [], DAYS],
+  ['a disk that etcd needs for its quota', 20_000, 8, ['--quota-backend-bytes=8589934592'], DEFAULT],
+  ['a large database', GIB, 100, [], DEFAULT],
+  ['a large database on a large disk', GIB, 400, [], WEEK],
+  ['a database above its quota', 4 * GIB, 200, [], DEFAULT],
+  ['no database', undefined, 20, [], DEFAULT],
+  ['no database on a large disk', undefined, 200, [], DAYS],
+  ['no database and a small quota', undefined, 20, ['--quota-backend-bytes=100000000'], WEEK],
+  ['no database and no quota', undefined, 2000, ['--quota-backend-bytes=-1'], WEEK],
+])('the snapshots to keep with %s', (_what, databaseBytes, freeGib, flags, keep) => {
+  const disk = { databaseBytes, freeBytes: freeGib * GIB, isSharedWithEtcd: true };
+  expect(configOf(found(flags), disk).snapshots.keep).toEqual(keep);
+});
+
+test('etcd needs no room on another disk, and the file says why it keeps so many', () => {
+  const disk = { databaseBytes: 20_000, freeBytes: 8 * GIB, isSharedWithEtcd: false };
+  const { text, snapshots } = configOf(found(['--quota-backend-bytes=8589934592']), disk);
+  expect(snapshots.keep).toEqual(DAYS);
+  expect(text).toMatch(/# .* need up to 2\.1 GiB at 64\.0 MiB each .*\n {2}# They may use 4\.0 GiB/);
+});
+
+test('the default applies if the free space is unknown', () => {
+  const { text, snapshots } = configOf(found([]));
+  expect(snapshots.keep).toEqual(DEFAULT);
+  expect(text).toContain('# The free space was unknown.');
+});
+
+test('each host runs its weekly test restore on another day', () => {
+  const crons = ['a', 'b', 'c'].map((host, index) => {
+    const own = [
+      '--name',
+      `m${index + 1}`,
+      '--initial-advertise-peer-urls',
+      `https://${host}.example.org:2380`,
+    ];
+    return draftConfig(found([...THREE, ...own]), ALONE).testRestore.cron;
+  });
+  expect(crons.map((cron) => /^[14]0 [1-4] \* \* (\d)$/.exec(cron)?.[1])).toEqual(['0', '1', '2']);
+  expect(configOf(found([])).testRestore.schedule?.cron).toMatch(/ \* \* 0$/);
+});
+
+test.each([
+  ['no etcd program', { program: undefined }, 100],
+  ['no etcd program', { contained: true }, 100],
+  ['the disk has no space', {}, 2],
+])('a host that cannot run a test restore schedules none: %s', (why, changes, freeGib) => {
+  const disk = { databaseBytes: GIB, freeBytes: freeGib * GIB, isSharedWithEtcd: true };
+  const { text, testRestore } = configOf(found([], changes), disk);
+  expect(testRestore.schedule).toBeUndefined();
+  expect(text).toContain(`# No weekly test restore: ${why}`);
+});
