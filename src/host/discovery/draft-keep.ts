@@ -38,11 +38,8 @@ const CHOICES = [
 export function draftKeep(disk: DiskFacts | undefined, quotaBytes = DEFAULT_QUOTA_BYTES): DraftKeep {
   const fallback = 'The default applies: the last 24 snapshots, which cover 12 hours.';
   if (disk === undefined) return { why: ['The free space was unknown.', fallback] };
-  const { databaseBytes, freeBytes, isSharedWithEtcd } = disk;
-  const fullBytes = Math.max(databaseBytes ?? 0, Math.min(quotaBytes, MAX_QUOTA_BYTES));
-  const eachBytes = Math.min(fullBytes, Math.max(MIN_PLANNED_BYTES, 2 * (databaseBytes ?? fullBytes)));
-  const etcdBytes = isSharedWithEtcd ? fullBytes - (databaseBytes ?? 0) + WAL_ROOM_BYTES : 0;
-  const usableBytes = Math.max(0, freeBytes - etcdBytes) / 2;
+  const { databaseBytes, isSharedWithEtcd } = disk;
+  const { eachBytes, usableBytes } = planSpace(disk, quotaBytes);
   const rules = CHOICES.find((choice) => countOf(choice) * eachBytes <= usableBytes);
   const basis = databaseBytes === undefined ? 'the quota of etcd' : 'the database with room to grow';
   const needed = `${formatBytes(countOf(rules ?? CHOICES[1]) * eachBytes)} at ${formatBytes(eachBytes)} each`;
@@ -51,6 +48,17 @@ export function draftKeep(disk: DiskFacts | undefined, quotaBytes = DEFAULT_QUOT
     `They may use ${formatBytes(usableBytes)}: half of the free space${isSharedWithEtcd ? ' that etcd does not need' : ''}.`,
   ];
   return rules === undefined ? { why: [...why, fallback] } : { rules, why };
+}
+
+/** Returns the size to expect of each snapshot, and the space for all of them. */
+function planSpace(
+  { databaseBytes, freeBytes, isSharedWithEtcd }: DiskFacts,
+  quotaBytes: number,
+): { readonly eachBytes: number; readonly usableBytes: number } {
+  const fullBytes = Math.max(databaseBytes ?? 0, Math.min(quotaBytes, MAX_QUOTA_BYTES));
+  const eachBytes = Math.min(fullBytes, Math.max(MIN_PLANNED_BYTES, 2 * (databaseBytes ?? fullBytes)));
+  const etcdBytes = isSharedWithEtcd ? fullBytes - (databaseBytes ?? 0) + WAL_ROOM_BYTES : 0;
+  return { eachBytes, usableBytes: Math.max(0, freeBytes - etcdBytes) / 2 };
 }
 
 function countOf(rules: Readonly<Record<string, number>>): number {

@@ -166,18 +166,33 @@ const DAYS = { last: 24, daily: 7 };
 const DEFAULT = { last: 24 };
 
 test.each([
-  ['a small database', 20_000, 20, [], WEEK],
-  ['a small database on a small disk', 20_000, 8, [], DAYS],
-  ['a disk that etcd needs for its quota', 20_000, 8, ['--quota-backend-bytes=8589934592'], DEFAULT],
-  ['a large database', GIB, 100, [], DEFAULT],
-  ['a large database on a large disk', GIB, 400, [], WEEK],
-  ['a database above its quota', 4 * GIB, 200, [], DEFAULT],
-  ['no database', undefined, 20, [], DEFAULT],
-  ['no database on a large disk', undefined, 200, [], DAYS],
-  ['no database and a small quota', undefined, 20, ['--quota-backend-bytes=100000000'], WEEK],
-  ['no database and no quota', undefined, 2000, ['--quota-backend-bytes=-1'], WEEK],
-])('the snapshots to keep with %s', (_what, databaseBytes, freeGib, flags, keep) => {
-  const disk = { databaseBytes, freeBytes: freeGib * GIB, isSharedWithEtcd: true };
+  ['a small database', { databaseBytes: 20_000, freeBytes: 20 * GIB }, [], WEEK],
+  ['a small database on a small disk', { databaseBytes: 20_000, freeBytes: 8 * GIB }, [], DAYS],
+  [
+    'a disk that etcd needs for its quota',
+    { databaseBytes: 20_000, freeBytes: 8 * GIB },
+    ['--quota-backend-bytes=8589934592'],
+    DEFAULT,
+  ],
+  ['a large database', { databaseBytes: GIB, freeBytes: 100 * GIB }, [], DEFAULT],
+  ['a large database on a large disk', { databaseBytes: GIB, freeBytes: 400 * GIB }, [], WEEK],
+  ['a database above its quota', { databaseBytes: 4 * GIB, freeBytes: 200 * GIB }, [], DEFAULT],
+  ['no database', { databaseBytes: undefined, freeBytes: 20 * GIB }, [], DEFAULT],
+  ['no database on a large disk', { databaseBytes: undefined, freeBytes: 200 * GIB }, [], DAYS],
+  [
+    'no database and a small quota',
+    { databaseBytes: undefined, freeBytes: 20 * GIB },
+    ['--quota-backend-bytes=100000000'],
+    WEEK,
+  ],
+  [
+    'no database and no quota',
+    { databaseBytes: undefined, freeBytes: 2000 * GIB },
+    ['--quota-backend-bytes=-1'],
+    WEEK,
+  ],
+])('the snapshots to keep with %s', (_what, sizes, flags, keep) => {
+  const disk = { ...sizes, isSharedWithEtcd: true };
   expect(configOf(found(flags), disk).snapshots.keep).toEqual(keep);
 });
 
