@@ -1,13 +1,12 @@
-import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { runCommand } from '../../base/run-command.ts';
 import { connectEtcd } from '../../etcd/client/client.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
 import type { ConfigDraft } from '../../host/config/config-draft.ts';
+import { defaultSnapshotDirectory } from '../../host/config/config-schema.ts';
 import { draftText } from '../../host/config/draft-text.ts';
 import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
-import { DEFAULT_STATE_DIR } from '../../host/config/sections/agent.ts';
 import {
   draftConfig,
   otherMembers,
@@ -71,7 +70,7 @@ export async function makeFirstConfig(
   const first = draftConfig(etcd, { ...seen, members: undefined });
   const members = etcd.pid === undefined ? undefined : await askMembers(first, { found, unknown }, signal);
   noteOtherUrls(etcd, members, unknown);
-  const disk = await readDiskFacts(etcd, join(first.agent.stateDir ?? DEFAULT_STATE_DIR, 'snapshots'));
+  const disk = await readDiskFacts(etcd, defaultSnapshotDirectory(first.agent.stateDir));
   const draft = draftConfig(etcd, { ...seen, members, disk });
   const yaml = draftText(draft);
   const others = otherMembers(etcd, members);

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import * as z from 'zod';
-import { agentSection } from './sections/agent.ts';
+import { agentSection, DEFAULT_STATE_DIR } from './sections/agent.ts';
 import { etcdSection } from './sections/etcd.ts';
 import { meshSection } from './sections/mesh.ts';
 import { monitoringSection } from './sections/monitoring.ts';
@@ -49,6 +49,11 @@ export function completeConfig(sections: ConfigSections): Config {
   return {
     ...sections,
     supervisor: completeSupervisor(supervisor, agent.stateDir),
-    snapshots: { ...snapshots, directory: snapshots.directory ?? join(agent.stateDir, 'snapshots') },
+    snapshots: { ...snapshots, directory: snapshots.directory ?? defaultSnapshotDirectory(agent.stateDir) },
   };
+}
+
+/** Returns where the snapshots are if `snapshots.directory` is not set. */
+export function defaultSnapshotDirectory(stateDir = DEFAULT_STATE_DIR): string {
+  return join(stateDir, 'snapshots');
 }
