@@ -9,6 +9,7 @@ export interface Example {
 
 const SNAPSHOT = '20261123T143000Z-h1-r1234-abc123';
 const TOKEN = 'x'.repeat(64);
+const AGE_KEY = `age1${'x'.repeat(58)}`;
 const RESTORE = '20261123T150000Z-a1b2c3';
 
 /** By the words of the command. A unit test requires an entry for every command. */
@@ -147,6 +148,10 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   'config check': [['Check a configuration file', 'config check --config /etc/etcd-lifeboat/config.yaml']],
   init: [
     ['Show what the command would write', 'init --dry-run'],
+    [
+      'Also store encrypted copies in a bucket',
+      `init --offsite s3://etcd-backups/prod --encrypt-to ${AGE_KEY}`,
+    ],
     ['Set up the agent without a prompt', 'init --yes'],
   ],
   join: [
@@ -154,6 +159,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   ],
   invite: [
     ['Print a command for each member of etcd without an agent', 'invite'],
+    ['Print a command for each host that lost its disk', 'invite --replace-key'],
     ['Let a reinstalled host join again', 'invite host2.example.org --replace-key'],
   ],
   install: [
