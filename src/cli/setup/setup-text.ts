@@ -4,6 +4,7 @@ import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import type { InstallPlan } from '../../host/install/plan-install.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
+import { verbatim } from '../terminal/printable.ts';
 import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';
@@ -80,7 +81,7 @@ function fileText({ path, change, content, isSecret }: SetupPlan['files'][number
   if (change === 'same') return [`${path}: no change`];
   const lines = 'text' in content ? content.text.trimEnd().split('\n') : [];
   const text = isSecret === true ? ['(secret: only root and the agent can read it)'] : lines;
-  return [`${change === 'new' ? 'new file' : 'changed file'} ${path}:`, ...indent(text), ''];
+  return [`${change === 'new' ? 'new file' : 'changed file'} ${path}:`, ...indent(verbatim(text)), ''];
 }
 
 const AGENT = {

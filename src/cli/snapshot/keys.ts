@@ -7,6 +7,7 @@ import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
 import { liveKeys } from '../../etcd/mvcc/live-keys.ts';
 import type { Session } from '../session.ts';
+import { verbatim } from '../terminal/printable.ts';
 import { writeLines } from '../terminal/write-lines.ts';
 import { keyFacts, keyFields } from './key-document.ts';
 import { lookInto, showReading, type OpenSnapshot } from './open-snapshot.ts';
@@ -86,7 +87,7 @@ export async function getKey(session: Session, which: string, input: GetInput): 
 function showValue(session: Session, value: Buffer): void {
   const isText = isUtf8(value);
   const lines = isText ? value.toString().split('\n') : [keyText(value)];
-  session.printText(lines);
+  session.printText(verbatim(lines));
   if (!isText || lines.some(hasControlCharacters))
     session.note([
       'The value is shown with escapes. For its exact bytes, redirect the output to a file or a pipe.',
