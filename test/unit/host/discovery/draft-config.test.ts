@@ -153,3 +153,83 @@ test.each([
 ])('of %j the agent dials %s', (urls, url) => {
   expect(chooseEndpoint(urls, '/var/lib')?.url).toBe(url);
 });
+
+const GIB = 1024 ** 3;
+
+function configOf(etcd: FoundEtcd, disk?: DraftContext['disk']) {
+  const text = draftText(draftConfig(etcd, { ...ALONE, disk }));
+  return { text, ...parseConfig(text, 'draft') };
+}
+
+const WEEK = { last: 24, hourly: 48, daily: 7 };
+const DAYS = { last: 24, daily: 7 };
+const DEFAULT = { last: 24 };
+
+test.each([
+  ['a small database', { databaseBytes: 20_000, freeBytes: 20 * GIB }, [], WEEK],
+  ['a small database on a small disk', { databaseBytes: 20_000, freeBytes: 8 * GIB }, [], DAYS],
+  [
+    'a disk that etcd needs for its quota',
+    { databaseBytes: 20_000, freeBytes: 8 * GIB },
+    ['--quota-backend-bytes=8589934592'],
+    DEFAULT,
+  ],
+  ['a large database', { databaseBytes: GIB, freeBytes: 100 * GIB }, [], DEFAULT],
+  ['a large database on a large disk', { databaseBytes: GIB, freeBytes: 400 * GIB }, [], WEEK],
+  ['a database above its quota', { databaseBytes: 4 * GIB, freeBytes: 200 * GIB }, [], DEFAULT],
+  ['no database', { databaseBytes: undefined, freeBytes: 20 * GIB }, [], DEFAULT],
+  ['no database on a large disk', { databaseBytes: undefined, freeBytes: 200 * GIB }, [], DAYS],
+  [
+    'no database and a small quota',
+    { databaseBytes: undefined, freeBytes: 20 * GIB },
+    ['--quota-backend-bytes=100000000'],
+    WEEK,
+  ],
+  [
+    'no database and no quota',
+    { databaseBytes: undefined, freeBytes: 2000 * GIB },
+    ['--quota-backend-bytes=-1'],
+    WEEK,
+  ],
+])('the snapshots to keep with %s', (_what, sizes, flags, keep) => {
+  const disk = { ...sizes, isSharedWithEtcd: true };
+  expect(configOf(found(flags), disk).snapshots.keep).toEqual(keep);
+});
+
+test('etcd needs no room on another disk, and the file says why it keeps so many', () => {
+  const disk = { databaseBytes: 20_000, freeBytes: 8 * GIB, isSharedWithEtcd: false };
+  const { text, snapshots } = configOf(found(['--quota-backend-bytes=8589934592']), disk);
+  expect(snapshots.keep).toEqual(DAYS);
+  expect(text).toMatch(/# .* need up to 2\.1 GiB at 64\.0 MiB each .*\n {2}# They may use 4\.0 GiB/);
+});
+
+test('the default applies if the free space is unknown', () => {
+  const { text, snapshots } = configOf(found([]));
+  expect(snapshots.keep).toEqual(DEFAULT);
+  expect(text).toContain('# The free space was unknown.');
+});
+
+test('each host runs its weekly test restore on another day', () => {
+  const crons = ['a', 'b', 'c'].map((host, index) => {
+    const own = [
+      '--name',
+      `m${index + 1}`,
+      '--initial-advertise-peer-urls',
+      `https://${host}.example.org:2380`,
+    ];
+    return draftConfig(found([...THREE, ...own]), ALONE).testRestore.cron;
+  });
+  expect(crons.map((cron) => /^[14]0 [1-4] \* \* (\d)$/.exec(cron)?.[1])).toEqual(['0', '1', '2']);
+  expect(configOf(found([])).testRestore.schedule?.cron).toMatch(/ \* \* 0$/);
+});
+
+test.each([
+  ['no etcd program', { program: undefined }, 100],
+  ['no etcd program', { contained: true }, 100],
+  ['the disk has no space', {}, 2],
+])('a host that cannot run a test restore schedules none: %s', (why, changes, freeGib) => {
+  const disk = { databaseBytes: GIB, freeBytes: freeGib * GIB, isSharedWithEtcd: true };
+  const { text, testRestore } = configOf(found([], changes), disk);
+  expect(testRestore.schedule).toBeUndefined();
+  expect(text).toContain(`# No weekly test restore: ${why}`);
+});
