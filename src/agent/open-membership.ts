@@ -81,10 +81,8 @@ export function openMembership(
   const wake = openWake(clock);
   const member = { agent: config.agent.name, etcd, identity };
   methods.serve({
-    ...{
-      ...memberMethods(member, () => membersOfPeers(config, history)),
-      ...joinMethods(joins, config, supervisor),
-    },
+    ...memberMethods(member, () => membersOfPeers(config, history)),
+    ...joinMethods(joins, config, supervisor),
     ...knownMemberMethod(config.etcd, history, (signal) => factsOfMember(member, signal)),
     'generation.exchange': async (peer, params, signal) => {
       const answer = await gossip.serve(peer, params, signal);

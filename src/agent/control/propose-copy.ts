@@ -53,18 +53,26 @@ export async function withNewerCopy(
     const plan = isPassed ? first : await makePlan(found.highestRevision);
     return recommendCopy(plan, found, history.record.generations);
   } catch (cause) {
-    const { code, message, details } = asAgentError(cause);
-    // New hosts found an empty cluster by themselves.
-    const isEmpty = code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
-    if (code !== 'NO_SNAPSHOT' && !isEmpty) throw cause;
-    const found = await looking;
-    if ('problem' in found || found.newest === undefined) throw cause;
-    if (isEmpty && found.newest.revision <= 1) throw cause;
-    const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
-    const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
-    const proposals = [...others, proposalText(fetchProposal(found.newest, planAgain))];
-    throw new AgentError(code, message, { cause, details: { ...details, proposals } });
+    const error = asAgentError(cause);
+    if (error.code !== 'NO_SNAPSHOT' && !isAboutEmptyCluster(error)) throw cause;
+    throw withFetchAdvice(error, await looking);
   }
+}
+
+/** New hosts found an empty cluster by themselves. */
+function isAboutEmptyCluster({ code, details }: AgentError): boolean {
+  return code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
+}
+
+function withFetchAdvice(cause: AgentError, found: NewestCopy): AgentError {
+  const { code, message, details } = cause;
+  const isEmpty = isAboutEmptyCluster(cause);
+  if ('problem' in found || found.newest === undefined) return cause;
+  if (isEmpty && found.newest.revision <= 1) return cause;
+  const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
+  const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
+  const proposals = [...others, proposalText(fetchProposal(found.newest, planAgain))];
+  return new AgentError(code, message, { cause, details: { ...details, proposals } });
 }
 
 /**

@@ -78,16 +78,16 @@ function currentOf(
     // A start on an empty disk with another token founds a cluster that nobody has used.
     const used = hosts.filter(({ data }) => data === undefined || !isBlank(data));
     votes.set(newest, (votes.get(newest) ?? 0) + used.length);
-    if (
-      replaced !== undefined ||
-      generations.some(({ clusterId }) => clusterId === id) ||
-      used.some(({ data }) => data === undefined || hasWrites(data))
-    )
-      written.add(newest);
+    if (replaced !== undefined || mayHaveWrites(id, used, generations)) written.add(newest);
   }
   const [best] = [...votes].sort(
     (a, b) => Number(written.has(b[0])) - Number(written.has(a[0])) || b[1] - a[1],
   );
   // Hosts that lost their data can still know the last restore.
   return best?.[0] ?? generations.findLast(({ revokedBy }) => revokedBy === undefined)?.clusterId;
+}
+
+function mayHaveWrites(id: string, hosts: readonly Evidence[], generations: readonly Generation[]): boolean {
+  const isRestored = generations.some(({ clusterId }) => clusterId === id);
+  return isRestored || hosts.some(({ data }) => data === undefined || hasWrites(data));
 }

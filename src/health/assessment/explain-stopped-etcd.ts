@@ -34,7 +34,7 @@ export interface StoppedEtcd {
 
 /** Explains why etcd is not running. */
 export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
-  const { state, heldBy, fence, missingPath, hasPeers, startCommand, logCommand } = facts;
+  const { state, heldBy, fence, missingPath, hasPeers, startCommand } = facts;
   if (heldBy === 'unknown') {
     // No restore belongs to this hold, so `restore status` cannot help.
     return { cause: 'etcd is stopped: the hold file blocks it', command: 'lifeboat restore release' };
@@ -50,10 +50,12 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
     const found = missingData(missingPath, facts.emptyStart, hasPeers);
     if (found !== undefined) return found;
   }
-  if (facts.isWiped === true && missingPath === undefined && state.state !== 'stopped')
-    return { cause: `this host is wiped, and ${causeFrom(state)}`, command: STATUS_COMMAND, isWiped: true };
-  if (state.state === 'stopped') return { cause: 'etcd is stopped', command: startCommand };
-  return { cause: causeFrom(state), command: logCommand };
+  return state.state === 'stopped' ? { cause: 'etcd is stopped', command: startCommand } : failure(facts);
+}
+
+function failure({ state, isWiped, missingPath, logCommand }: StoppedEtcdFacts): StoppedEtcd {
+  if (isWiped !== true || missingPath !== undefined) return { cause: causeFrom(state), command: logCommand };
+  return { cause: `this host is wiped, and ${causeFrom(state)}`, command: STATUS_COMMAND, isWiped };
 }
 
 /** Returns `undefined` if etcd may start without data, because the host is new. */

@@ -141,15 +141,33 @@ function recoverCluster(
 ): Proposal[] {
   const { hosts, silent, declaredDead } = evidence;
   const { quorum } = assessment;
-  const { holders, members } = findVoters(hosts, assessment);
   const lost = silent.filter(({ agent }) => !declaredDead.includes(agent));
+  const unjoined = hosts.every(hasNothing) ? addMissingAgents(evidence) : [];
+  if (unjoined.length > 0) return [...recoverHosts(lost, hosts), ...unjoined, ...restoreFrom(plan)];
+  const proposals = regainQuorum(hosts, lost, assessment);
+  if (plan !== undefined)
+    return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
+  // Reinstalled hosts are not dead, so no restore without them is recommended.
+  if (lost.some(({ mismatch }) => mismatch !== undefined))
+    return [...proposals.filter(({ command }) => command === START_COMMAND), ...recoverHosts(lost, hosts)];
+  const repairs = proposals.length > 0 ? proposals : recoverHosts(lost, hosts);
+  const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
+  return [...checks, ...recommendPlan(evidence, assessment)];
+}
+
+/** Returns the ways to a quorum without a restore. */
+function regainQuorum(
+  hosts: readonly HostEvidence[],
+  lost: readonly SilentHost[],
+  assessment: ClusterAssessment,
+): Proposal[] {
+  const { quorum } = assessment;
+  const { holders, members } = findVoters(hosts, assessment);
   const needed = majorityOf(members);
   const down = holders.filter(({ found }) => found !== 'running');
   // After a start without quorum, etcd does not respond. That needs no check of its own.
   const isExpected = ({ isEtcdSilent, problems }: HostEvidence): boolean =>
     'value' in quorum && isEtcdSilent === true && problems.length === 0;
-  const unjoined = hosts.every(hasNothing) ? addMissingAgents(evidence) : [];
-  if (unjoined.length > 0) return [...recoverHosts(lost, hosts), ...unjoined, ...restoreFrom(plan)];
   const proposals = hosts.filter((host) => hasDoubt(host) && !isExpected(host)).map(checkHost);
   if (holders.length >= needed && down.length > 0) {
     const why = `${holders.length} of ${members} members still have their data, and a quorum needs ${needed}`;
@@ -159,15 +177,7 @@ function recoverCluster(
   } else if (holders.length + lost.length >= needed) {
     proposals.push(...recoverHosts(lost, hosts));
   }
-  // Such hosts are not dead, so no restore without them is recommended.
-  const reinstalled = lost.filter(({ mismatch }) => mismatch !== undefined);
-  if (plan === undefined && reinstalled.length > 0)
-    return [...proposals.filter(({ command }) => command === START_COMMAND), ...recoverHosts(lost, hosts)];
-  if (plan !== undefined)
-    return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
-  const repairs = proposals.length > 0 ? proposals : recoverHosts(lost, hosts);
-  const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
-  return [...checks, ...recommendPlan(evidence, assessment)];
+  return proposals;
 }
 
 /** The logs of a majority have all acknowledged writes, unless some of them are in doubt. */

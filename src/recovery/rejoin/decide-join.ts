@@ -134,9 +134,7 @@ function servingPeers(input: JoinInput, seen: JoinCircumstances): [Serving, ...S
   );
   const wanted = standing?.kind === 'superseded' ? standing.newest.clusterId : undefined;
   const clusters = [...new Set(serving.map(({ etcd }) => etcd.clusterId))];
-  // Other new hosts can serve the empty cluster of this one.
-  const real = clusters.length === 1 ? clusters : clusters.filter((id) => hasUnusedCluster(seen, id));
-  const clusterId = wanted ?? (real.length === 1 ? real[0] : undefined);
+  const clusterId = wanted ?? onlyCluster(clusters, seen);
   const [first, ...others] = serving.filter(({ etcd }) => etcd.clusterId === clusterId);
   if (first !== undefined) return [first, ...others];
   const found =
@@ -145,6 +143,12 @@ function servingPeers(input: JoinInput, seen: JoinCircumstances): [Serving, ...S
       : `peers serve ${clusters.join(' and ')}`;
   const needed = wanted === undefined ? `one cluster to ${input.kind}` : `cluster ${wanted}`;
   throw new AgentError('MEMBER_NO_QUORUM', `this host needs ${needed}, but ${found}`);
+}
+
+function onlyCluster(served: readonly string[], seen: JoinCircumstances): string | undefined {
+  // Other new hosts can serve the empty cluster of this one.
+  const real = served.length === 1 ? served : served.filter((id) => hasUnusedCluster(seen, id));
+  return real.length === 1 ? real[0] : undefined;
 }
 
 /**
@@ -168,13 +172,24 @@ function currentMember(
  *   its data belongs to an unrelated cluster.
  */
 function refuseIfRunning(seen: JoinCircumstances, clusterId: string, current: Member | undefined): void {
-  const { identity, localEtcd, status: standing } = seen;
+  const { localEtcd, status: standing } = seen;
   if (standing?.kind === 'superseded') return;
-  if (hasUnusedCluster(seen, clusterId)) {
-    if (localEtcd.runs === 'no') return;
-    const message = `etcd on this host has founded an empty cluster. To stop it, add \`--stop-etcd\` to this command`;
-    throw new AgentError('MEMBER_ALIVE', message);
-  }
+  if (hasUnusedCluster(seen, clusterId)) refuseFoundedCluster(localEtcd);
+  else refuseUsedData(seen, clusterId, current);
+}
+
+function refuseFoundedCluster({ runs }: EtcdRun): void {
+  if (runs === 'no') return;
+  const message =
+    'etcd on this host has founded an empty cluster. To stop it, add `--stop-etcd` to this command';
+  throw new AgentError('MEMBER_ALIVE', message);
+}
+
+function refuseUsedData(
+  { identity, localEtcd }: JoinCircumstances,
+  clusterId: string,
+  current: Member | undefined,
+): void {
   if (current !== undefined && localEtcd.runs === 'yes') {
     throw new AgentError(
       'MEMBER_CURRENT',

@@ -52,8 +52,7 @@ export async function planJoin(
   }));
   const seen = { ...own, formerMembers, peers, peerNames: looking.peers };
   const decided = decideJoin(input, seen);
-  if (input.kind === 'rejoin' && input.enlarge !== true)
-    await refuseBesideDead(looking.call, decided, seen, signal);
+  if (isUnaskedEnlargement(input, decided, own)) await refuseBesideDead(looking.call, decided, seen, signal);
   await requireRoom(looking.call, decided, peers, signal);
   const planned = { decided, localEtcd: own.localEtcd };
   const urls = urlsOf(decided, peers).filter(
@@ -75,16 +74,26 @@ export async function planJoin(
   return planned;
 }
 
-/** @throws {AgentError} `MEMBER_IS_NEW` if the rejoin would add a host that the cluster never had, and leave a dead voter. */
+/** Whether a rejoin adds a host that the cluster never had, although the operator did not ask for that. */
+function isUnaskedEnlargement(
+  input: JoinInput,
+  { remove, reuse }: JoinDecision,
+  { status }: Pick<JoinCircumstances, 'status'>,
+): boolean {
+  if (input.kind !== 'rejoin' || input.enlarge === true) return false;
+  return remove.length === 0 && reuse === undefined && status?.kind !== 'superseded';
+}
+
+/** @throws {AgentError} `MEMBER_IS_NEW` if a dead voter would stay beside the new one. */
 async function refuseBesideDead(
   call: CallAgent,
-  { remove, reuse, through: [agent = ''], memberName, voters }: JoinDecision,
+  { through, memberName, voters }: JoinDecision,
   seen: JoinCircumstances,
   signal: AbortSignal,
 ): Promise<void> {
-  if (remove.length > 0 || reuse !== undefined || seen.status?.kind === 'superseded') return;
-  const members = seen.peers.find((peer) => peer.agent === agent)?.etcd?.members ?? [];
-  const unattended = unattendedMembers(members, seen);
+  const { agent, etcd } = seen.peers.find((peer) => through.includes(peer.agent)) ?? {};
+  if (agent === undefined || etcd === undefined) return;
+  const unattended = unattendedMembers(etcd.members, seen);
   if (unattended.length === 0) return;
   const urls = unattended.flatMap(({ peerUrls }) => peerUrls);
   const { answering } = await call(agent, 'host.probe', { urls }, { timeoutMs: FACTS_TIMEOUT_MS, signal });

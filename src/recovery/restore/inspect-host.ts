@@ -48,7 +48,7 @@ interface Inspection {
   readonly startedRevision: number | undefined;
   readonly findDifferences: FindDifferences;
   readonly skipsFsync: (signal: AbortSignal) => Promise<boolean>;
-  readonly setupFacts: ReadSetup | undefined;
+  readonly setupFacts: ReadSetup;
   readonly clock: Clock;
 }
 
@@ -97,7 +97,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     remarks: [...remarks, remark, tooNew].filter((each) => each !== undefined),
     ...(await bootFacts(host, signal)),
     ...(activeOperation === undefined ? {} : { activeOperation }),
-    ...(await inspection.setupFacts?.(signal)),
+    ...(await inspection.setupFacts(signal)),
     ...identity,
     ...data,
     knownMembers: [...(history.record.members ?? [])],

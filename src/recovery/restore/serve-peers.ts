@@ -34,7 +34,7 @@ export function restoreMethods(
           activeOperation: operations.boundBy,
           startedRevision: operations.known.startedRevision,
           skipsFsync: options.skipsFsync,
-          setupFacts: options.setupFacts,
+          setupFacts: options.setupFacts ?? (() => Promise.resolve({})),
           clock: options.clock,
         },
         signal,
