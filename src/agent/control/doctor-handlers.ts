@@ -1,5 +1,7 @@
+import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import { asAgentError, messageOf } from '../../base/agent-error.ts';
 import { reportOf, type HostReport } from '../../formats/doctor-report.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
 import { examineHost } from '../../health/doctor/examine-host.ts';
 import type { Environment } from '../../host/config/environment.ts';
@@ -67,6 +69,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
         const { nowMs } = await parts.call(peer, 'host.clock', {}, { timeoutMs: CLOCK_TIMEOUT_MS, signal });
         return nowMs;
       },
+      snapshotsUntilFirstRun: (signal) => snapshotsUntilFirstRun(parts, signal),
       activeOperation: operations.boundBy,
       operationError: operations.known.unreadable(operations.boundBy ?? '')?.error,
       otherSnapshotUsers: () => catalog.otherUsers(),
@@ -78,6 +81,16 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       listenerProblem: parts.listener?.problem,
     },
   };
+}
+
+async function snapshotsUntilFirstRun(
+  { config, schedule, catalog, call }: AgentParts,
+  signal: AbortSignal,
+): Promise<SnapshotManifest[]> {
+  if (schedule === undefined || schedule.status().last !== undefined || (await catalog.list()).length > 0)
+    return [];
+  const hosts = await askForSnapshots({ peers: config.mesh.peers.map(({ name }) => name), call }, signal);
+  return hosts.flatMap(({ snapshots }) => snapshots).sort((a, b) => b.takenAt.localeCompare(a.takenAt));
 }
 
 async function settingsProblem(parts: AgentParts, signal: AbortSignal): Promise<string | undefined> {

@@ -37,7 +37,12 @@ export function chooseRepair(status: Findings, self: string): NextRepair | undef
   // A cluster with quorum can be an empty one that new hosts have founded.
   if (quorum === 'yes')
     return repairOf(headline, fetch ?? proposals.find(({ action }) => action === 'restore'));
-  return repairOf(headline, withCommand('lifeboat member start') ?? fetch) ?? restoreOf(status);
+  // Only a copy of its data has the last writes of a member that cannot stream them.
+  const copy =
+    status.silent.length === 0
+      ? proposals.find(({ command }) => command?.includes('--from-member'))
+      : undefined;
+  return repairOf(headline, withCommand('lifeboat member start') ?? fetch ?? copy) ?? restoreOf(status);
 }
 
 function repairOf(headline: string, proposal: Proposal | undefined): NextRepair | undefined {
@@ -47,17 +52,27 @@ function repairOf(headline: string, proposal: Proposal | undefined): NextRepair 
 }
 
 /** The command shows its plan and asks, so the operator still learns how to lose less. */
-function restoreOf({ headline, hosts, proposals, silent }: Findings): NextRepair | undefined {
+function restoreOf({ headline, hosts, proposals, quorum, silent }: Findings): NextRepair | undefined {
   const hasData = hosts.some(
     ({ revision = 0, newestVerifiedAt }) => revision > 1 || newestVerifiedAt !== undefined,
   );
   const isProposed = proposals.some(({ action }) => action === 'restore');
-  if (!hasData || (!isProposed && silent.length === 0)) return undefined;
-  const mayServe = hosts.some(({ member }) => member === 'leader');
+  if (!hasData || (!isProposed && quorum !== 'no')) return undefined;
+  const servesEmpty = hosts.some(
+    ({ member, revision }) => ['leader', 'follower'].includes(member) && revision === 1,
+  );
   const missing = silent.map(({ agent }) => agent).join(' and ');
-  const first = silent.length === 0 ? '' : ` First bring back the agent of ${missing}.`;
+  const ahead = proposals.find(({ command }) => command === 'lifeboat snapshot save')?.hosts.join(' and ');
+  const reason = [
+    headline,
+    ...(missing === '' ? [] : [`First bring back the agent of ${missing}.`]),
+    ...(ahead === undefined
+      ? []
+      : [`No snapshot has the newest data: run \`lifeboat snapshot save\` on ${ahead}.`]),
+    'Restore the cluster from any host. The command shows what is lost, and asks.',
+  ];
   return {
-    reason: `${headline}${first} To restore the cluster, run this on any host. It shows what is lost, and asks.`,
-    command: `lifeboat restore run${mayServe ? ' --discard-current' : ''}`,
+    reason: reason.join(' '),
+    command: `lifeboat restore run${servesEmpty ? ' --discard-current' : ''}`,
   };
 }

@@ -45,12 +45,15 @@ export function recommendActions(
     : recoverCluster(evidence, assessment, plan);
 }
 
-/** Whether new hosts founded this cluster beside one with data, and nobody has used it. */
+/**
+ * Whether new hosts founded this cluster beside one with data, and nobody has used it. With the old token, it has the ID
+ * of a cluster that a restore has replaced.
+ */
 function isFoundedEmpty(
-  { clusterId, agents, replacedBy }: OtherCluster,
+  { clusterId, agents }: OtherCluster,
   { hosts, newest, generations }: ClusterAssessment,
 ): boolean {
-  if (replacedBy !== undefined || generations.some((one) => one.clusterId === clusterId)) return false;
+  if (generations.some((one) => one.clusterId === clusterId)) return false;
   return (newest?.revision ?? 0) > 1 && hosts.filter(({ agent }) => agents.includes(agent)).every(hasNothing);
 }
 

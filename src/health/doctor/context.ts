@@ -52,6 +52,8 @@ export interface RunningAgent {
   readonly peerMembers: Readonly<Record<string, MemberIdentity>>;
   /** Returns the time on a peer, in milliseconds since the epoch. Throws the same errors as `Mesh.request`. */
   readonly clockOf: (peer: string, signal: AbortSignal) => Promise<number>;
+  /** The verified snapshots of the peers, newest first. Empty once the schedule of this host has run. */
+  readonly snapshotsUntilFirstRun: (signal: AbortSignal) => Promise<readonly SnapshotManifest[]>;
   readonly activeOperation: string | undefined;
   /** Why the agent cannot read or continue that operation. No restore can start then. */
   readonly operationError: AgentError | undefined;

@@ -37,9 +37,10 @@ export function etcdSteps(context: DoctorContext, facts: EtcdFacts): CheckGroup[
     step('supervisor.sight', () => visibilityCheck(facts)),
     step('supervisor.hold', () => holdCheck(context)),
     step('restore.space', async () => checkSpace(await spaceFacts(context, facts), WAL_BYTES)),
-    step('snapshots.fresh', async () =>
+    step('snapshots.fresh', async (signal) =>
       checkFreshness({
         snapshots: await context.snapshots(),
+        elsewhere: (await context.agent?.snapshotsUntilFirstRun(signal)) ?? [],
         staleAfterMs: context.staleAfterMs,
         memberRevision: facts.member.revision,
         nowMs: context.clock.now(),

@@ -33,6 +33,8 @@ export function checkSchedule(
 interface FreshnessFacts {
   /** Newest data first. */
   readonly snapshots: readonly SnapshotManifest[];
+  /** Those of the peers, newest first. Only for a host whose schedule has not run yet. */
+  readonly elsewhere?: readonly SnapshotManifest[];
   readonly staleAfterMs: number | undefined;
   readonly memberRevision: number | undefined;
   readonly nowMs: number;
@@ -43,12 +45,20 @@ export function checkFreshness(facts: FreshnessFacts): Check {
   const id = 'snapshots.fresh';
   const wrong = facts.snapshots.filter((manifest) => isInFuture(manifest, facts.nowMs));
   const [example] = wrong;
-  if (example === undefined) return checkAge(facts);
+  if (example === undefined) return checkNewHost(facts) ?? checkAge(facts);
   const found = futureDatesText(wrong.length, example.id);
   const newest = facts.snapshots.find(canBeLatest);
   return newest !== undefined && isInFuture(newest, facts.nowMs)
     ? fail(id, `${found}. The age of the newest verified snapshot is unknown`, FUTURE_DATES_HINT)
     : worstOf(id, [checkAge(facts), warn(id, found, FUTURE_DATES_HINT)]);
+}
+
+/** A host that a restore or rejoin has filled has no snapshot until its first scheduled run. Its peers protect the data. */
+function checkNewHost({ snapshots, elsewhere = [], ...facts }: FreshnessFacts): Check | undefined {
+  if (snapshots.length > 0 || facts.staleAfterMs === undefined) return undefined;
+  const { id, status, found } = checkAge({ ...facts, snapshots: elsewhere });
+  if (status !== 'ok') return undefined;
+  return ok(id, `this host has no snapshot before its first scheduled run. On its peers, ${found}`);
 }
 
 function checkAge({ snapshots, staleAfterMs, memberRevision, nowMs }: FreshnessFacts): Check {

@@ -23,9 +23,10 @@ export function refuseWorkingCluster(
   if (discardCurrent) return;
   const other = others.find(({ serving }) => serving.length > 0);
   if (other !== undefined) {
+    const isEmpty = hosts.filter(({ agent }) => other.agents.includes(agent)).every(hasNothing);
     throw new AgentError(
       'GUARD_QUORUM_ALIVE',
-      `cluster ${other.clusterId} has quorum: linearizable reads succeed on ${other.serving.join(', ')}. It is not the cluster that the restore would replace, but the restore would stop it too`,
+      `cluster ${other.clusterId} has quorum: linearizable reads succeed on ${other.serving.join(', ')}. It is not the cluster that the restore would replace, but the restore would stop it too${isEmpty ? '. Nothing was written to it so far' : ''}`,
     );
   }
   if ('unknown' in quorum || !quorum.value) return;

@@ -9,6 +9,7 @@ const proposal = (action: Proposal['action'], command: string, ...hosts: string[
 const SURVIVOR = { agent: 'h1', member: 'no quorum', revision: 90 } as const;
 const EMPTY = { agent: 'h2', member: 'stopped' } as const;
 const PLAN = proposal('restore', 'lifeboat restore plan');
+const COPY = 'lifeboat restore plan --from-member h1 --skip-hash-check';
 const FETCH = 'lifeboat snapshot fetch latest --identity-file FILE';
 
 test.each<[string, Partial<ClusterStatus>, string | undefined]>([
@@ -49,6 +50,13 @@ test.each<[string, Partial<ClusterStatus>, string | undefined]>([
     { quorum: 'yes', proposals: [proposal('restore', FETCH)] },
     FETCH,
   ],
+  [
+    'an empty cluster beside a survivor',
+    { hosts: [SURVIVOR, { ...EMPTY, member: 'follower', revision: 1 }], proposals: [PLAN] },
+    'lifeboat restore run --discard-current',
+  ],
+  ['a dead member with the newest data', { proposals: [proposal('restore', COPY)] }, COPY],
+  ['a cluster that may work', { quorum: 'unknown', silent: [{ agent: 'h3', message: '' }] }, undefined],
   ['a new cluster that has never run', { hosts: [EMPTY], proposals: [PLAN] }, undefined],
 ])('after a join, the next command fits %s', (_, found, command) => {
   const status = {
@@ -59,4 +67,13 @@ test.each<[string, Partial<ClusterStatus>, string | undefined]>([
     proposals: [],
   };
   expect(chooseRepair({ ...status, ...found }, 'h2')?.command).toBe(command);
+});
+
+test('the advice to restore names the host whose newest data must be saved first', () => {
+  const proposals = [proposal('restore', 'lifeboat snapshot save', 'h1')];
+  const repair = chooseRepair(
+    { headline: 'So.', quorum: 'no', hosts: [SURVIVOR], silent: [], proposals },
+    'h2',
+  );
+  expect(repair?.reason).toContain('run `lifeboat snapshot save` on h1');
 });

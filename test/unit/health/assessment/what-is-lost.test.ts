@@ -230,3 +230,32 @@ test('users that could not be compared are not called unchanged', () => {
   const facts = [stopped(1, 100, { auth }), stopped(2, 100, { auth }), wiped(3)];
   expect(lossOf(facts.map((host) => ({ ...host, snapshotAuth: [] })))).toContain('were not read');
 });
+
+test('an empty cluster with the ID from before a restore is no rival of the survivor', () => {
+  const restored = '00000000000000bb';
+  const generations = [
+    {
+      operation: '20261123T140000Z-a1b2c3',
+      clusterId: restored,
+      parentClusterId: CLUSTER,
+      restoredRevision: 100,
+      snapshotId: SNAPSHOT.id,
+      finishedAt: SNAPSHOT.takenAt,
+    },
+  ];
+  const serving = (revision: number) =>
+    [2, 3].map((number) => ({
+      ...{ ...stopped(number, revision, { origin: 'second' }), found: 'running' as const, generations },
+      etcd: {
+        clusterId: CLUSTER,
+        memberId: `000000000000000${number}`,
+        revision,
+        version: '3.6.16',
+        members,
+        hasQuorum: true,
+      },
+    }));
+  const survivor = { ...stopped(1, 140, { clusterId: restored }), generations };
+  expect(actionsOf([survivor, ...serving(1)])).toEqual(['restore']);
+  expect(actionsOf([survivor, ...serving(2)])).toEqual(['decide']);
+});

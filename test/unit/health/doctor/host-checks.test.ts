@@ -104,6 +104,13 @@ describe('snapshots', () => {
     expect(statusWith({ snapshots: [{ ...newest, grade: 'raw' }] })).toBe('fail');
   });
 
+  test('of its peers protect a new host, while they are fresh', () => {
+    expect(statusWith({ snapshots: [], elsewhere: [newest] })).toBe('ok');
+    expect(statusWith({ snapshots: [], elsewhere: [newest], staleAfterMs: 3_599_999 })).toBe('fail');
+    expect(statusWith({ snapshots: [], elsewhere: [newest], staleAfterMs: undefined })).toBe('warn');
+    expect(statusWith({ snapshots: [{ ...newest, grade: 'failed' }], elsewhere: [newest] })).toBe('fail');
+  });
+
   test('have an unknown age if they are copied, imported or dated in the future', () => {
     const ahead = { ...newest, takenAt: '2028-01-01T00:00:00.000Z' };
     expect(statusWith({ snapshots: [{ ...newest, kind: 'imported' }] })).toBe('fail');
