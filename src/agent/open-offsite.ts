@@ -1,27 +1,34 @@
+import { keepAgentsEndorsed } from '../backup/offsite/endorse-agents.ts';
 import { exchangeClaims } from '../backup/offsite/exchange-claims.ts';
 import { keepCopyNew, type CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { OffsiteContext, OwnCluster } from '../backup/offsite/offsite-context.ts';
 import { OwnClaim } from '../backup/offsite/own-claim.ts';
 import { throttleDuringWrites } from '../backup/offsite/throttle-during-writes.ts';
 import { RemoteCalls } from '../backup/stores/remote-calls.ts';
-import type { RemoteSettings, S3Credentials } from '../backup/stores/remote-settings.ts';
-import { AgentError } from '../base/agent-error.ts';
+import { locationOf, type S3Credentials } from '../backup/stores/remote-settings.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { LineageRecord } from '../formats/generation.ts';
-import type { Config } from '../host/config/config-schema.ts';
-import { readProxyVariables } from '../host/config/proxy-variables.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
-import { keepPolicyOf } from './settings.ts';
+import { keepPolicyOf, remoteSettingsOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 type Parts = Pick<
   AgentParts,
-  'config' | 'catalog' | 'clock' | 'etcd' | 'history' | 'operations' | 'signerList' | 'call' | 'log'
+  | 'config'
+  | 'catalog'
+  | 'clock'
+  | 'etcd'
+  | 'history'
+  | 'operations'
+  | 'agentList'
+  | 'signerList'
+  | 'call'
+  | 'log'
 >;
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export async function openOffsite(
-  { config, catalog, clock, etcd, history, operations, signerList, call, log }: Parts,
+  { config, catalog, clock, etcd, history, operations, agentList, signerList, call, log }: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Promise<Offsite | undefined> {
@@ -31,7 +38,7 @@ export async function openOffsite(
   const claim = await OwnClaim.open({ stateDir: agent.stateDir, earlierClusterIds, clock, log });
   const { offsite } = snapshots;
   if (offsite === undefined) return undefined;
-  const settings = settingsOf(offsite);
+  const settings = remoteSettingsOf(offsite);
   const keep = keepPolicyOf(offsite.keep);
   const openStore = (credentials: S3Credentials | undefined): RemoteCalls =>
     new RemoteCalls(
@@ -41,6 +48,7 @@ export async function openOffsite(
   const context: OffsiteContext = {
     store: openStore(undefined),
     location: locationOf(settings),
+    isReader: offsite.readOnly === true,
     claim,
     tellPeers: (signal) => exchangeClaims(context, call, signal),
     cluster: () => ownClusterOf(history.record),
@@ -61,7 +69,21 @@ export async function openOffsite(
     { everyMs: offsite.everyMinutes * 60_000, keep, operations },
     opened,
   );
+  if (agentList !== undefined) startEndorsing({ ...context, log }, () => agentList.text, opened);
   return { context, keep, openStore, staleAfterSeconds, ...uploads };
+}
+
+function startEndorsing(
+  context: OffsiteContext & Pick<Parts, 'log'>,
+  agents: () => string,
+  opened: ShutdownStack,
+): void {
+  const stopping = new AbortController();
+  const ended = keepAgentsEndorsed(context, agents, stopping.signal);
+  opened.onClose('endorsements', async () => {
+    stopping.abort();
+    await ended;
+  });
 }
 
 function startUploads(
@@ -110,17 +132,4 @@ function ownClusterOf({ clusterId: id, generations }: LineageRecord): OwnCluster
         id !== undefined && id === (revokedBy === undefined ? parentClusterId : clusterId),
     ),
   };
-}
-
-function locationOf(settings: RemoteSettings): string {
-  if (!('s3' in settings)) return settings.directory.path;
-  const { endpoint, bucket, prefix } = settings.s3;
-  const path = prefix === undefined ? bucket : `${bucket}/${prefix}`;
-  return endpoint === undefined ? `s3://${path}` : `${endpoint}/${path}`;
-}
-
-function settingsOf({ s3, directory }: NonNullable<Config['snapshots']['offsite']>): RemoteSettings {
-  if (s3 !== undefined) return { s3: { ...s3, proxyVariables: readProxyVariables() } };
-  if (directory !== undefined) return { directory };
-  throw new AgentError('CONFIG_INVALID', '`snapshots.offsite` has neither `s3` nor `directory`');
 }

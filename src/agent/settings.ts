@@ -1,10 +1,13 @@
 import type { KeepPolicy } from '../backup/catalog/keep-rules.ts';
 import type { RetentionRule } from '../backup/catalog/retention.ts';
+import type { RemoteSettings } from '../backup/stores/remote-settings.ts';
+import { AgentError } from '../base/agent-error.ts';
 import type { HookCommand } from '../base/run-hook.ts';
 import type { EtcdConnectionOptions } from '../etcd/client/connection-options.ts';
 import type { LoginSettings } from '../etcd/client/read-login.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { parseEtcdConfigFile } from '../host/config/etcd-config-file.ts';
+import { readProxyVariables } from '../host/config/proxy-variables.ts';
 import { usesClientCertAuth } from '../host/discovery/read-switch.ts';
 import type { ProgramSources } from '../host/discovery/etcd-to-run.ts';
 import type { SettingsCheck } from '../host/discovery/find-differences.ts';
@@ -133,4 +136,14 @@ export function meshOptions(
     heartbeatMs: mesh.heartbeatSeconds * 1000,
     requestTimeoutMs: mesh.requestTimeoutSeconds * 1000,
   };
+}
+
+/** Returns the store of `snapshots.offsite`, with the proxies of this process. */
+export function remoteSettingsOf({
+  s3,
+  directory,
+}: NonNullable<Config['snapshots']['offsite']>): RemoteSettings {
+  if (s3 !== undefined) return { s3: { ...s3, proxyVariables: readProxyVariables() } };
+  if (directory !== undefined) return { directory };
+  throw new AgentError('CONFIG_INVALID', '`snapshots.offsite` has neither `s3` nor `directory`');
 }

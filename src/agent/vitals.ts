@@ -3,6 +3,7 @@ import type { HostVitals } from '../formats/host-vitals.ts';
 import { fenceStatusOf } from '../health/assessment/describe-fence.ts';
 import type { MemberReading } from '../health/survey/read-member.ts';
 import { readVitals } from '../health/survey/read-vitals.ts';
+import { offsiteHashes } from '../host/config/compare-offsite.ts';
 import type { AgentParts } from './agent-parts.ts';
 
 /** A disk that hangs must not delay the status. The check `state` reports it. */
@@ -26,8 +27,16 @@ export async function readOwnVitals(
     etcd: { ...etcd, quotaBytes: () => monitor.quotaBytes() },
     audit: audit.state,
     disagreement: agreement.state.disagreement,
-    offsite: found && { isReadOnly: found.isReadOnly, otherCluster: found.otherCluster },
+    offsite: found && {
+      isReadOnly: found.isReadOnly,
+      isReader: found.isReader,
+      otherCluster: found.otherCluster,
+    },
     fence: fenceStatusOf(fence.view, joins.unfinished),
   };
-  return await readVitals(sources, reading, signal);
+  const settings = config.snapshots.offsite;
+  return {
+    ...(await readVitals(sources, reading, signal)),
+    offsiteHashes: settings && offsiteHashes(settings),
+  };
 }

@@ -59,6 +59,11 @@ export const hostVitals = z.object({
     })
     .optional(),
   hasOffsiteStore: z.boolean(),
+  /** See `offsiteHashes`. */
+  offsiteHashes: z
+    .record(z.string().max(64), z.string().max(64))
+    .refine((all) => Object.keys(all).length <= 64)
+    .optional(),
   offsite: storeFindings.optional(),
 });
 export type HostVitals = z.infer<typeof hostVitals>;

@@ -9,6 +9,7 @@ import type { ControlHandlers } from '../http/control-handlers.ts';
 import { requireConfiguredEtcd } from '../require-configured-etcd.ts';
 import { staleAfterSeconds } from '../stale-snapshot.ts';
 import { readOwnVitals } from '../vitals.ts';
+import { examineSettings } from './examine-settings.ts';
 import { examineStore } from './examine-store.ts';
 
 type PeerMethod = (peer: string, params: unknown, signal: AbortSignal) => Promise<unknown>;
@@ -70,6 +71,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       activeOperation: operations.boundBy,
       operationError: operations.known.unreadable(operations.boundBy ?? '')?.error,
       otherSnapshotUsers: () => catalog.otherUsers(),
+      examineOffsiteSettings: (signal) => examineSettings(parts, signal),
       examineStore: offsite && ((signal) => examineStore(offsite, signal)),
       settingsProblem: (signal) => settingsProblem(parts, signal),
       emptyStart: () => parts.emptyStart.assess(),

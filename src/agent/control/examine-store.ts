@@ -1,4 +1,5 @@
-import { lookAtStore } from '../../backup/offsite/look-at-store.ts';
+import { endorseAgents } from '../../backup/offsite/endorse-agents.ts';
+import { knowsRightToWrite, lookAtStore } from '../../backup/offsite/look-at-store.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { StoreFacts } from '../../health/doctor/context.ts';
 import type { Offsite } from '../agent-parts.ts';
@@ -12,7 +13,7 @@ const LOOK_TIMEOUT_MS = 8000;
  * @throws {AgentError} The errors of `lookAtStore` and `RemoteCalls.checkAccess`.
  */
 export async function examineStore({ context, state }: Offsite, signal: AbortSignal): Promise<StoreFacts> {
-  const { findings, claim, location, store } = context;
+  const { findings, claim, store } = context;
   const timeout = AbortSignal.timeout(LOOK_TIMEOUT_MS);
   try {
     await lookAtStore(context, AbortSignal.any([signal, timeout]));
@@ -20,7 +21,9 @@ export async function examineStore({ context, state }: Offsite, signal: AbortSig
     if (!timeout.aborted) throw error;
   }
   const look = findings.current;
-  const mayWrite = look === undefined ? claim.file.location === location : look.isReadOnly !== true;
+  const mayWrite = knowsRightToWrite(context);
+  // Without it, the recovery file of this host would not lead to the hosts that joined later.
+  if (mayWrite) await endorseAgents(context, signal);
   const known = { mayWrite, look, waiting: state.waiting };
   try {
     return { ...(await store.checkAccess(signal, { mayWrite })), ...known };

@@ -6,7 +6,12 @@ import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
 import { stateWith } from '../../backup/offsite/keep-copy-new.ts';
 import { isUsable, listCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
-import { lookAtStore, recordClaim, requireRightToWrite } from '../../backup/offsite/look-at-store.ts';
+import {
+  lookAtStore,
+  recordClaim,
+  refuseReader,
+  requireRightToWrite,
+} from '../../backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
 import { pruneCopies, type Leftover, type PrunedCopy } from '../../backup/offsite/prune-copies.ts';
@@ -55,7 +60,8 @@ export function offsiteHandlers(parts: Parts): Pick<ControlHandlers, OffsiteMeth
       const fetched = await fetchCopy(open(), { which, identities }, options);
       const { id } = fetched.manifest;
       log.info({ id }, 'fetched an off-site copy');
-      return { ...fetched, path: catalog.pathOf(id) };
+      const isForeign = open().lineage(fetched.manifest) === 'foreign';
+      return { ...fetched, ...(isForeign ? { isForeign } : {}), path: catalog.pathOf(id) };
     },
   };
 }
@@ -78,6 +84,7 @@ async function takeOverStore(
   signal: AbortSignal,
 ): Promise<ControlResult<'snapshot.take-over-store'>> {
   const { context, lookNow } = requireOffsite(parts);
+  refuseReader(context);
   const { location, findings } = context;
   const { copies } = await lookAtStore(context, signal);
   const wasReadOnly = findings.current?.isReadOnly === true;

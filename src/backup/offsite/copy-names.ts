@@ -16,6 +16,11 @@ export const MARK_NAMES = [BOOTED_NAME, PIN_NAME, EXPIRED_NAME];
 
 const EXTENSIONS = { zstd: 'zst', gzip: 'gz' } as const;
 
+/** Each agent key has a directory with its endorsements. Earlier releases list only `COPIES_PREFIX`. */
+export function endorsementsPrefixOf(certificateSha256: string): string {
+  return `signers/${certificateSha256}/`;
+}
+
 export function manifestNameOf(id: string): string {
   return nameIn(id, MANIFEST_NAME);
 }

@@ -43,6 +43,8 @@ export interface ReaderOptions {
   readonly readsAgain?: boolean;
   /** Leaves out `OffsiteCopy.upload`, which saves a request for each copy. */
   readonly skipsRecords?: boolean;
+  /** Never writes a file to learn the time of a directory. */
+  readonly isReader?: boolean | undefined;
   /** Default: `StoreSession.likelyTimeMs`. */
   readonly storeNowMs?: number;
 }
@@ -156,8 +158,8 @@ export class CopyReader {
   /** A directory tells its time only with a new file, and a list should only read. So it is asked only in doubt. */
   async #isFuture(dateMs: number, storedAtMs: number): Promise<boolean> {
     if (dateMs - FUTURE_MS <= Math.min(storedAtMs, await this.storeNowMs())) return false;
-    const { storeNowMs, session } = this.#options;
-    const nowMs = storeNowMs ?? (await (this.#exactNowMs ??= session.likelyTimeMs({ mayWrite: true })));
+    const { storeNowMs, session, isReader = false } = this.#options;
+    const nowMs = storeNowMs ?? (await (this.#exactNowMs ??= session.likelyTimeMs({ mayWrite: !isReader })));
     return dateMs - FUTURE_MS > nowMs;
   }
 

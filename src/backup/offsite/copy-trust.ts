@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { textToSign, type AgentSignature } from '../../formats/offsite/copy-manifest.ts';
 import { parseStoreMarker } from '../../formats/offsite/store-marker.ts';
 import { endOfTrust, NO_SIGNERS } from '../../host/identity/signers.ts';
@@ -5,7 +6,9 @@ import type { MeshIdentity } from '../../mesh/agent-signature.ts';
 import { readSignatureCheck, type SignatureCheck } from '../../mesh/signature-check.ts';
 import type { StoreSession } from '../stores/store-session.ts';
 import { MARKER_NAME } from './copy-names.ts';
+import { extendTrust, type AddedTrust } from './extend-trust.ts';
 import type { StoreContext } from './offsite-context.ts';
+import { keysIn, readEndorsements, type SeenEndorsements } from './read-endorsements.ts';
 
 /** A file of the store that a host signed: a manifest, a mark or a record. */
 export interface SignedFile {
@@ -31,17 +34,24 @@ export interface CopyTrust {
   findDistrust(by: string, storedAtMs: number, signature?: AgentSignature): string | undefined;
 }
 
+const seenEndorsements = new WeakMap<MeshIdentity, SeenEndorsements>();
+
 /**
  * @param marker - The text of the `StoreMarker`. If a trusted host signed it, the hosts in it are trusted, too.
+ * @param added - From the endorsements in the store.
  * @throws {AgentError} `FILE_UNREADABLE` or `CONFIG_INVALID` if this host cannot check signatures.
  */
 export async function readCopyTrust(
   { identity }: Pick<StoreContext, 'identity'>,
   marker?: string,
+  added: AddedTrust = { keys: [], distrusted: [] },
 ): Promise<CopyTrust> {
-  const signers = identity.signers?.() ?? NO_SIGNERS;
+  const known = identity.signers?.() ?? NO_SIGNERS;
+  const signers = { ...known, distrusted: [...known.distrusted, ...added.distrusted] };
   const own = await readSignatureCheck(identity);
-  const check = own.withNames(findVouchedHosts(own, identity, marker));
+  const check = own
+    .withNames(findVouchedHosts(own, identity, marker))
+    .withCertificates(added.keys.map(({ certificate }) => certificate));
   return {
     fingerprint: check.fingerprint,
     findSignatureProblem: (file) => Promise.resolve(findProblem(check, file)),
@@ -56,7 +66,8 @@ export async function readCopyTrust(
 }
 
 /**
- * Like `readCopyTrust`, with the marker of the store. Only a mesh with a CA needs the request for it.
+ * Like `readCopyTrust`, with what the store adds: its marker for a mesh with a CA, and its endorsements for agents that
+ * know each other by their keys.
  *
  * @throws {AgentError} Also the errors of `StoreSession`.
  */
@@ -64,9 +75,25 @@ export async function readTrustInStore(
   context: Pick<StoreContext, 'identity'>,
   session: StoreSession,
 ): Promise<CopyTrust> {
-  const { tls } = context.identity;
-  const marker = tls === undefined || tls.isPinned === true ? undefined : await session.readText(MARKER_NAME);
+  const { identity } = context;
+  const { tls } = identity;
+  if (tls?.isPinned === true)
+    return await readCopyTrust(context, undefined, await readAddedTrust(identity, tls.caFile, session));
+  const marker = tls === undefined ? undefined : await session.readText(MARKER_NAME);
   return await readCopyTrust(context, marker !== undefined && 'text' in marker ? marker.text : undefined);
+}
+
+async function readAddedTrust(
+  identity: MeshIdentity,
+  agentsFile: string,
+  session: StoreSession,
+): Promise<AddedTrust> {
+  const keys = keysIn(await readFile(agentsFile, 'utf8'));
+  const seen = seenEndorsements.get(identity) ?? new Map<string, undefined>();
+  seenEndorsements.set(identity, seen);
+  const peerKeys = identity.peers.flatMap(({ certificateSha256 }) => certificateSha256 ?? []);
+  const own = { keys, signers: identity.signers?.() ?? NO_SIGNERS, peerKeys };
+  return extendTrust(own, await readEndorsements(session, keys, seen));
 }
 
 function findProblem(check: SignatureCheck, { document, by, at }: SignedFile): string | undefined {

@@ -133,7 +133,7 @@ export async function listCopyIds(
 }
 
 async function list(context: ListContext, selection: Selection, signal: AbortSignal): Promise<Listed> {
-  const { store, lineage } = context;
+  const { store, lineage, isReader } = context;
   const { id, readsAgain, skipsRuns = false } = selection;
   const listed = await store.inSession(signal, async (session) => {
     const trust = await readTrustInStore(context, session);
@@ -141,7 +141,7 @@ async function list(context: ListContext, selection: Selection, signal: AbortSig
     if (id !== undefined) runs.forget(id);
     const read = (listDirectories: ListDirectories): Promise<Listed> => {
       const entries = skipsRuns ? runs.skipIn(listDirectories) : listDirectories();
-      return readAll(entries, new CopyReader({ session, trust, seen, readsAgain }), selection);
+      return readAll(entries, new CopyReader({ session, trust, seen, readsAgain, isReader }), selection);
     };
     if (id !== undefined) return await withDirectories(session, read, id);
     if (!readsAgain) await seen.retryFailures(session);

@@ -13,17 +13,18 @@ import type { LastLook, OffsiteContext } from './offsite-context.ts';
  * @throws {AgentError} The errors of `listLiveCopies` and `requireOwnStore`.
  */
 export async function lookAtStore(context: OffsiteContext, signal: AbortSignal): Promise<OffsiteCopies> {
-  const { claim, findings } = context;
+  const { claim, findings, isReader = false } = context;
   const listed = await listLiveCopies(context, signal);
   await requireOwnStore(listed, context);
   const isUnused = !isInUse(listed);
-  if (!isUnused && !isClaimed(context, listed)) await context.tellPeers(signal);
-  const mayWrite = isUnused || isClaimed(context, listed);
+  if (!isReader && !isUnused && !isClaimed(context, listed)) await context.tellPeers(signal);
+  const mayWrite = !isReader && (isUnused || isClaimed(context, listed));
   // Record the cluster now. If a peer stores the first copy, this host can then recognize it.
   if (mayWrite) await claim.extend({ clusterIds: ownClusterIds(context) });
   const otherCluster = mayWrite ? findOtherCluster(listed, context.cluster()) : undefined;
   findings.current = {
     ...(mayWrite ? {} : { isReadOnly: true }),
+    ...(isReader ? { isReader } : {}),
     ...(otherCluster === undefined ? {} : { otherCluster }),
     markedCount: listed.markedCount,
     newerUnusable: findLastUnusable(listed),
@@ -43,6 +44,7 @@ export async function lookBeforeWriting(
   context: OffsiteContext,
   signal: AbortSignal,
 ): Promise<OffsiteCopies> {
+  refuseReader(context);
   const listed = await lookAtStore(context, signal);
   if (context.findings.current?.isReadOnly !== true) return listed;
   const found = `this host only reads ${context.location}: the copies there are from another cluster, or from hosts that are gone`;
@@ -51,7 +53,26 @@ export async function lookBeforeWriting(
 
 /** Like `lookBeforeWriting`, but needs no list on a host that has written to the store before. */
 export async function requireRightToWrite(context: OffsiteContext, signal: AbortSignal): Promise<void> {
+  refuseReader(context);
   if (context.claim.file.location !== context.location) await lookBeforeWriting(context, signal);
+}
+
+/** @throws {AgentError} `REMOTE_READ_ONLY` if the configuration forbids writing. */
+export function refuseReader({ isReader, location }: OffsiteContext): void {
+  if (isReader !== true) return;
+  const advice = 'To write there, first remove this key on each host, and reload the agents';
+  throw new AgentError(
+    'REMOTE_READ_ONLY',
+    `this host only reads ${location}, because \`snapshots.offsite.readOnly\` is set. ${advice}`,
+  );
+}
+
+/** Whether this host may write, as far as it knows without a request. */
+export function knowsRightToWrite({ isReader, findings, claim, location }: OffsiteContext): boolean {
+  if (isReader === true) return false;
+  return findings.current === undefined
+    ? claim.file.location === location
+    : findings.current.isReadOnly !== true;
 }
 
 /** Records that the cluster of this host stores its copies in the store, and tells the peers. */

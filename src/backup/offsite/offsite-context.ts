@@ -35,6 +35,8 @@ export interface OffsiteContext {
   readonly store: RemoteCalls;
   /** Identifies the store: a URL or a path. */
   readonly location: string;
+  /** `snapshots.offsite.readOnly`: no claim gives this host the right to write. */
+  readonly isReader?: boolean;
   readonly claim: OwnClaim;
   /** See `exchangeClaims`. */
   readonly tellPeers: (signal: AbortSignal) => Promise<void>;
@@ -54,4 +56,4 @@ export interface OffsiteContext {
 }
 
 /** What is enough to list, mark and remove copies. */
-export type StoreContext = Pick<OffsiteContext, 'store' | 'identity' | 'lineage' | 'clock'>;
+export type StoreContext = Pick<OffsiteContext, 'store' | 'identity' | 'lineage' | 'clock' | 'isReader'>;

@@ -33,3 +33,11 @@ export interface S3Settings {
 
 /** Where the copies of a cluster are. Plain values, because a thread receives them. */
 export type RemoteSettings = { readonly s3: S3Settings } | { readonly directory: { readonly path: string } };
+
+/** Identifies a store: a URL or a path. */
+export function locationOf(settings: RemoteSettings): string {
+  if (!('s3' in settings)) return settings.directory.path;
+  const { endpoint, bucket, prefix } = settings.s3;
+  const path = prefix === undefined ? bucket : `${bucket}/${prefix}`;
+  return endpoint === undefined ? `s3://${path}` : `${endpoint}/${path}`;
+}

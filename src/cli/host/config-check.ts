@@ -1,9 +1,11 @@
+import { shownRecipient } from '../../backup/offsite/copy-recipients.ts';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
+import { locationOf } from '../../backup/stores/remote-settings.ts';
 import { uncheckedSettings } from '../../host/config/command-checks.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { readEtcdFile } from '../../host/config/read-etcd-file.ts';
 import type { Session } from '../session.ts';
-import { formatFields, indent } from '../terminal/table.ts';
+import { formatFields, indent, type Field } from '../terminal/table.ts';
 
 /** Prints the settings in the configuration file. Throws the errors of `loadConfig`. */
 export async function checkConfig(session: Session): Promise<void> {
@@ -33,9 +35,23 @@ function configText(file: string, config: Config, unseen: string | undefined): s
           'snapshots',
           `${keepText(snapshots.keep)} in ${snapshots.directory}, ${snapshots.schedule?.cron ?? 'no schedule'}`,
         ],
+        ...offsiteFields(snapshots.offsite),
         ['socket', agent.controlSocket],
       ]),
     ),
+  ];
+}
+
+function offsiteFields(offsite: Config['snapshots']['offsite']): Field[] {
+  if (offsite === undefined) return [['off-site', 'none']];
+  const { s3, directory = { path: '' }, encryptTo, everyMinutes, keep, readOnly = false } = offsite;
+  const location = locationOf(s3 === undefined ? { directory } : { s3 });
+  const use = readOnly ? 'only read' : `every ${everyMinutes} minutes, ${keepText(keep)}`;
+  return [
+    ['off-site', `${location}, ${use}`],
+    ['encrypted to', encryptTo.map(shownRecipient).join(', ') || 'nobody: the copies are plain'],
+    ['bucket CA', s3?.caFile],
+    ['credentials', s3 && (s3.credentialsFile ?? 'from the role of the host, or the environment')],
   ];
 }
 

@@ -1,6 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import { TAKE_OVER_STORE_COMMAND } from '../../health/assessment/commands.ts';
 import { callAgent } from '../control-client.ts';
 import { exitStatusOfPhase, exitStatusOfWanted, READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
@@ -49,7 +50,8 @@ export async function followOperation<M extends FollowMethod>(
     if (!session.isJson) display.show(final);
     display.clear();
     const nowMs = session.surroundings.clock.now();
-    session.print(final, (view, paint) => operationText(view, nowMs, paint));
+    const next = [...(await takeOverCommands(session, final)), ...final.next];
+    session.print({ ...final, next }, (view, paint) => operationText(view, nowMs, paint));
     return wanted === undefined ? exitStatusOfPhase(final.phase) : exitStatusOfWanted(final.phase, wanted);
   } catch (error) {
     display.clear();
@@ -59,6 +61,17 @@ export async function followOperation<M extends FollowMethod>(
     if (stdoutGone.aborted) return READER_GONE_EXIT_STATUS;
     throw error;
   }
+}
+
+/** After the loss of all hosts, the restored cluster stores no copies until an operator says so. */
+async function takeOverCommands(session: Session, { phase }: OperationView): Promise<string[]> {
+  if (phase !== 'finished') return [];
+  // The restore has succeeded. `lifeboat status` names the command, too.
+  const offsite = (await session.call('status', {}).catch(() => undefined))?.offsite;
+  if (offsite?.isReadOnly !== true || offsite.isReader === true) return [];
+  return [
+    `${TAKE_OVER_STORE_COMMAND}  # if the old cluster is gone for good; until then, there are no new off-site copies`,
+  ];
 }
 
 interface Interrupted {

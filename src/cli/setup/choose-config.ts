@@ -10,7 +10,7 @@ import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/conf
 import { configPathFor } from '../host/config-path.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
-import type { FormerSigners } from '../kit/read-kit.ts';
+import type { FormerSigners } from '../../host/config/parse-kit.ts';
 import { applyOffsiteOptions, type OffsiteOptions } from './offsite-options.ts';
 import type { ConfigToWrite } from './offsite-settings.ts';
 

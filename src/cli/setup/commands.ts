@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
+import { addKitCommands } from '../kit/commands.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import { givenAddress } from '../terminal/option-values.ts';
 import type { InviteOptions } from './invite.ts';
 import type { setUpHost, SetupOptions } from './set-up-host.ts';
 
-/** `lifeboat init`, `join` and `invite` */
+/** `lifeboat init`, `join`, `invite` and `kit` */
 export function addSetupCommands(program: Command, run: RunInSession): void {
   withSetupOptions(program.command('init'))
     .option('--ca <file>', 'CA of your certificates between agents; requires --cert and --key')
@@ -51,6 +52,7 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
     .action((name: string | undefined, options: InviteOptions, command: Command) =>
       run(command, (session) => withStop(session, (signal) => loadAndInvite(session, name, options, signal))),
     );
+  addKitCommands(program, run);
 }
 
 function withSetupOptions(command: Command): Command {

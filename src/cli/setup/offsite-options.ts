@@ -5,10 +5,11 @@ import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 import { isJsonObject } from '../../formats/former-fields.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { offsiteIn, parseOffsite, type WrittenOffsite } from '../../host/config/offsite-text.ts';
+import { signatureKindOf, type FormerSigners, type Kit } from '../../host/config/parse-kit.ts';
 import { isMixture } from '../../host/config/recipient-checks.ts';
 import { onlyCertificates } from '../../host/identity/bucket-ca.ts';
 import { bucketCaIn } from '../../host/identity/recovery-file.ts';
-import { readKit, type FormerSigners, type Kit } from '../kit/read-kit.ts';
+import { readKit } from '../kit/read-kit.ts';
 import type { Session } from '../session.ts';
 import {
   readBucketCredentials,
@@ -174,9 +175,4 @@ function requireSameSignatures(own: Config['mesh'], { path, mesh }: Kit): void {
   }[kind];
   const found = `the hosts of ${path} signed their copies with ${kind}, so this host could not check them`;
   throw new AgentError('SETUP_REFUSED', `${found}. ${advice}`);
-}
-
-function signatureKindOf({ tls }: Config['mesh']) {
-  if (tls === undefined) return '`mesh.secretFile`';
-  return tls.isPinned === true ? 'their own keys' : '`mesh.tls`';
 }

@@ -1,11 +1,11 @@
 import { basename, dirname, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { readCredentials } from '../../backup/stores/read-credentials.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText, readPemFile } from '../../base/files/input-file.ts';
 import { isJsonObject } from '../../formats/former-fields.ts';
 import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
+import { differentSettings } from '../../host/config/compare-offsite.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import {
   parseOffsite,
@@ -132,26 +132,13 @@ export async function withSection<T extends ConfigToWrite>(
   const wanted = parseOffsite(section, source);
   const present = chosen.config.snapshots.offsite;
   if (present === undefined) return changed(chosen, withOffsite(await textOf(chosen), [], section), wanted);
-  const keys = differentKeys(present, wanted);
+  const keys = differentSettings(present, wanted);
   if (keys.length === 0) return chosen;
   const advice = 'Edit `snapshots.offsite` in this file, or remove this section and run the command again';
   throw new AgentError(
     'USAGE',
     `${chosen.path} has other off-site settings than ${source}: ${keys.join(', ')}. ${advice}`,
   );
-}
-
-function differentKeys(one: OffsiteConfig, other: OffsiteConfig): string[] {
-  const [left, right] = [comparable(one), comparable(other)];
-  return Object.keys({ ...left, ...right }).filter((key) => !isDeepStrictEqual(left[key], right[key]));
-}
-
-/** Each host has its own files. */
-function comparable({ s3, encryptTo, ...others }: OffsiteConfig): Record<string, unknown> {
-  const ofBucket = Object.entries(s3 ?? {})
-    .filter(([key]) => !key.endsWith('File'))
-    .map(([key, value]) => [`s3.${key}`, value] as const);
-  return { ...Object.fromEntries(ofBucket), encryptTo: encryptTo.toSorted(), ...others };
 }
 
 /**

@@ -2,10 +2,12 @@ import type { Command } from 'commander';
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { readIdentities } from '../../backup/sealing/read-identities.ts';
 import { formatAge } from '../../base/age.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import { otherClusterText } from '../../health/assessment/recommend-copy.ts';
+import { recoveryPathOf } from '../../host/identity/recovery-file.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange } from '../terminal/confirm.ts';
@@ -41,7 +43,14 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
         const identities =
           identityFile === undefined ? [] : readIdentities(await readSecretFile(session, identityFile));
         const whole = await wholeId(session, 'copies', id);
-        session.print(await session.call('snapshot.fetch', { id: whole, identities }), fetchText);
+        const fetched = await session.call('snapshot.fetch', { id: whole, identities });
+        const next = [await restoreCommandFor(session, fetched)];
+        session.print({ ...fetched, next }, () => [
+          ...fetchText(fetched),
+          '',
+          'To replace the data of the cluster with it:',
+          ...indent(next),
+        ]);
         return 0;
       }),
     );
@@ -52,6 +61,20 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .action(({ yes }: { yes?: true }, command: Command) =>
       run(command, (session) => takeOverStore(session, yes)),
     );
+}
+
+/** Returns the command with the options that the guards of a plan need now. It asks before it changes anything. */
+async function restoreCommandFor(
+  session: Session,
+  { manifest, isForeign }: ControlResult<'snapshot.fetch'>,
+): Promise<string> {
+  // The fetch has succeeded. If the state stays unknown, the plan names the option.
+  const status = await session.call('cluster.status', {}).catch(() => undefined);
+  return [
+    `${session.commandPrefix} restore ${session.canAsk ? 'run' : 'plan'} --snapshot ${shellWord(manifest.id)}`,
+    ...(status === undefined || status.quorum === 'no' ? [] : ['--discard-current']),
+    ...(isForeign === true ? ['--allow-foreign'] : []),
+  ].join(' ');
 }
 
 async function takeOverStore(session: Session, yes: boolean | undefined): Promise<number> {
@@ -76,6 +99,7 @@ async function takeOverStore(session: Session, yes: boolean | undefined): Promis
       ? [
           `this cluster now stores its copies in ${location}`,
           'To store one now: `lifeboat snapshot save && lifeboat snapshot push`',
+          `If these hosts have new keys, the old recovery file does not trust them. Store a new one: ${recoveryPathOf('HOST')}`,
         ]
       : [`nothing to change: this cluster already stores its copies in ${location}`],
   );

@@ -58,6 +58,8 @@ export const OFFSITE_METHODS = {
       path: z.string(),
       /** This host has the snapshot, and there was no key with which to check the copy. */
       wasNotRead: z.literal(true).optional(),
+      /** The snapshot is from another cluster than that of this host. */
+      isForeign: z.literal(true).optional(),
       /** For `latest`: a copy of another cluster with a higher revision. */
       higherId: z.string().optional(),
       /** For `latest`: a newer copy that is damaged or not signed. */

@@ -33,6 +33,8 @@ export type ClaimFile = z.infer<typeof claimFile>;
 export const storeFindings = z.object({
   /** The store has copies, and nothing shows that this host's cluster stored them. */
   isReadOnly: z.literal(true).optional(),
+  /** With `isReadOnly`: the operator wants it so. */
+  isReader: z.literal(true).optional(),
   /** The last copy of another cluster that uses the store at the same time. */
   otherCluster: z.object({ clusterId: etcdId, by: agentName, storedAt: isoTime }).optional(),
 });

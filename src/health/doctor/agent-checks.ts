@@ -1,16 +1,11 @@
 import { mkdtemp, open, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
 import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { readTextIfPresent } from '../../base/files/durable-file.ts';
-import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
-import { readIdentity } from '../../host/identity/own-identity.ts';
-import { isUpToDate, recoveryPathOf } from '../../host/identity/recovery-file.ts';
-import { readSigners } from '../../host/identity/signers-file.ts';
-import { NO_SIGNERS } from '../../host/identity/signers.ts';
 import { checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
-import { fail, ok, skipped, type Check } from './checks/check.ts';
+import { fail, ok, skipped, worstOf, type Check } from './checks/check.ts';
+import { checkOffsiteSettings } from './checks/offsite-settings.ts';
 import { checkOffsite } from './checks/offsite.ts';
 import { checkListener, checkSchedule } from './checks/snapshots.ts';
 import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
@@ -103,31 +98,20 @@ async function offsiteCheck(context: DoctorContext, signal: AbortSignal): Promis
   const id = 'snapshots.offsite';
   const { mesh, snapshots } = config;
   const { offsite } = snapshots;
+  const facts = await agent?.examineOffsiteSettings(signal);
+  const findings = facts === undefined ? [] : checkOffsiteSettings(facts);
+  const canAskStore = offsite !== undefined && facts?.missingFiles.length === 0;
+  if (findings.length > 0 && !canAskStore) return worstOf(id, findings);
   if (offsite === undefined) return skipped(id, '`snapshots.offsite` is not set');
   if (agent?.examineStore === undefined) return skipped(id, 'the agent is not running');
   return checkOffsite({
     ...(await agent.examineStore(signal)),
     agent: config.agent.name,
-    outdatedRecoveryFile: await findOutdatedRecoveryFile(context),
+    ofSettings: findings,
     isBucket: offsite.s3 !== undefined,
     isEncrypted: offsite.encryptTo.length > 0,
     isSigned: (mesh.tls ?? mesh.secretFile) !== undefined,
   });
-}
-
-/** Only hosts that were set up with `lifeboat init` or `join` have a recovery file. */
-async function findOutdatedRecoveryFile({ config, configFile }: DoctorContext): Promise<string | undefined> {
-  const path = recoveryPathOf(config.agent.name);
-  if (dirname(configFile) !== dirname(path)) return undefined;
-  const recovery = await readTextIfPresent(path);
-  if (recovery === undefined) return undefined;
-  const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
-  const { names, distrusted } = (await readSigners(config.agent.stateDir)) ?? NO_SIGNERS;
-  // The settings in the file have the present hosts.
-  const present = [config.agent.name, ...config.mesh.peers.map(({ name }) => name)];
-  const signers = { names: names.filter((name) => !present.includes(name)), distrusted };
-  const settings = await readInputText(configFile, MAX_SETTINGS_BYTES);
-  return isUpToDate(recovery, settings, agents, signers) ? undefined : path;
 }
 
 function listenerCheck({ config, agent }: DoctorContext): Check {

@@ -15,6 +15,7 @@ import type { LinkState } from '../../mesh/link-table.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
 import type { MemberReading } from '../survey/read-member.ts';
 import type { Check, CheckId } from './checks/check.ts';
+import type { SettingsFacts } from './checks/offsite-settings.ts';
 
 /** The host to check, and the ports that the checks use. All of them only read. */
 export interface DoctorContext {
@@ -59,6 +60,7 @@ export interface RunningAgent {
   readonly otherSnapshotUsers: () => Promise<readonly string[]>;
   /** Looks at the store for off-site copies. `undefined` if none is configured. */
   readonly examineStore: ((signal: AbortSignal) => Promise<StoreFacts>) | undefined;
+  readonly examineOffsiteSettings: (signal: AbortSignal) => Promise<SettingsFacts>;
   /** Why a restore would refuse the running or the next etcd: it differs from the configuration. */
   readonly settingsProblem: (signal: AbortSignal) => Promise<string | undefined>;
   /** Whether etcd may start without data. `undefined` if it has data. */

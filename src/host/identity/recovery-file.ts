@@ -3,8 +3,6 @@ import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import { parseStoredJson } from '../../base/stored-json.ts';
 import { signersFile, type Signers } from '../../formats/signers.ts';
-import type { KnownAgent } from './known-agents.ts';
-import { missingIn, NO_SIGNERS } from './signers.ts';
 
 // The reader finds its parts by these texts, so they must never change.
 const FIRST_LINE = '# Recovery file of ';
@@ -22,26 +20,6 @@ export function recoveryPathOf(name: string): string {
 
 export function isRecoveryFile(config: string): boolean {
   return config.trimStart().startsWith(FIRST_LINE);
-}
-
-/**
- * Whether a recovery file has this configuration, all certificates of these agents, and all facts about these signers.
- *
- * @throws {AgentError} The errors of `signersIn`.
- */
-export function isUpToDate(
-  recovery: string,
-  config: string,
-  agents: readonly KnownAgent[],
-  signers: Signers = NO_SIGNERS,
-): boolean {
-  const saved = formerAgentsIn(recovery) ?? '';
-  const hasAgents = agents.every(({ certificates }) => certificates.every((pem) => saved.includes(pem)));
-  const savedSigners = signersIn(recovery, 'the recovery file') ?? NO_SIGNERS;
-  const hasSigners =
-    signers.names.every((name) => savedSigners.names.includes(name)) &&
-    missingIn(savedSigners, signers).length === 0;
-  return hasAgents && hasSigners && withoutComments(recovery) === withoutComments(config);
 }
 
 /**

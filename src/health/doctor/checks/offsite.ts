@@ -11,8 +11,8 @@ const MAX_MARKED_COPIES = 1000;
 export interface OffsiteFacts extends StoreFacts {
   readonly agent: string;
   readonly isBucket: boolean;
-  /** The path of the recovery file, if it is out of date. */
-  readonly outdatedRecoveryFile?: string | undefined;
+  /** From `checkOffsiteSettings`. */
+  readonly ofSettings?: readonly Check[];
   readonly isEncrypted: boolean;
   /** Whether this host has a key to sign copies: see `signText`. */
   readonly isSigned: boolean;
@@ -29,7 +29,13 @@ export function checkOffsite(facts: OffsiteFacts): Check {
   const retry = 'Fix the cause. Then `lifeboat snapshot push` tries again at once.';
   const unlisted = 'Run `lifeboat doctor` again when `lifeboat status` no longer shows `listing the copies`.';
   return worstOf(id, [
-    ok(id, `this host can store copies in ${location}${unknown}`),
+    ok(
+      id,
+      look?.isReader === true
+        ? `this host can fetch copies from ${location}. With \`readOnly\`, its own data has no off-site copies`
+        : `this host can store copies in ${location}${unknown}`,
+    ),
+    ...(facts.ofSettings ?? []),
     ...(waiting === undefined
       ? []
       : [fail(id, `the uploads of the agent fail since ${waiting.since}: ${waiting.problem}`, retry)]),
@@ -99,11 +105,6 @@ function risksOfWriting(facts: OffsiteFacts): Risk[] {
       applies: isBucket && facts.keepsVersions === false,
       found: `versioning is off in ${location}`,
       hint: 'Unless a policy forbids it, whoever controls this host could overwrite all backups. Turn on versioning: see docs/offsite.md.',
-    },
-    {
-      applies: facts.outdatedRecoveryFile !== undefined,
-      found: `${facts.outdatedRecoveryFile ?? ''} lacks the present settings or the key of an agent, a former host or a distrust`,
-      hint: 'New hosts need both to fetch the copies. Run `lifeboat init`, and store the new file off-site.',
     },
     {
       applies: Math.abs(clockOffsetMs) > MAX_CLOCK_OFFSET_MS,

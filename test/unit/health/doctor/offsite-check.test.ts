@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { warn } from '../../../../src/health/doctor/checks/check.ts';
 import { checkOffsite } from '../../../../src/health/doctor/checks/offsite.ts';
 
 const LOOK = { markedCount: 0, futureIds: [] };
@@ -28,7 +29,10 @@ test('a server that does not say whether a host may delete causes no warning, an
 test.each([
   [{ canRemove: true }, 'may delete'],
   [{ keepsVersions: false }, 'versioning is off'],
-  [{ outdatedRecoveryFile: 'recovery-h1.yaml' }, 'recovery-h1.yaml lacks'],
+  [
+    { ofSettings: [warn('snapshots.offsite', 'recovery-h1.yaml lacks a key', 'Write it again.')] },
+    'recovery-h1.yaml lacks',
+  ],
   [{ isEncrypted: false }, 'not encrypted'],
   [{ look: undefined }, 'has not listed'],
   [{ look: { ...LOOK, markedCount: 1001 } }, '1,001 copies'],

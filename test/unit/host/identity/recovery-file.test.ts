@@ -1,10 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  formerAgentsIn,
-  isUpToDate,
-  recoveryText,
-  signersIn,
-} from '../../../../src/host/identity/recovery-file.ts';
+import { formerAgentsIn, recoveryText, signersIn } from '../../../../src/host/identity/recovery-file.ts';
 
 const CONFIG = '# Configuration of this host\n\nagent:\n  name: h1\n';
 const AGENTS = 'agent h1 wss://h1:7400 1\n-----BEGIN CERTIFICATE-----\nAbC+/=\n-----END CERTIFICATE-----\n';
@@ -29,15 +24,6 @@ test('settings that an operator adds below the certificates reach the next recov
   expect(recoveryText('h1', edited, AGENTS)).toContain('keep: 5');
 });
 
-test('a recovery file is out of date after a change of the settings, and after a host has joined', () => {
-  const text = recoveryText('h1', CONFIG, AGENTS);
-  const h1 = { name: 'h1', version: 1, certificates: [AGENTS.slice(AGENTS.indexOf('-----'))] } as const;
-  expect(isUpToDate(text, CONFIG, [h1])).toBe(true);
-  expect(isUpToDate(text, text, [h1])).toBe(true);
-  expect(isUpToDate(text, `${CONFIG}snapshots: {}\n`, [h1])).toBe(false);
-  expect(isUpToDate(text, CONFIG, [h1, { ...h1, name: 'h2', certificates: ['another'] }])).toBe(false);
-});
-
 const DISTRUST = { name: 'h3', after: '2026-11-23T15:00:00.000Z', serial: 1 };
 const SIGNERS = { names: ['h1', 'h3'], distrusted: [DISTRUST] };
 
@@ -50,12 +36,4 @@ test('a recovery file has the former and the distrusted hosts once, in a comment
   expect(formerAgentsIn(text)).toBe(AGENTS);
   expect(recoveryText('h1', text, AGENTS, SIGNERS)).toBe(text);
   expect(() => signersIn(text.replace('"serial"', ''), 'config.yaml')).toThrow(/^config.yaml: .* is damaged/);
-});
-
-test('a recovery file is out of date after a distrust or its correction, and if it lacks a former host', () => {
-  const text = recoveryText('h1', CONFIG, '', SIGNERS);
-  expect(isUpToDate(text, CONFIG, [], SIGNERS)).toBe(true);
-  expect(isUpToDate(recoveryText('h1', CONFIG, ''), CONFIG, [], { ...SIGNERS, names: [] })).toBe(false);
-  expect(isUpToDate(text, CONFIG, [], { names: [], distrusted: [{ name: 'h3', serial: 2 }] })).toBe(false);
-  expect(isUpToDate(text, CONFIG, [], { ...SIGNERS, names: ['h0'] })).toBe(false);
 });
