@@ -14,6 +14,7 @@ import type { OperationsOptions } from '../recovery/restore/operations-options.t
 import { Operations } from '../recovery/restore/operations.ts';
 import { restoreMethods } from '../recovery/restore/serve-peers.ts';
 import { sweepStaging } from '../recovery/restore/set-aside.ts';
+import { admitWithSettings } from './admit-host.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import type { LocalParts } from './open-local-parts.ts';
@@ -21,6 +22,7 @@ import { testRestoreFactory } from './open-test-restores.ts';
 import { PeerCallAudit } from './peer-call-audit.ts';
 import { PeerMethods } from './peer-methods.ts';
 import { etcdOptions, hostIdentity, meshOptions, restoreSettings, settingsCheck } from './settings.ts';
+import { readSetupFacts } from './setup-facts.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 interface Restores {
@@ -47,6 +49,7 @@ export async function openRestores(
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
     skipsFsync: async (signal) =>
       (await readSwitch('unsafeNoFsync', settingsCheck(config, supervisor), signal)) === true,
+    setupFacts: (signal) => readSetupFacts(config, supervisor, signal),
     etcd,
     catalog,
     verifier: verifications.urgent,
@@ -69,7 +72,7 @@ export async function openRestores(
   const { agentList } = base;
   const mesh = await openMesh({
     ...meshOptions(config, { journalId, release }),
-    ...(agentList === undefined ? {} : { admit: async (host) => ({ agents: await agentList.admit(host) }) }),
+    ...(agentList === undefined ? {} : { admit: admitWithSettings(agentList, options) }),
     clock,
     log,
     onRequest: (peer, method, params, signal) => methods.answer(peer, method, params, signal),
