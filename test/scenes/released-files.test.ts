@@ -198,5 +198,14 @@ describe.each(WITH_OFFSITE)('the off-site copies of $commit', ({ commit }) => {
     await createIdentity({ stateDir, name: 'h1', url: 'wss://127.0.0.1:1', formerAgents });
     await lab.startAgent(host);
     await expectCopies(upgraded, 'keys/store');
+    const checked = await lab.json(
+      host,
+      'kit',
+      'check',
+      host.configFile,
+      '--identity-file',
+      join(root, 'age.key'),
+    );
+    expect(checked).toMatchObject({ valid: true, copy: { storedBy: 'h1' } });
   });
 });
