@@ -16,9 +16,7 @@ export async function lookAtStore(context: OffsiteContext, signal: AbortSignal):
   const { claim, findings, isReader = false } = context;
   const listed = await listLiveCopies(context, signal);
   await requireOwnStore(listed, context);
-  const isUnused = !isInUse(listed);
-  if (!isReader && !isUnused && !isClaimed(context, listed)) await context.tellPeers(signal);
-  const mayWrite = !isReader && (isUnused || isClaimed(context, listed));
+  const mayWrite = !isReader && (await isOwnStore(context, listed, signal));
   // Record the cluster now. If a peer stores the first copy, this host can then recognize it.
   if (mayWrite) await claim.extend({ clusterIds: ownClusterIds(context) });
   const otherCluster = mayWrite ? findOtherCluster(listed, context.cluster()) : undefined;
@@ -80,6 +78,16 @@ export async function recordClaim(context: OffsiteContext, signal: AbortSignal):
   await context.claim.extend({ location: context.location, clusterIds: ownClusterIds(context) });
   // Before each upload: a peer that was away must be able to go on if this host is lost.
   await context.tellPeers(signal);
+}
+
+async function isOwnStore(
+  context: OffsiteContext,
+  listed: OffsiteCopies,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!isInUse(listed) || isClaimed(context, listed)) return true;
+  await context.tellPeers(signal);
+  return isClaimed(context, listed);
 }
 
 function ownClusterIds({ cluster }: OffsiteContext): string[] {

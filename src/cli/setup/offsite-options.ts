@@ -64,28 +64,25 @@ export async function applyOffsiteOptions(
   return lacksCa ? await withBucketFiles(found, { ca: bucketCaIn(text) }) : found;
 }
 
-function requireCombination({
-  offsite,
-  encryptTo,
-  s3Endpoint,
-  s3Region,
-  recover,
-  readOnly,
-}: OffsiteOptions): void {
-  const problem = [
-    offsite !== undefined &&
-      recover !== undefined &&
-      'use either --offsite or --recover: the recovery file names the store',
-    readOnly === true && recover === undefined && '--read-only needs --recover',
-    offsite === undefined && encryptTo !== undefined && '--encrypt-to needs --offsite',
-    offsite !== undefined &&
-      encryptTo === undefined &&
-      '--offsite needs --encrypt-to with a public key. `age-keygen -o backup.key` prints one. Run it on another machine',
-    offsite?.startsWith('s3://') !== true &&
-      (s3Endpoint ?? s3Region) !== undefined &&
-      '--s3-endpoint and --s3-region need --offsite s3://BUCKET/PREFIX',
-  ].find((found) => found !== false);
-  if (problem !== undefined) throw new AgentError('USAGE', problem);
+/** An option, the one that it needs, and what to say if that is missing. */
+const NEEDS = [
+  ['readOnly', 'recover', '--read-only needs --recover'],
+  ['encryptTo', 'offsite', '--encrypt-to needs --offsite'],
+  [
+    'offsite',
+    'encryptTo',
+    '--offsite needs --encrypt-to with a public key. `age-keygen -o backup.key` prints one. Run it on another machine',
+  ],
+] as const;
+
+function requireCombination(options: OffsiteOptions): void {
+  const { offsite = '', recover, s3Endpoint, s3Region } = options;
+  if (offsite !== '' && recover !== undefined)
+    throw new AgentError('USAGE', 'use either --offsite or --recover: the recovery file names the store');
+  for (const [given, needed, problem] of NEEDS)
+    if (options[given] !== undefined && options[needed] === undefined) throw new AgentError('USAGE', problem);
+  if (!offsite.startsWith('s3://') && (s3Endpoint ?? s3Region) !== undefined)
+    throw new AgentError('USAGE', '--s3-endpoint and --s3-region need --offsite s3://BUCKET/PREFIX');
 }
 
 /** @param present - Its keys that no option sets stay, so that the same command works after an operator added some. */

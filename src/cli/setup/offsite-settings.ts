@@ -96,12 +96,15 @@ export async function withForeignSettings<T extends ConfigToWrite>(
     ? { ...section, s3: { ...section['s3'], ...Object.fromEntries(ownPaths) } }
     : section;
   const result = await withSection(chosen, own, source);
-  const caFile = result.config.snapshots.offsite?.s3?.caFile;
-  const needsCa =
-    s3?.caFile !== undefined && (caFile === undefined || caFile === pathBeside(chosen.path, 's3-ca.pem'));
-  const foreignCa = needsCa ? await certificatesOf(ca, s3.caFile) : undefined;
-  const credentials = s3 === undefined ? undefined : given.credentials;
-  return await withBucketFiles(result, { ca: given.ca ?? foreignCa, credentials });
+  if (s3 === undefined) return await withBucketFiles(result, { ca: given.ca });
+  const foreignCa = hasOwnCa(result) ? undefined : await certificatesOf(ca, s3.caFile);
+  return await withBucketFiles(result, { ...given, ca: given.ca ?? foreignCa });
+}
+
+/** Whether the operator has named a CA file of their own. */
+function hasOwnCa({ path, config }: ConfigToWrite): boolean {
+  const caFile = config.snapshots.offsite?.s3?.caFile;
+  return caFile !== undefined && caFile !== pathBeside(path, 's3-ca.pem');
 }
 
 /** A CA that did not travel can be at the same path here, for example the list of the system. */
@@ -109,8 +112,9 @@ async function certificatesOf(
   ca: string | undefined,
   caFile: string | undefined,
 ): Promise<string | undefined> {
+  if (caFile === undefined) return undefined;
   try {
-    return onlyCertificates(ca ?? String(await readPemFile(caFile ?? '')));
+    return onlyCertificates(ca ?? String(await readPemFile(caFile)));
   } catch {
     // `missingSecrets` names the file.
     return undefined;

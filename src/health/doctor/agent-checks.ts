@@ -98,12 +98,13 @@ async function offsiteCheck(context: DoctorContext, signal: AbortSignal): Promis
   const id = 'snapshots.offsite';
   const { mesh, snapshots } = config;
   const { offsite } = snapshots;
-  const facts = await agent?.examineOffsiteSettings(signal);
-  const findings = facts === undefined ? [] : checkOffsiteSettings(facts);
-  const canAskStore = offsite !== undefined && facts?.missingFiles.length === 0;
-  if (findings.length > 0 && !canAskStore) return worstOf(id, findings);
-  if (offsite === undefined) return skipped(id, '`snapshots.offsite` is not set');
-  if (agent?.examineStore === undefined) return skipped(id, 'the agent is not running');
+  const isUnset = offsite === undefined;
+  const unchecked = skipped(id, isUnset ? '`snapshots.offsite` is not set' : 'the agent is not running');
+  if (agent === undefined) return unchecked;
+  const facts = await agent.examineOffsiteSettings(signal);
+  const findings = checkOffsiteSettings(facts);
+  if (isUnset || agent.examineStore === undefined || facts.missingFiles.length > 0)
+    return worstOf(id, [...findings, unchecked]);
   return checkOffsite({
     ...(await agent.examineStore(signal)),
     agent: config.agent.name,

@@ -31,8 +31,7 @@ export function recoveryText(
   name: string,
   config: string,
   agents: string,
-  signers?: Signers,
-  ca?: string,
+  { signers, ca }: { readonly signers?: Signers | undefined; readonly ca?: string | undefined } = {},
 ): string {
   const head = [
     `${FIRST_LINE}${name}. Store it off-site. It contains no secrets.`,

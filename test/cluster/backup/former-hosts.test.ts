@@ -133,7 +133,9 @@ test('with own keys, a distrust reaches new hosts and the recovery file, and spa
   // All hosts are lost. h1 comes back with nothing but its recovery file.
   const { stateDir } = selfOf(h1);
   const agents = await readFile(identityFiles(stateDir).caFile, 'utf8');
-  const text = recoveryText('h1', await readFile(h1.configFile, 'utf8'), agents, await readSigners(stateDir));
+  const text = recoveryText('h1', await readFile(h1.configFile, 'utf8'), agents, {
+    signers: await readSigners(stateDir),
+  });
   for (const host of lab.hosts) await forgetState(site, host, 'identity', 'signers.json');
   await writeFile(h1.configFile, text);
   await createIdentity({ ...selfOf(h1), formerAgents: formerAgentsIn(text) ?? '' });

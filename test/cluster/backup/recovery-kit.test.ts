@@ -61,7 +61,7 @@ test.skipIf(noServer !== undefined)(
         readFile(file, 'utf8'),
       ),
     );
-    const kit = recoveryText('h1', config, agents, undefined, ca);
+    const kit = recoveryText('h1', config, agents, { ca });
     await writeFile(at('kit.yaml'), `\ufeff${kit.replaceAll('\n', '\r\n')}`);
     process.kill(lab.agentPid(h1), 'SIGHUP');
     await joinThrough(production, h1, h2);
@@ -89,7 +89,7 @@ test.skipIf(noServer !== undefined)(
     await mkdir(at('stranger'));
     await createIdentity({ stateDir: at('stranger'), name: 'h1', url: 'wss://h1:7400' });
     const stranger = await readFile(identityFiles(at('stranger')).caFile, 'utf8');
-    await writeFile(at('stranger.yaml'), recoveryText('h1', config, stranger, undefined, ca));
+    await writeFile(at('stranger.yaml'), recoveryText('h1', config, stranger, { ca }));
     expect(await check('stranger.yaml')).toMatchObject({
       exitCode: 3,
       stderr: expect.stringContaining('COPY_UNSIGNED') as string,

@@ -58,7 +58,7 @@ const SECTION = {
 };
 const OLD = `${PLAIN.replaceAll('new1', 'old1')}snapshots:\n  offsite: ${JSON.stringify(SECTION)}\n`;
 const SIGNERS = { names: [], distrusted: [{ name: 'old3', after: '2026-11-23T15:00:00.000Z', serial: 1 }] };
-const KIT = recoveryText('old1', OLD, AGENTS, SIGNERS, CA + CA);
+const KIT = recoveryText('old1', OLD, AGENTS, { signers: SIGNERS, ca: CA + CA });
 
 const surroundings = { workingDirectory: directory.path, terminal: { stderr: process.stderr } };
 const session = new Session(

@@ -28,12 +28,12 @@ const DISTRUST = { name: 'h3', after: '2026-11-23T15:00:00.000Z', serial: 1 };
 const SIGNERS = { names: ['h1', 'h3'], distrusted: [DISTRUST] };
 
 test('a recovery file has the former and the distrusted hosts once, in a comment of its head', () => {
-  const text = recoveryText('h1', CONFIG, AGENTS, SIGNERS);
+  const text = recoveryText('h1', CONFIG, AGENTS, { signers: SIGNERS });
   expect(signersIn(text, 'config.yaml')).toEqual(SIGNERS);
   expect(signersIn(text.replaceAll('\n', '\r\n'), 'config.yaml')).toEqual(SIGNERS);
   expect(signersIn(CONFIG, 'config.yaml')).toBeUndefined();
   expect(text.slice(text.indexOf('\n\n'))).not.toContain('h3');
   expect(formerAgentsIn(text)).toBe(AGENTS);
-  expect(recoveryText('h1', text, AGENTS, SIGNERS)).toBe(text);
+  expect(recoveryText('h1', text, AGENTS, { signers: SIGNERS })).toBe(text);
   expect(() => signersIn(text.replace('"serial"', ''), 'config.yaml')).toThrow(/^config.yaml: .* is damaged/);
 });
