@@ -2,7 +2,7 @@ import { dirname } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import type { SettingsFacts } from '../../health/doctor/checks/offsite-settings.ts';
+import type { SettingsFacts } from '../../health/doctor/context.ts';
 import { offsiteHashes } from '../../host/config/compare-offsite.ts';
 import { findKitGap } from '../../host/config/find-kit-gap.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';

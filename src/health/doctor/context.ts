@@ -15,7 +15,6 @@ import type { LinkState } from '../../mesh/link-table.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
 import type { MemberReading } from '../survey/read-member.ts';
 import type { Check, CheckId } from './checks/check.ts';
-import type { SettingsFacts } from './checks/offsite-settings.ts';
 
 /** The host to check, and the ports that the checks use. All of them only read. */
 export interface DoctorContext {
@@ -99,4 +98,23 @@ export interface StoreFacts extends StoreAccess {
   readonly slowLink?: string;
   /** Why the agent's own last attempt failed. */
   readonly waiting?: CopyState['waiting'] | undefined;
+}
+
+interface HostSettings {
+  readonly agent: string;
+  readonly hasStore: boolean;
+  /** See `offsiteHashes`. An earlier release does not send them. */
+  readonly hashes: Readonly<Record<string, string>> | undefined;
+}
+
+/** What the agent knows about the off-site settings without a request to the store. */
+export interface SettingsFacts {
+  readonly own: HostSettings;
+  /** Those that answered. */
+  readonly peers: readonly HostSettings[];
+  /** Whether the agents know each other by their keys, so that `lifeboat join` works. */
+  readonly canJoin: boolean;
+  readonly missingFiles: readonly { readonly key: 'caFile' | 'credentialsFile'; readonly path: string }[];
+  /** Set if a recovery with this file would fail. `gap`: see `findKitGap`. */
+  readonly recoveryFile: { readonly path: string; readonly gap: string } | undefined;
 }

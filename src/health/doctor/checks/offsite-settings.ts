@@ -1,26 +1,8 @@
+import type { SettingsFacts } from '../context.ts';
 import { fail, warn, type Check } from './check.ts';
 
 const ID = 'snapshots.offsite';
 const OPTIONS = { caFile: '--s3-ca', credentialsFile: '--s3-credentials' };
-
-interface HostSettings {
-  readonly agent: string;
-  readonly hasStore: boolean;
-  /** See `offsiteHashes`. An earlier release does not send them. */
-  readonly hashes: Readonly<Record<string, string>> | undefined;
-}
-
-/** What the agent knows about the off-site settings without a request to the store. */
-export interface SettingsFacts {
-  readonly own: HostSettings;
-  /** Those that answered. */
-  readonly peers: readonly HostSettings[];
-  /** Whether the agents know each other by their keys, so that `lifeboat join` works. */
-  readonly canJoin: boolean;
-  readonly missingFiles: readonly { readonly key: keyof typeof OPTIONS; readonly path: string }[];
-  /** Set if a recovery with this file would fail. `gap`: see `findKitGap`. */
-  readonly recoveryFile: { readonly path: string; readonly gap: string } | undefined;
-}
 
 /** Returns what is wrong with the off-site settings. */
 export function checkOffsiteSettings(facts: SettingsFacts): Check[] {

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  checkOffsiteSettings,
-  type SettingsFacts,
-} from '../../../../src/health/doctor/checks/offsite-settings.ts';
+import { checkOffsiteSettings } from '../../../../src/health/doctor/checks/offsite-settings.ts';
+import type { SettingsFacts } from '../../../../src/health/doctor/context.ts';
 import { offsiteHashes } from '../../../../src/host/config/compare-offsite.ts';
 import { parseOffsite } from '../../../../src/host/config/offsite-text.ts';
 
