@@ -1,11 +1,11 @@
 import { basename, dirname, join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import { readCredentials } from '../../backup/stores/read-credentials.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText, readPemFile } from '../../base/files/input-file.ts';
 import { isJsonObject } from '../../formats/former-fields.ts';
 import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
+import { differentSettings } from '../../host/config/compare-offsite.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import {
   parseOffsite,
@@ -96,12 +96,15 @@ export async function withForeignSettings<T extends ConfigToWrite>(
     ? { ...section, s3: { ...section['s3'], ...Object.fromEntries(ownPaths) } }
     : section;
   const result = await withSection(chosen, own, source);
-  const caFile = result.config.snapshots.offsite?.s3?.caFile;
-  const needsCa =
-    s3?.caFile !== undefined && (caFile === undefined || caFile === pathBeside(chosen.path, 's3-ca.pem'));
-  const foreignCa = needsCa ? await certificatesOf(ca, s3.caFile) : undefined;
-  const credentials = s3 === undefined ? undefined : given.credentials;
-  return await withBucketFiles(result, { ca: given.ca ?? foreignCa, credentials });
+  if (s3 === undefined) return await withBucketFiles(result, { ca: given.ca });
+  const foreignCa = hasOwnCa(result) ? undefined : await certificatesOf(ca, s3.caFile);
+  return await withBucketFiles(result, { ...given, ca: given.ca ?? foreignCa });
+}
+
+/** Whether the operator has named a CA file of their own. */
+function hasOwnCa({ path, config }: ConfigToWrite): boolean {
+  const caFile = config.snapshots.offsite?.s3?.caFile;
+  return caFile !== undefined && caFile !== pathBeside(path, 's3-ca.pem');
 }
 
 /** A CA that did not travel can be at the same path here, for example the list of the system. */
@@ -109,8 +112,9 @@ async function certificatesOf(
   ca: string | undefined,
   caFile: string | undefined,
 ): Promise<string | undefined> {
+  if (caFile === undefined) return undefined;
   try {
-    return onlyCertificates(ca ?? String(await readPemFile(caFile ?? '')));
+    return onlyCertificates(ca ?? String(await readPemFile(caFile)));
   } catch {
     // `missingSecrets` names the file.
     return undefined;
@@ -130,26 +134,13 @@ export async function withSection<T extends ConfigToWrite>(
   const wanted = parseOffsite(section, source);
   const present = chosen.config.snapshots.offsite;
   if (present === undefined) return changed(chosen, withOffsite(await textOf(chosen), [], section), wanted);
-  const keys = differentKeys(present, wanted);
+  const keys = differentSettings(present, wanted);
   if (keys.length === 0) return chosen;
   const advice = 'Edit `snapshots.offsite` in this file, or remove this section and run the command again';
   throw new AgentError(
     'USAGE',
     `${chosen.path} has other off-site settings than ${source}: ${keys.join(', ')}. ${advice}`,
   );
-}
-
-function differentKeys(one: OffsiteConfig, other: OffsiteConfig): string[] {
-  const [left, right] = [comparable(one), comparable(other)];
-  return Object.keys({ ...left, ...right }).filter((key) => !isDeepStrictEqual(left[key], right[key]));
-}
-
-/** Each host has its own files. */
-function comparable({ s3, encryptTo, ...others }: OffsiteConfig): Record<string, unknown> {
-  const ofBucket = Object.entries(s3 ?? {})
-    .filter(([key]) => !key.endsWith('File'))
-    .map(([key, value]) => [`s3.${key}`, value] as const);
-  return { ...Object.fromEntries(ofBucket), encryptTo: encryptTo.toSorted(), ...others };
 }
 
 /**
