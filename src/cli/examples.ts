@@ -153,6 +153,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
       `init --offsite s3://etcd-backups/prod --encrypt-to ${AGE_KEY}`,
     ],
     ['Set up the agent without a prompt', 'init --yes'],
+    ['Set up the first new host after all hosts were lost', 'init --recover recovery-h1.yaml'],
   ],
   join: [
     ['Join with the command from `lifeboat init` on another host', `join host1.example.org:7400 ${TOKEN}`],
@@ -161,6 +162,12 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Print a command for each member of etcd without an agent', 'invite'],
     ['Print a command for each host that lost its disk', 'invite --replace-key'],
     ['Let a reinstalled host join again', 'invite host2.example.org --replace-key'],
+  ],
+  'kit check': [
+    [
+      'Check a recovery kit',
+      'kit check recovery-h1.yaml --identity-file backup.key --s3-credentials s3-credentials',
+    ],
   ],
   install: [
     ['Show what the installation would change', 'install --dry-run'],

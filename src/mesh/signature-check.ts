@@ -93,6 +93,14 @@ export class SignatureCheck {
     return new SignatureCheck(this.#material, [...this.#names, ...names]);
   }
 
+  /** Returns a check that also accepts these pinned certificates, in PEM. */
+  withCertificates(certificates: readonly string[]): SignatureCheck {
+    const { tls } = this.#material;
+    if (tls?.isPinned !== true) return this;
+    const cas = [...tls.cas, ...certificates.flatMap(certificatesIn)];
+    return new SignatureCheck({ ...this.#material, tls: { ...tls, cas } }, [...this.#names]);
+  }
+
   /** Returns what is wrong with a signature. Its certificate must have been valid at the time of the signature. */
   findProblem(signed: SignedText, signature: AgentSignature): string | undefined {
     const { secret, tls } = this.#material;

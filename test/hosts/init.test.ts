@@ -103,6 +103,28 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGreen();
   });
 
+  test('keeps the credentials of the bucket secret, and recovers under a new name without them', async () => {
+    const credentials = '/etc/etcd-lifeboat/s3-credentials';
+    await host.run('systemctl', 'enable', '--now', 'etcd');
+    await host.write('/root/s3', 'aws_access_key_id = id\naws_secret_access_key = very-secret\n');
+    const bucket = ['--offsite=s3://backups', '--s3-endpoint=http://127.0.0.1:1', '--encrypt-to=none'];
+    const options = ['--name=first', ...bucket, '--s3-credentials=/root/s3'];
+    const outputs = [await init('--dry-run', '-o', 'json', ...options), await init('--yes', ...options)];
+    expect(JSON.stringify(outputs)).not.toContain('very-secret');
+    expect(await host.run('stat', '--format=%a %U:%G', credentials)).toBe('640 root:etcd');
+    await host.shell(`
+      systemctl stop lifeboat etcd
+      mv /etc/etcd-lifeboat/recovery-first.yaml /root/kit.yaml
+      rm -r /var/lib/etcd-lifeboat /var/lib/etcd/default /etc/etcd-lifeboat/*`);
+
+    const { stdout } = await init('--yes', '--name=second', '--recover=/root/kit.yaml');
+    expect(stdout).toContain(`${credentials} is missing`);
+    expect(stdout).toContain('lifeboat snapshot fetch latest');
+    expect(await host.run('cat', '/var/lib/etcd-lifeboat/identity/agents.pem')).toMatch(/^agent first - 0$/m);
+    expect((await host.lifeboat('doctor')).stdout).toContain(`${credentials} does not exist`);
+    expect((await init('--yes', '--s3-credentials=/root/s3')).stdout).not.toContain('is missing');
+  });
+
   test('continues after a failure, and names its reason', async () => {
     await host.run('systemctl', 'enable', '--now', 'etcd');
     await host.write('/var/cache/etcd-lifeboat', 'a file instead of a directory');

@@ -1,6 +1,7 @@
+import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
-import { formatAgents } from '../../host/identity/known-agents.ts';
+import { formatAgents, FORMER_VERSION } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
 import { readSigners } from '../../host/identity/signers-file.ts';
@@ -10,7 +11,7 @@ import type { InstallFile } from '../../host/install/install-layout.ts';
 import { writeInstallFile } from '../../host/install/write-install-file.ts';
 import type { Session } from '../session.ts';
 import type { ChosenConfig } from './choose-config.ts';
-import { takeFirstSnapshot } from './first-snapshot.ts';
+import { takeFirstSnapshot, type FirstSnapshot } from './first-snapshot.ts';
 import { inviteAll } from './invite.ts';
 import { nextAfterJoin } from './next-command.ts';
 import { askOtherHosts } from './other-hosts.ts';
@@ -33,7 +34,9 @@ export async function finishSetup(
   const repair = isFirst ? undefined : await nextAfterJoin(session, signal);
   const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
   const recoveryFile = await writeRecoveryFile(chosen, signal);
-  const check = `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
+  const check = (await needsCopy(chosen, snapshot))
+    ? fetchCommand('latest').replace(/^lifeboat\b/, () => session.commandPrefix)
+    : `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
   const done = {
     agent,
     snapshot,
@@ -52,6 +55,14 @@ export async function finishSetup(
   // Another run issues no new tokens.
   if (agent === 'kept') return { ...done, next: [`${session.commandPrefix} invite`, check] };
   return { ...done, joins: await inviteAll(session, withoutAgent, signal) };
+}
+
+/** Whether this host takes the place of the hosts of a recovery file, and has no data yet. */
+async function needsCopy({ config, recovered }: ChosenConfig, snapshot: FirstSnapshot): Promise<boolean> {
+  const isEmpty = 'manifest' in snapshot ? snapshot.manifest.revision <= 1 : snapshot.state !== 'failed';
+  if (!isEmpty || config.snapshots.offsite === undefined) return false;
+  const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
+  return recovered !== undefined || agents.some(({ version }) => version === FORMER_VERSION);
 }
 
 const TIMEOUT_MS = 20_000;
@@ -92,7 +103,7 @@ async function writeRecoveryFile(
   const file: InstallFile = {
     path: recoveryPathOf(name),
     mode: 0o644,
-    content: { text: recoveryText(name, text, agents, await readSigners(stateDir), ca) },
+    content: { text: recoveryText(name, text, agents, { signers: await readSigners(stateDir), ca }) },
   };
   const isNew = (await compareFile(file, signal)) !== 'same';
   if (isNew) await writeInstallFile(file, signal);

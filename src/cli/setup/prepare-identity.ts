@@ -11,7 +11,7 @@ import { formerAgentsIn } from '../../host/identity/recovery-file.ts';
 import type { AgentAccount } from '../../host/install/agent-account.ts';
 import { makeDirectoryOf } from '../../host/install/carry-out-setup.ts';
 import { joinCluster } from '../../mesh/invitation/join-cluster.ts';
-import type { FormerSigners } from '../kit/read-kit.ts';
+import type { FormerSigners } from '../../host/config/parse-kit.ts';
 
 /** The arguments of `lifeboat join`. */
 export interface JoinArguments {

@@ -9,7 +9,9 @@ export function offsiteProblems(hosts: Hosts): KnownProblem[] {
 }
 
 function readOnlyStore(hosts: Hosts): KnownProblem[] {
-  const readers = agentsOf(hosts.filter(({ offsite }) => offsite?.isReadOnly === true));
+  const readers = agentsOf(
+    hosts.filter(({ offsite }) => offsite?.isReadOnly === true && offsite.isReader !== true),
+  );
   const [host] = readers;
   if (host === undefined) return [];
   return [
