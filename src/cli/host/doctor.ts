@@ -64,6 +64,9 @@ async function loadAndLook(look: LookWithoutAgent, signal: AbortSignal): Promise
   return await examineWithoutAgent(look, signal);
 }
 
+const NEW_HOST_HINT =
+  'If this host is new or lost its disk, run `lifeboat invite --replace-key` on a host that has an agent, and the `lifeboat join` line that it prints here. On the first or only host, run `lifeboat init`.';
+
 /** The report when the configuration cannot be read: no other check is possible. */
 function withoutConfig(
   { configFile, surroundings }: Session,
@@ -78,12 +81,17 @@ function withoutConfig(
     user: requestedBy.split('@')[0] ?? requestedBy,
     checkedAt: new Date(clock.now()).toISOString(),
     checks: [
-      { id: 'agent.running', status: 'fail', found: agentProblem.message, hint: agentProblem.hint },
+      {
+        id: 'agent.running',
+        status: 'fail',
+        found: agentProblem.message,
+        hint: 'The agent needs a valid configuration: see the next check.',
+      },
       {
         id: 'agent.config',
         status: 'fail',
         found: configProblem.message,
-        hint: `Create one with \`lifeboat init\`, or check it with \`lifeboat config check --config ${shellWord(configFile)}\`.`,
+        hint: `${NEW_HOST_HINT} Check an existing configuration with \`lifeboat config check --config ${shellWord(configFile)}\`.`,
       },
     ],
   };

@@ -57,7 +57,7 @@ function loopbackProblems(mesh: MeshSection): Problem[] {
     problems.push({
       path: ['mesh', 'listen'],
       message: usesOwnIdentity(mesh)
-        ? 'must be a loopback address, because this host has no key yet. Run `lifeboat init`, or set mesh.tls'
+        ? 'must be a loopback address, because this host has no key. If other hosts have agents, run `lifeboat invite --replace-key` on one of them, and the line that it prints here. On the first or only host, run `lifeboat init`, or set mesh.tls'
         : 'must be a loopback address, because mesh.tls is not set',
     });
   }

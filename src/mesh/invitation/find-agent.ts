@@ -1,3 +1,4 @@
+import { orTimeout } from '../../base/time-limit.ts';
 import { certificateProblem } from '../../host/identity/known-agents.ts';
 import { connectUnchecked } from './unchecked-connection.ts';
 
@@ -11,7 +12,7 @@ const TIMEOUT_MS = 3000;
  */
 export async function findsAgent(address: string, signal: AbortSignal): Promise<boolean> {
   try {
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+    const limited = orTimeout(signal, TIMEOUT_MS);
     using connection = await connectUnchecked(address, undefined, limited);
     const { certificate } = connection;
     const name = certificate?.subjectAltName?.replace(/^DNS:/, '') ?? '';

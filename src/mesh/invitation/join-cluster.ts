@@ -1,5 +1,6 @@
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { systemClock } from '../../base/clock.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { Admission } from '../../formats/new-host.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
 import {
@@ -109,7 +110,7 @@ async function askUntilListening(
 /** The fingerprint in the token, or a known key, replaces the usual checks of TLS. */
 async function ask(input: NewHostInput, token: Token, own: readonly KnownAgent[]): Promise<Admission> {
   const { address, stateDir, self } = input;
-  const signal = AbortSignal.any([input.signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  const signal = orTimeout(input.signal, TIMEOUT_MS);
   using connection = await connectUnchecked(address, identityFiles(stateDir), signal);
   const fingerprint = connection.certificate === undefined ? '' : fingerprintOf(connection.certificate);
   const isIssuer = fingerprint === token.fingerprint;

@@ -77,7 +77,7 @@ test.each<[string, Sections, string]>([
   [
     'listening beyond loopback before the host has a key',
     { mesh: { listen: '0.0.0.0:7400' } },
-    'mesh.listen: must be a loopback address, because this host has no key yet. Run `lifeboat init`',
+    'mesh.listen: must be a loopback address, because this host has no key. If other hosts have agents, run `lifeboat invite --replace-key` on one of them',
   ],
   [
     'monitoring on the port of the mesh',
