@@ -4,6 +4,7 @@ import { validateCron } from '../../backup/schedule/validate-cron.ts';
 import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { unitOf } from '../../host/discovery/etcd-processes.ts';
 import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { isUpToDate, recoveryPathOf } from '../../host/identity/recovery-file.ts';
@@ -54,7 +55,14 @@ async function configFacts({ configFile, configProblem, agent }: DoctorContext) 
     mode: stats?.mode,
     changedAtMs: stats?.mtimeMs,
     readAtMs: agent?.configReadAtMs,
+    runsAs: (await ownUnit()) ?? process.pid,
   };
+}
+
+/** Returns the packaged unit that runs this agent. Other units may have no command for a reload. */
+async function ownUnit(): Promise<string | undefined> {
+  const unit = unitOf((await readTextIfPresent('/proc/self/cgroup')) ?? '');
+  return unit?.ofUser === false && /^lifeboat(@.+)?\.service$/.test(unit.name) ? unit.name : undefined;
 }
 
 /** Reads facts about the state directory, and checks that a file can be written there. */

@@ -16,7 +16,7 @@ import { checkMember, memberIsDown, runningProcess, stoppedProcess } from './che
 import { checkSettings, SETTINGS_HINT } from './checks/settings.ts';
 import { checkFiles, checkFreshness, checkMethod } from './checks/snapshots.ts';
 import { checkRetention, mostKept, checkSpace, type SpaceFacts } from './checks/space.ts';
-import { checkHold, checkVisibility } from './checks/supervisor.ts';
+import { checkHold, checkRejoin, checkVisibility } from './checks/supervisor.ts';
 import type { EtcdFacts } from './collect-etcd-facts.ts';
 import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 import { findStopCause } from './find-stop-cause.ts';
@@ -36,6 +36,7 @@ export function etcdSteps(context: DoctorContext, facts: EtcdFacts): CheckGroup[
     step('supervisor.rights', (signal) => rightsCheck(context, signal)),
     step('supervisor.sight', () => visibilityCheck(facts)),
     step('supervisor.hold', () => holdCheck(context)),
+    step('supervisor.rejoin', (signal) => rejoinCheck(context, signal)),
     step('restore.space', async () => checkSpace(await spaceFacts(context, facts), WAL_BYTES)),
     step('snapshots.fresh', async () =>
       checkFreshness({
@@ -162,6 +163,20 @@ async function holdCheck({ supervisor, agent }: DoctorContext): Promise<Check> {
   if (error !== undefined)
     return fail('supervisor.hold', `no restore can start: ${error.message}`, error.hint);
   return checkHold(await supervisor.heldBy(), agent?.activeOperation, await supervisor.fencedBy());
+}
+
+async function rejoinCheck({ config, agent }: DoctorContext, signal: AbortSignal): Promise<Check> {
+  const id = 'supervisor.rejoin';
+  // The answer depends on the rights of the agent.
+  if (agent === undefined) return skipped(id, 'the agent is not running');
+  if (config.mesh.peers.length === 0) return skipped(id, 'this agent has no peers');
+  try {
+    await configuredKind(config).launchForJoin(signal);
+    return checkRejoin(undefined);
+  } catch (error) {
+    if (!(error instanceof AgentError) || error.code !== 'JOIN_UNSUPPORTED') throw error;
+    return checkRejoin(error.message);
+  }
 }
 
 async function spaceFacts(context: DoctorContext, { member }: EtcdFacts): Promise<SpaceFacts> {

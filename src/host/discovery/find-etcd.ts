@@ -1,3 +1,4 @@
+import { availableParallelism, hostname } from 'node:os';
 import { basename } from 'node:path';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
@@ -5,10 +6,15 @@ import { commandLineOf } from '../procfs/open-files.ts';
 import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
 import { settingsOf, type EtcdSettings } from './etcd-settings.ts';
 import type { EtcdLaunch } from './launch.ts';
+import { programsIn } from './programs-in.ts';
 import { readConfigFile } from './read-config-file.ts';
 import { showUnit } from './show-unit.ts';
 import { expandVariables, parseEnvironmentFile, type UnitLaunch } from './unit-launch.ts';
+import { scriptIndexOf, unwrapLaunch } from './unwrap-launch.ts';
 import { nameOfGroup, nameOfUser } from './user-names.ts';
+
+/** Where systemd looks for a program without a path. */
+const UNIT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 export interface DiscoveryOptions {
   /** Parses YAML. Throws an `AgentError` for invalid text. */
@@ -115,15 +121,34 @@ async function etcdOfUnit(name: string, options: DiscoveryOptions): Promise<Foun
       `systemd reports the load state ${unit.loadState || 'unknown'} for ${name}`,
     );
   }
-  if (unit.mainPid > 0 && basename((await commandLineOf(unit.mainPid))[0] ?? '') === 'etcd') {
-    return await runningEtcd(unit.mainPid, options);
-  }
+  const pid = await etcdProcessOf(name, unit);
+  if (pid !== undefined) return await runningEtcd(pid, options);
   const etcd = await startedBy(name, unit, options);
-  const { argv } = etcd.launch;
+  const { argv, notUnderstood } = etcd.launch;
+  if (notUnderstood !== undefined) {
+    throw new AgentError(
+      'ETCD_NOT_FOUND',
+      `${name} is stopped, and the agent cannot tell what ${notUnderstood} does in its command. Start etcd, or let ExecStart= name etcd itself`,
+    );
+  }
   if (basename(argv[0] ?? '') !== 'etcd') {
     throw new AgentError('ETCD_NOT_FOUND', `${name} is stopped, and it starts ${argv[0] ?? ''}, not etcd`);
   }
   return { ...etcd, found: [`${name} is stopped; its command is: ${argv.join(' ')}`, ...etcd.found] };
+}
+
+/** Returns the running etcd of a unit: its main process, or the child of the shell in its command. */
+async function etcdProcessOf(name: string, unit: UnitLaunch): Promise<number | undefined> {
+  if (unit.mainPid === 0) return undefined;
+  if (basename((await commandLineOf(unit.mainPid))[0] ?? '') === 'etcd') return unit.mainPid;
+  if (!hasShellForEtcd(unit)) return undefined;
+  for (const pid of await listEtcds()) if ((await readEtcdProcess(pid))?.unit?.name === name) return pid;
+  return undefined;
+}
+
+/** Without `exec`, the shell of `sh -c "… etcd"` can stay the main process of the unit. */
+function hasShellForEtcd({ argv }: UnitLaunch): boolean {
+  return scriptIndexOf(argv) !== undefined && /(?:^|[\s/;&])etcd(?:$|[\s;])/.test(argv.at(-1) ?? '');
 }
 
 /**
@@ -139,15 +164,27 @@ export async function nextEtcdOfUnit(name: string, options: DiscoveryOptions): P
 
 async function startedBy(name: string, unit: UnitLaunch, options: DiscoveryOptions): Promise<FoundEtcd> {
   const unknown: string[] = [];
+  const launch = await unwrappedLaunchOf(unit, unknown);
+  if (launch.notUnderstood !== undefined)
+    unknown.push(`the agent cannot tell what ${launch.notUnderstood} does in the command of ${name}`);
+  const program = launch.argv[0]?.startsWith('/') === true ? launch.argv[0] : undefined;
+  const etcd = { pid: undefined, unit: name, program, owner: ownerIn(unit), contained: false, launch };
+  return await complete(etcd, { found: [], unknown }, options);
+}
+
+/** Returns the command of a unit as the program behind its wrappers gets it. */
+export async function unwrappedLaunchOf(unit: UnitLaunch, unknown: string[] = []): Promise<EtcdLaunch> {
   const variables = await environmentOf(unit, unknown);
-  const launch = {
+  const written = {
     argv: expandVariables(unit.argv, variables.environment),
     ...variables,
     workingDirectory: unit.workingDirectory === '' ? '/' : unit.workingDirectory,
   };
-  const [program] = launch.argv;
-  const etcd = { pid: undefined, unit: name, program, owner: ownerIn(unit), contained: false, launch };
-  return await complete(etcd, { found: [], unknown }, options);
+  const launch = unwrapLaunch(written, { hostName: hostname(), processors: availableParallelism() });
+  const [program = '', ...flags] = launch.argv;
+  if (program === '' || program.includes('/')) return launch;
+  const [path = program] = await programsIn(launch.environment['PATH'] ?? UNIT_PATH, [program]);
+  return { ...launch, argv: [path, ...flags] };
 }
 
 /**
@@ -201,7 +238,8 @@ async function unitOfProcess(
   }
   try {
     const launch = await showUnit(unit.name, systemctl, signal);
-    if (launch.mainPid === pid) return { name: unit.name, launch };
+    const isChild = launch.mainPid > 0 && !unit.ofUser && hasShellForEtcd(launch);
+    if (launch.mainPid === pid || isChild) return { name: unit.name, launch };
     const main = launch.mainPid === 0 ? 'none' : String(launch.mainPid);
     const cause = unit.ofUser ? '; the service manager of a user runs it' : '';
     unknown.push(
@@ -232,7 +270,9 @@ async function environmentFromUnit(
     return { environment: {}, hasUnreadVariables: true };
   }
   unknown.push(`${why}; using the environment from its unit`);
-  return await environmentOf(unit, unknown);
+  const { environment, hasUnreadVariables, notUnderstood } = await unwrappedLaunchOf(unit, unknown);
+  const isComplete = hasUnreadVariables === undefined && notUnderstood === undefined;
+  return { environment, ...(isComplete ? {} : { hasUnreadVariables: true }) };
 }
 
 /** Merges `Environment=` and `EnvironmentFile=`. The latter takes precedence. */

@@ -6,6 +6,8 @@ export interface EtcdLaunch {
   readonly environment: Readonly<Record<string, string>>;
   /** Some variables could not be read, so a setting that is not found can still be set. */
   readonly hasUnreadVariables?: true;
+  /** The part of a wrapper's command whose effect is unknown. `argv` is then that of the wrapper. */
+  readonly notUnderstood?: string;
   /** The base of relative paths; `undefined` when unknown. */
   readonly workingDirectory: string | undefined;
   /** The parsed YAML content of the file that `configFileOf` returns. */

@@ -10,8 +10,14 @@ const ALL_ARGUMENTS = /\$[@*]|\$\{[@*]|sys\.argv|@ARGV/;
  * it runs the program.
  */
 export async function passesArguments(program: string): Promise<boolean> {
+  const script = await readScript(program);
+  return script === undefined || ALL_ARGUMENTS.test(script);
+}
+
+/** Returns the beginning of a script. `undefined` for another program, and for a file that cannot be read. */
+export async function readScript(program: string): Promise<string | undefined> {
   const text = await readHead(program).catch(() => '');
-  return !text.startsWith('#!') || ALL_ARGUMENTS.test(text);
+  return text.startsWith('#!') ? text : undefined;
 }
 
 async function readHead(path: string): Promise<string> {

@@ -1,3 +1,5 @@
+import { scriptIndexOf } from './unwrap-launch.ts';
+
 /** How a unit starts, from `systemctl show`. */
 export interface UnitLaunch {
   readonly loadState: string;
@@ -39,7 +41,7 @@ const STARTED_BY = new Set<string>(['WantedBy', 'RequiredBy', 'BoundBy', 'Upheld
 /**
  * Parses the output of `systemctl show`. systemd has expanded its specifiers (`%H`) there. It
  * prints the arguments of a command without quotes, so an argument that contains a space becomes
- * two.
+ * two. Only the script of `sh -c` stays whole: all that follows `-c` counts as the script.
  */
 export function parseUnitLaunch(output: string): UnitLaunch {
   const lines = output.split('\n').map((line) => {
@@ -51,10 +53,10 @@ export function parseUnitLaunch(output: string): UnitLaunch {
   return {
     loadState: valueOf('LoadState'),
     mainPid: Number(valueOf('MainPID')) || 0,
-    argv: words(command),
+    argv: argumentsOf(command),
     environment: assignments(shellWords(valueOf('Environment'))),
     environmentFiles: lines
-      .filter(({ name, value }) => name === 'EnvironmentFiles' && value !== '')
+      .filter(({ name, value }) => /^EnvironmentFiles?$/.test(name) && value !== '')
       .map(({ value }) => environmentFile(value)),
     workingDirectory: valueOf('WorkingDirectory').replace(/^!/, ''),
     user: valueOf('User'),
@@ -62,6 +64,17 @@ export function parseUnitLaunch(output: string): UnitLaunch {
     fileState: valueOf('UnitFileState'),
     startedBy: lines.filter(({ name }) => STARTED_BY.has(name)).flatMap(({ value }) => words(value)),
   };
+}
+
+function argumentsOf(command: string): string[] {
+  const found = [...command.matchAll(/\S+/g)];
+  const argv = found.map(([word]) => word);
+  for (const shell of argv.keys()) {
+    const index = scriptIndexOf(argv.slice(shell));
+    const script = index === undefined ? undefined : found[shell + index];
+    if (script !== undefined) return [...argv.slice(0, found.indexOf(script)), command.slice(script.index)];
+  }
+  return argv;
 }
 
 /** `/etc/default/etcd (ignore_errors=yes)` */
@@ -73,7 +86,7 @@ function environmentFile(value: string): { path: string; optional: boolean } {
 /**
  * Expands variables in the arguments of a command as systemd does (systemd.service(5), "Command
  * lines"). `${NAME}` may be part of an argument. An argument `$NAME` is split at spaces, and
- * disappears when the value is empty.
+ * disappears when the value is empty. `$$` is one `$`.
  */
 export function expandVariables(
   argv: readonly string[],
@@ -83,7 +96,9 @@ export function expandVariables(
     const whole = /^\$([A-Za-z_][A-Za-z0-9_]*)$/.exec(word)?.[1];
     if (whole !== undefined) return shellWords(variables[whole] ?? '');
     return [
-      word.replaceAll(/\$\{([A-Za-z_][A-Za-z0-9_]*)\}/g, (_all, name: string) => variables[name] ?? ''),
+      word.replaceAll(/\$\$|\$\{([A-Za-z_][A-Za-z0-9_]*)\}/g, (_all, name?: string) =>
+        name === undefined ? '$' : (variables[name] ?? ''),
+      ),
     ];
   });
 }

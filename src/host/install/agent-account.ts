@@ -1,17 +1,22 @@
 import { stat } from 'node:fs/promises';
 import { pathExists } from '../../base/files/directories.ts';
+import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
 import type { Config } from '../config/config-schema.ts';
+import { showUnit } from '../discovery/show-unit.ts';
 import { nameOfUser } from '../discovery/user-names.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
+import { agentDropInPath } from './host-files.ts';
 
-/** The user of etcd, which the agent runs as. */
+/** A user that etcd or the agent runs as. */
 export interface AgentAccount {
   readonly user: string;
   readonly uid: number;
   /** The user's primary group. systemd runs the agent with it. */
   readonly gid: number;
 }
+
+export const ROOT: AgentAccount = { user: 'root', uid: 0, gid: 0 };
 
 const TIMEOUT_MS = 60_000;
 
@@ -30,6 +35,17 @@ export async function accountOfEtcd(config: Config, signal: AbortSignal): Promis
     owner?.split(':')[0] ??
     'root';
   return { user: name, uid: await idOf('--user', name, signal), gid: await idOf('--group', name, signal) };
+}
+
+/**
+ * Reports whether the operator, and not `lifeboat init`, made the unit of the agent run as root.
+ *
+ * @throws {AgentError} `SUPERVISOR_FAILED`
+ */
+export async function runsAsRootByChoice(agentUnit: string, signal: AbortSignal): Promise<boolean> {
+  const { loadState, user } = await showUnit(agentUnit, 'systemctl', signal);
+  if (loadState !== 'loaded' || !['', 'root', '0'].includes(user)) return false;
+  return !/^User=root$/m.test((await readTextIfPresent(agentDropInPath(agentUnit))) ?? '');
 }
 
 async function ownerOf(path: string): Promise<string | undefined> {

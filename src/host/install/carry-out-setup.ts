@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import { chmod, chown, open, stat } from 'node:fs/promises';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
 import { runCommand } from '../../base/run-command.ts';
@@ -37,6 +37,7 @@ export async function carryOutSetup(
   const wasInterrupted = await pathExists(UNFINISHED);
   await writeTextDurably(UNFINISHED, '');
   await writeFiles(plan, release, signal);
+  if (plan.changesUser) await handOverState(plan.agentUnit, signal);
   const isPrepared = await beforeStart();
   const isChange = setupChangesAnything(plan) || wasInterrupted || isPrepared;
   const outcome = await startAgent(plan.agentUnit, isChange, signal);
@@ -49,7 +50,7 @@ export async function carryOutSetup(
 async function writeFiles(plan: SetupPlan, release: string, signal: AbortSignal): Promise<void> {
   if (plan.installation !== undefined) await writeInstallation(plan.installation, release, signal);
   await makeConfigDirectory(plan.account.user, signal);
-  for (const path of plan.missingDirectories) await makeDirectoryOf(path, plan.account);
+  for (const path of plan.missingDirectories) await makeDirectoryOf(path, plan.etcdAccount);
   for (const file of plan.files) if (file.change !== 'same') await writeInstallFile(file, signal);
   for (const path of plan.unreadable) await letRead(path, plan.account);
 }
@@ -67,6 +68,16 @@ async function letRead(path: string, { gid }: AgentAccount): Promise<void> {
   const found = await stat(path);
   await chown(path, found.uid, gid);
   await chmod(path, (found.mode & 0o777) | (found.isDirectory() ? 0o050 : 0o040));
+}
+
+/** At a start, systemd gives the state directory to the user of the unit. `beforeStart` works there as this user. */
+async function handOverState(unit: string, signal: AbortSignal): Promise<void> {
+  try {
+    await startAgent(unit, true, signal);
+  } catch (error) {
+    // The agent may have no key yet. The next start reports what is still wrong.
+    if (asAgentError(error).code !== 'AGENT_NOT_STARTED') throw error;
+  }
 }
 
 async function startAgent(unit: string, isChange: boolean, signal: AbortSignal): Promise<SetupOutcome> {

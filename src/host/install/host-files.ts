@@ -1,15 +1,23 @@
 import { isAbsolute, relative } from 'node:path';
+import { helperNameOf } from '../supervisor-kinds/systemd/control-helper.ts';
 import { polkitRuleText } from './adapt-unit.ts';
+import { helperUnits } from './helper-units.ts';
+import type { HostAbilities } from './host-abilities.ts';
 import type { InstallFile } from './install-layout.ts';
 
 /** How the etcd of a host runs. The packaged units are for `etcd.service`, the user `etcd` and `/var/lib/etcd`. */
-export interface HostNeeds {
+export interface HostNeeds extends HostAbilities {
   /** The unit of etcd, if systemd runs it. */
   readonly etcdUnit: string | undefined;
   /** The unit of its agent. */
   readonly agentUnit: string;
-  /** The user of both. */
+  /** The user of etcd. */
   readonly user: string;
+  /** The operator runs the agent as root. Otherwise it runs as the user of etcd. */
+  readonly isRootByChoice: boolean;
+  readonly controlSocket: string;
+  /** The files that an earlier run wrote. */
+  readonly existing: readonly string[];
   /** Where the agent must write, apart from its own directories. */
   readonly directories: readonly string[];
 }
@@ -27,14 +35,21 @@ const HEAD = '# Written by `lifeboat init`. Put your own settings into another f
 const CAPABILITIES_OF_ROOT =
   'CapabilityBoundingSet=CAP_CHOWN CAP_FOWNER CAP_DAC_OVERRIDE CAP_DAC_READ_SEARCH CAP_SYS_PTRACE';
 
+/** To start and stop the etcd of another user in a rejoin. */
+const CAPABILITIES_FOR_OTHER_USER = 'CAP_KILL CAP_SETUID CAP_SETGID';
+
 /**
  * Returns the files that a host needs besides the packaged ones: settings of the agent's unit, the drop-in that blocks etcd
  * during a restore, and the right to start and stop etcd. Empty for Debian's etcd.
  */
 export function hostFiles(needs: HostNeeds, templates: UnitTemplates): InstallFile[] {
-  return [...agentDropIn(needs), ...holdDropIn(needs, templates), ...polkitRule(needs, templates)].map(
-    ({ path, text }) => ({ path, mode: 0o644, content: { text } }),
-  );
+  const helper = helperFiles(needs);
+  const rights = helper.length > 0 ? helper : polkitRule(needs, templates);
+  return [...agentDropIn(needs), ...holdDropIn(needs, templates), ...rights].map(({ path, text }) => ({
+    path,
+    mode: 0o644,
+    content: { text },
+  }));
 }
 
 interface TextFile {
@@ -42,16 +57,70 @@ interface TextFile {
   readonly text: string;
 }
 
-function agentDropIn({ agentUnit, user, directories }: HostNeeds): TextFile[] {
-  const writable = writableRoots(directories).filter((path) => path !== PACKAGED_DATA);
+/** Returns the path of the drop-in for the unit of the agent. */
+export function agentDropInPath(agentUnit: string): string {
+  return `/etc/systemd/system/${agentUnit}.d/50-lifeboat-init.conf`;
+}
+
+function agentDropIn(needs: HostNeeds): TextFile[] {
+  const path = agentDropInPath(needs.agentUnit);
+  const writable = writableRoots(needs.directories).filter((directory) => directory !== PACKAGED_DATA);
   const settings = [
-    ...(user === 'etcd' ? [] : [`User=${user}`]),
-    ...(user === 'root' ? [CAPABILITIES_OF_ROOT] : []),
+    ...userSettings(needs),
     ...(writable.length === 0 ? [] : [`ReadWritePaths=${writable.map(unitPath).join(' ')}`]),
+    ...(needs.hasReliableNotify ? [] : settingsWithoutNotify(needs.controlSocket)),
   ];
-  if (settings.length === 0) return [];
-  const text = `${HEAD}[Service]\n${settings.join('\n')}\n`;
-  return [{ path: `/etc/systemd/system/${agentUnit}.d/50-lifeboat-init.conf`, text }];
+  const helped = unitForHelper(needs);
+  const socket = helped === undefined ? undefined : `${helperNameOf(helped)}.socket`;
+  const lines = [
+    ...(socket === undefined ? [] : ['[Unit]', `Wants=${socket}`, `After=${socket}`]),
+    ...(settings.length === 0 ? [] : ['[Service]', ...settings]),
+  ];
+  // An earlier file loses the settings that the host no longer needs.
+  if (lines.length === 0 && !needs.existing.includes(path)) return [];
+  return [{ path, text: HEAD + lines.map((line) => `${line}\n`).join('') }];
+}
+
+function userSettings({ user, isRootByChoice }: HostNeeds): string[] {
+  if (user === 'root') return ['User=root', CAPABILITIES_OF_ROOT];
+  // `User=` stays in the operator's file, so that removing that file ends the choice.
+  if (isRootByChoice) return [`${CAPABILITIES_OF_ROOT} ${CAPABILITIES_FOR_OTHER_USER}`];
+  return user === 'etcd' ? [] : [`User=${user}`];
+}
+
+/** A lost notification would fail the start, or let the watchdog kill a healthy agent during a restore. */
+function settingsWithoutNotify(controlSocket: string): string[] {
+  const socket = `"${controlSocket.replaceAll(/["\\]/g, '\\$&').replaceAll(/[%$]/g, '$&$&')}"`;
+  return [
+    '# systemd before 246 loses notifications. The agent is ready when its socket exists, and has no watchdog.',
+    'Type=simple',
+    'NotifyAccess=none',
+    'WatchdogSec=0',
+    `ExecStartPre=-/bin/rm -f ${socket}`,
+    `ExecStartPost=/bin/sh -c 'until [ -S "$$0" ]; do kill -0 $$MAINPID || exit 1; sleep 0.2; done' ${socket}`,
+  ];
+}
+
+/** Returns the unit of etcd if the agent controls it through the helper. A host that has a helper keeps it. */
+function unitForHelper({
+  etcdUnit,
+  user,
+  isRootByChoice,
+  hasPolkitRules,
+  existing,
+}: HostNeeds): string | undefined {
+  if (etcdUnit === undefined || user === 'root' || isRootByChoice) return undefined;
+  const hasHelper = existing.includes(`/etc/systemd/system/${helperNameOf(etcdUnit)}.socket`);
+  return hasHelper || !hasPolkitRules ? etcdUnit : undefined;
+}
+
+function helperFiles(needs: HostNeeds): TextFile[] {
+  const etcdUnit = unitForHelper(needs);
+  if (etcdUnit === undefined) return [];
+  return Object.entries(helperUnits({ ...needs, etcdUnit })).map(([name, text]) => ({
+    path: `/etc/systemd/system/${name}`,
+    text: HEAD + text,
+  }));
 }
 
 /** Returns the directories that must exist when the agent starts, so that systemd can make them writable. */
@@ -81,8 +150,8 @@ function holdDropIn({ etcdUnit }: HostNeeds, templates: UnitTemplates): TextFile
 }
 
 /** Root needs no rule, and the packages contain the one for the user `etcd`. */
-function polkitRule({ etcdUnit, user }: HostNeeds, templates: UnitTemplates): TextFile[] {
-  if (etcdUnit === undefined || user === 'root') return [];
+function polkitRule({ etcdUnit, user, isRootByChoice }: HostNeeds, templates: UnitTemplates): TextFile[] {
+  if (etcdUnit === undefined || user === 'root' || isRootByChoice) return [];
   if (user === 'etcd' && isPackagedUnit(etcdUnit)) return [];
   const text = polkitRuleText(templates.get('50-etcd-lifeboat.rules') ?? '', { unit: etcdUnit, user });
   const name = etcdUnit.replace(/\.service$/, '');

@@ -1,18 +1,23 @@
+import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { Config } from '../config/config-schema.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
-import { accountOfEtcd, canRead, type AgentAccount } from './agent-account.ts';
+import { accountOfEtcd, canRead, ROOT, runsAsRootByChoice, type AgentAccount } from './agent-account.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
+import { findFilesOfInit } from './files-of-init.ts';
+import { findAbilities } from './host-abilities.ts';
 import { hostFiles, isBelow, writableRoots } from './host-files.ts';
 import type { InstallFile } from './install-layout.ts';
 import { npmPackageOf } from './npm-package.ts';
 import { changesAnything } from './plan-install.ts';
 import { planNpmInstall, type NpmInstall } from './plan-npm-install.ts';
 import { readTemplates } from './read-distribution.ts';
+import { hasSystemd } from './service-manager.ts';
 
 export interface SetupInput {
   readonly config: Config;
@@ -25,7 +30,12 @@ export interface SetupInput {
 
 /** What the agent needs on this host, compared with what is there. */
 export interface SetupPlan extends NpmInstall {
+  /** The user of the agent. */
   readonly account: AgentAccount;
+  /** Differs only if the operator runs the agent as root. */
+  readonly etcdAccount: AgentAccount;
+  /** The state directory belongs to another user than `account`. */
+  readonly changesUser: boolean;
   readonly agentUnit: string;
   readonly files: readonly (InstallFile & { readonly change: FileChange })[];
   /** Directories of etcd that do not exist yet. */
@@ -42,11 +52,19 @@ export interface SetupPlan extends NpmInstall {
  */
 export async function planSetup(input: SetupInput, signal: AbortSignal): Promise<SetupPlan> {
   const { config, configFile, newText, programFile } = input;
-  const account = await accountOfEtcd(config, signal);
+  const etcdAccount = await accountOfEtcd(config, signal);
   const agentUnit = agentUnitOf(configFile);
+  const isRootByChoice = (await hasSystemd()) && (await runsAsRootByChoice(agentUnit, signal));
+  const account = isRootByChoice ? ROOT : etcdAccount;
   const { etcdUnit, directories: ofSupervisor } = configuredKind(config).agentNeeds;
   const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
-  const needs = { etcdUnit, agentUnit, user: account.user, directories };
+  if (etcdUnit !== undefined) await requireBus(account);
+  const needs = {
+    ...{ etcdUnit, agentUnit, user: etcdAccount.user, isRootByChoice, directories },
+    ...(await findAbilities(signal)),
+    controlSocket: config.agent.controlSocket,
+    existing: await findFilesOfInit(),
+  };
   const wanted = [
     ...(newText === undefined ? [] : [configFileFor(configFile, newText, account)]),
     ...hostFiles(needs, await readTemplates(templatesOf(programFile))),
@@ -58,7 +76,8 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const read = [...(newText === undefined ? [configFile] : []), ...filesIn(config)];
   await requireFiles(read);
   return {
-    ...{ account, agentUnit, files, missingDirectories },
+    ...{ account, etcdAccount, agentUnit, files, missingDirectories },
+    changesUser: await belongsToOther(config.agent.stateDir, account),
     ...(await planNpmInstall(programFile, signal)),
     unreadable: await findUnreadable(read, account, signal),
   };
@@ -69,6 +88,7 @@ export function setupChangesAnything(plan: SetupPlan): boolean {
   const { files, missingDirectories, unreadable } = plan;
   return (
     setupInstalls(plan) ||
+    plan.changesUser ||
     files.some(({ change }) => change !== 'same') ||
     missingDirectories.length > 0 ||
     unreadable.length > 0
@@ -78,6 +98,21 @@ export function setupChangesAnything(plan: SetupPlan): boolean {
 /** Reports whether the plan installs or upgrades the program. */
 export function setupInstalls({ installation }: SetupPlan): boolean {
   return installation !== undefined && changesAnything(installation);
+}
+
+/** systemd changes the owner only of the directory that the unit names. */
+async function belongsToOther(path: string, { uid }: AgentAccount): Promise<boolean> {
+  if (!/^\/var\/lib\/etcd-lifeboat(-[^/]+)?$/.test(path)) return false;
+  return ((await ifPresent(stat(path)))?.uid ?? uid) !== uid;
+}
+
+/** Only root can ask systemd without D-Bus. */
+async function requireBus({ uid, user }: AgentAccount): Promise<void> {
+  if (uid === 0 || (await pathExists('/run/dbus/system_bus_socket'))) return;
+  throw new AgentError(
+    'SETUP_REFUSED',
+    `the agent runs as the user ${user}, who needs D-Bus to read the state of etcd. Install the package dbus, and run \`systemctl start dbus\``,
+  );
 }
 
 /** The agent reads it, and only root can write it. It contains no secrets, but names of hosts and files. */

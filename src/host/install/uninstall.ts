@@ -4,6 +4,7 @@ import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { pathExists, namesIn } from '../../base/files/directories.ts';
 import { removeDurably } from '../../base/files/durable-file.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
+import { findFilesOfInit } from './files-of-init.ts';
 import { recordPath } from './install-layout.ts';
 import { NPM_COPY_PREFIX, npmPackageOf } from './npm-package.ts';
 import { readRecord } from './plan-install.ts';
@@ -15,7 +16,7 @@ interface Guards {
 }
 
 /**
- * Checks that the running program can be uninstalled, and returns its installation record.
+ * Checks that the running program can be uninstalled, and returns its installation record, with the files of `lifeboat init`.
  *
  * @param programFile - `PREFIX/lib/etcd-lifeboat/lifeboat.mjs`, or the program of an npm package.
  * @throws {AgentError} `UNINSTALL_REFUSED` if there is no record, the user is not root, or a restore is running or holds etcd.
@@ -41,7 +42,7 @@ export async function checkUninstall(programFile: string, guards: Guards): Promi
   if (restore !== undefined) {
     throw new AgentError('UNINSTALL_REFUSED', `restore ${restore} is running on this host`);
   }
-  return record;
+  return { ...record, files: [...new Set([...record.files, ...(await findFilesOfInit())])] };
 }
 
 /**

@@ -13,9 +13,13 @@ const WRAPPERS = new Set(
 /**
  * Checks that the flags which the agent adds for a join reach etcd.
  *
+ * @param instead - What to do if a wrapper runs etcd.
  * @throws {AgentError} `JOIN_UNSUPPORTED` if a start script ignores its arguments, or if a wrapper runs etcd.
  */
-export async function requireFlagsReachEtcd({ argv: [program = ''] }: EtcdLaunch): Promise<void> {
+export async function requireFlagsReachEtcd(
+  { argv: [program = ''] }: EtcdLaunch,
+  instead: string,
+): Promise<void> {
   if (!(await passesArguments(program))) {
     throw new AgentError(
       'JOIN_UNSUPPORTED',
@@ -25,7 +29,7 @@ export async function requireFlagsReachEtcd({ argv: [program = ''] }: EtcdLaunch
   if (WRAPPERS.has(basename(program))) {
     throw new AgentError(
       'JOIN_UNSUPPORTED',
-      `${program} runs etcd as another program, so the agent cannot change the settings of the first start. Put the command into a script that ends with "$@"`,
+      `${program} runs etcd as another program, so the agent cannot change the settings of the first start. ${instead}`,
     );
   }
 }

@@ -59,7 +59,7 @@ export interface SupervisorKind {
    * Reads how the agent can start etcd once by itself, to join a cluster.
    *
    * @throws {AgentError} `JOIN_UNSUPPORTED` if the agent cannot change the settings of that start.
-   *   Also the errors of `findEtcd`.
+   *   Also the errors of `nextEtcdOfUnit`.
    */
   launchForJoin(signal: AbortSignal): Promise<LaunchForJoin>;
 

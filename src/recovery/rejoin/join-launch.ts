@@ -1,7 +1,7 @@
 import { configFileOf, readFlags, variableOf, type EtcdLaunch } from '../../host/discovery/launch.ts';
 
 /**
- * The command that starts etcd once to join. Only the flags that select the cluster differ from its
+ * The command that starts etcd once to join. Only the flags that select the cluster and the log differ from its
  * usual start.
  */
 export interface JoinLaunch {
@@ -30,6 +30,9 @@ const BOOTSTRAP_FLAGS = [
   'discovery-endpoints',
 ];
 
+/** The agent keeps the output of this start. Its unit does not let etcd write to a log file elsewhere. */
+const LOG_FLAGS = ['log-output', 'log-outputs', 'enable-log-rotation', 'log-rotation-config-json'];
+
 /** Flags with their values, without dashes: `{ 'initial-cluster-state': 'existing' }`. */
 export type JoinSettings = Readonly<Record<string, string>>;
 
@@ -42,7 +45,7 @@ export type JoinSettings = Readonly<Record<string, string>>;
  * if a flag and its variable are both set (etcd: pkg/flags/flag.go, verifyEnv).
  */
 export function joinLaunch(launch: EtcdLaunch, settings: JoinSettings, configPath: string): JoinLaunch {
-  const replaced = new Set([...BOOTSTRAP_FLAGS, ...Object.keys(settings)]);
+  const replaced = new Set([...BOOTSTRAP_FLAGS, ...LOG_FLAGS, ...Object.keys(settings)]);
   const environment = {
     ...launch.environment,
     ...Object.fromEntries([...replaced].map((flag) => [variableOf(flag), undefined])),

@@ -79,9 +79,11 @@ export function checkConfig(facts: {
   readonly mode: number | undefined;
   readonly changedAtMs: number | undefined;
   readonly readAtMs: number | undefined;
+  /** The unit whose main process the agent is, or else its process ID. */
+  readonly runsAs: string | number;
 }): Check {
   const id = 'agent.config';
-  const { path, problem, mode = 0, changedAtMs, readAtMs } = facts;
+  const { path, problem, mode = 0, changedAtMs, readAtMs, runsAs } = facts;
   if (problem !== undefined) {
     return fail(
       id,
@@ -100,7 +102,9 @@ export function checkConfig(facts: {
     return warn(
       id,
       `${path} has changed, and the agent still uses the old settings`,
-      'Run `systemctl reload lifeboat.service`. etcd keeps running. If the warning stays, the log names the reason: `journalctl -u lifeboat.service -n 20`.',
+      typeof runsAs === 'number'
+        ? `Run \`kill -HUP ${runsAs}\`. etcd keeps running. If the warning stays, the log of the agent names the reason.`
+        : `Run \`systemctl reload ${shellWord(runsAs)}\`. etcd keeps running. If the warning stays, the log names the reason: \`journalctl -u ${shellWord(runsAs)} -n 20\`.`,
     );
   }
   return ok(id, `${path} is valid`);

@@ -23,6 +23,7 @@ export const CHECK_IDS = [
   'supervisor.sight',
   'supervisor.hold',
   'supervisor.boot',
+  'supervisor.rejoin',
   'restore.space',
   'restore.history',
   'mesh.certificate',

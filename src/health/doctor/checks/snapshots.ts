@@ -118,7 +118,7 @@ export function checkSharing(directory: string, others: readonly string[]): Chec
   return fail(
     id,
     `other agents also use ${directory}: ${others.join(', ')}. The retention of each agent removes snapshots of the others`,
-    'Set `snapshots.directory` to a different directory for each agent. Then reload all of these agents: `systemctl reload lifeboat.service`.',
+    'Set `snapshots.directory` to a different directory for each agent. Then run `lifeboat doctor` for each of them: it names the command that reloads the agent.',
   );
 }
 

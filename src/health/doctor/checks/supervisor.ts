@@ -76,3 +76,20 @@ export function checkBoot(unit: string, command: string | undefined): Check {
   if (command === undefined) return ok(id, `systemd starts ${unit} at boot`);
   return warn(id, `${unit} will not start at the next boot`, `Run \`${command}\`.`);
 }
+
+/**
+ * Checks that the agent could start etcd as a new member.
+ *
+ * @param refusal - The message of `JOIN_UNSUPPORTED`. Its last sentence says what to change.
+ */
+export function checkRejoin(refusal: string | undefined): Check {
+  const id = 'supervisor.rejoin';
+  if (refusal === undefined) return ok(id, 'the agent can start etcd as a new member');
+  const end = refusal.lastIndexOf('. ');
+  const [reason, advice] = end < 0 ? [refusal, ''] : [refusal.slice(0, end), `${refusal.slice(end + 2)}. `];
+  return warn(
+    id,
+    `\`member rejoin\` and \`member replace\` would be refused on this host: ${reason}`,
+    `${advice}Until then, a lost member must be added by hand.`,
+  );
+}

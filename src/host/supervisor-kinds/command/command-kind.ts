@@ -30,7 +30,7 @@ export function commandKind(section: SectionOf<'command'>, host: HostSections): 
       Promise.reject(
         new AgentError(
           'JOIN_UNSUPPORTED',
-          'a custom command starts etcd, so the agent does not know its flags',
+          'a custom command starts etcd, so the agent does not know its flags. Use `supervisor.kind: systemd` or `process`',
         ),
       ),
     bootUnit: () => Promise.resolve(undefined),

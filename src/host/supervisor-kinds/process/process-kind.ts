@@ -35,7 +35,7 @@ export function processKind(section: SectionOf<'process'>, host: HostSections): 
     usesConfiguredData: () => Promise.resolve(false),
     launchForJoin: async () => {
       const launch = await launchOfCommand(command, host.agent.stateDir);
-      await requireFlagsReachEtcd(launch);
+      await requireFlagsReachEtcd(launch, 'Put the command into a script that ends with "$@"');
       return { launch, asUser: [] };
     },
     bootUnit: () => Promise.resolve(undefined),

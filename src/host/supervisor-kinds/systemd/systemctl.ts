@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asAgentError, AgentError } from '../../../base/agent-error.ts';
+import { pathExists } from '../../../base/files/directories.ts';
 import { runCheckedCommand, runCommand } from '../../../base/run-command.ts';
+import { askHelper, helperSocketOf, UNIT_REQUESTS, type UnitRequest } from './control-helper.ts';
 import { parseUnitFacts, UNIT_PROPERTIES, type UnitFacts } from './unit-facts.ts';
 
 interface SystemctlOptions {
@@ -51,15 +53,15 @@ export class Systemctl {
    * quorum.
    */
   async queueStart(signal: AbortSignal): Promise<void> {
-    await this.#call(['start', '--no-block'], signal);
+    await this.#change('start', signal);
   }
 
   async queueStop(signal: AbortSignal): Promise<void> {
-    await this.#call(['stop', '--no-block'], signal);
+    await this.#change('stop', signal);
   }
 
   async kill(signal: AbortSignal): Promise<void> {
-    await this.#call(['kill', '--signal=SIGKILL'], signal);
+    await this.#change('kill', signal);
   }
 
   /**
@@ -67,7 +69,7 @@ export class Systemctl {
    * ones.
    */
   async resetFailed(signal: AbortSignal): Promise<void> {
-    await this.#callIfNeeded(['reset-failed'], signal);
+    await this.#changeIfNeeded('reset-failed', signal);
   }
 
   /**
@@ -76,7 +78,7 @@ export class Systemctl {
    * is `reset-failed`, which resets only counters.
    */
   async requireRights(isDown: boolean, signal: AbortSignal): Promise<void> {
-    await this.#callIfNeeded(isDown ? ['stop', '--no-block', '--job-mode=fail'] : ['reset-failed'], signal);
+    await this.#changeIfNeeded(isDown ? 'stop-if-idle' : 'reset-failed', signal);
   }
 
   /** Returns the last journal lines of the unit, or the reason why they cannot be read. */
@@ -111,12 +113,20 @@ export class Systemctl {
       : stdout.trim();
   }
 
-  async #callIfNeeded(verb: readonly string[], signal: AbortSignal): Promise<void> {
+  async #changeIfNeeded(request: UnitRequest, signal: AbortSignal): Promise<void> {
     try {
-      await this.#call(verb, signal);
+      await this.#change(request, signal);
     } catch (error) {
       if (!(error instanceof AgentError) || !NOTHING_TO_DO.test(error.message)) throw error;
     }
+  }
+
+  /** `lifeboat init` sets up the helper only where polkit cannot give the right. */
+  async #change(request: UnitRequest, signal: AbortSignal): Promise<void> {
+    const socket = helperSocketOf(this.#options.unit);
+    if (process.getuid?.() !== 0 && (await pathExists(socket)))
+      await askHelper(socket, request, { signal, timeoutMs: CALL_TIMEOUT_MS });
+    else await this.#call(UNIT_REQUESTS[request], signal);
   }
 
   async #call(verb: readonly string[], signal: AbortSignal): Promise<string> {

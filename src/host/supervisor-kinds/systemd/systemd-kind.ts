@@ -2,14 +2,19 @@ import { dirname } from 'node:path';
 import { AgentError } from '../../../base/agent-error.ts';
 import { shellWord } from '../../../base/shell-word.ts';
 import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
-import { findEtcd, nextEtcdOfUnit, type DiscoveryOptions } from '../../discovery/find-etcd.ts';
+import {
+  findEtcd,
+  nextEtcdOfUnit,
+  unwrappedLaunchOf,
+  type DiscoveryOptions,
+} from '../../discovery/find-etcd.ts';
 import { showUnit } from '../../discovery/show-unit.ts';
 import { findBootCommand } from '../../discovery/start-at-boot.ts';
 import { realPathOf } from '../../procfs/files-below.ts';
 import { commonOptions } from '../common-options.ts';
 import { describeLeftoverPermit } from '../leftover-permit.ts';
-import { requireFlagsReachEtcd } from '../require-flags-reach-etcd.ts';
-import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import { launchOfUnit } from './launch-of-unit.ts';
 
 /** systemd runs etcd as a unit. */
 export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): SupervisorKind {
@@ -58,7 +63,7 @@ async function programOfUnit(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {
-    return (await showUnit(unit, systemctl, signal)).argv[0];
+    return (await unwrappedLaunchOf(await showUnit(unit, systemctl, signal))).argv[0];
   } catch {
     signal.throwIfAborted();
     // The check of the supervisor reports this failure.
@@ -71,26 +76,6 @@ async function unitUsesData(unit: string, dataDir: string, options: DiscoveryOpt
   options.signal.throwIfAborted();
   if (found?.settings.dataDir === undefined || found.unknown.length > 0) return false;
   return (await realPathOf(found.settings.dataDir)) === (await realPathOf(dataDir));
-}
-
-async function launchOfUnit(unit: string, options: DiscoveryOptions): Promise<LaunchForJoin> {
-  const { launch, owner, configFile } = await findEtcd({ unit }, options);
-  const asUser = setprivCommand(owner);
-  if (asUser.length > 0 && configFile !== undefined) {
-    throw new AgentError(
-      'JOIN_UNSUPPORTED',
-      `this agent runs as root, and etcd runs as ${owner ?? ''} with ${configFile}: etcd could not read a changed copy of this file`,
-    );
-  }
-  await requireFlagsReachEtcd(launch);
-  return { launch, asUser };
-}
-
-/** The command prefix that switches to the user of etcd. Empty unless the agent runs as root. */
-function setprivCommand(owner: string | undefined): string[] {
-  const [user = 'root', group = user] = (owner ?? 'root').split(':');
-  if (process.getuid?.() !== 0 || user === 'root') return [];
-  return ['setpriv', '--reuid', user, '--regid', group, '--init-groups', '--'];
 }
 
 async function userOfUnit(unit: string, signal: AbortSignal): Promise<string> {

@@ -150,9 +150,14 @@ describe('the agent', () => {
       mode: 0o100640,
       changedAtMs: 1,
       readAtMs: 2,
+      runsAs: 4711,
     };
     expect(checkConfig(file).status).toBe('ok');
     expect(checkConfig({ ...file, changedAtMs: 3 }).status).toBe('warn');
+    expect(checkConfig({ ...file, changedAtMs: 3 }).hint).toContain('`kill -HUP 4711`');
+    expect(checkConfig({ ...file, changedAtMs: 3, runsAs: 'lifeboat@a.service' }).hint).toContain(
+      '`systemctl reload lifeboat@a.service`',
+    );
     expect(checkConfig({ ...file, mode: 0o100664 }).status).toBe('fail');
     expect(checkConfig({ ...file, problem: 'c:1:1 etcd: is missing' }).status).toBe('fail');
   });

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { abilitiesOf } from '../../../../src/host/install/host-abilities.ts';
 import { hostFiles, writableRoots, type HostNeeds } from '../../../../src/host/install/host-files.ts';
 
 const SYSTEMD = new URL('../../../../systemd/', import.meta.url);
@@ -10,6 +11,11 @@ const DEBIAN: HostNeeds = {
   etcdUnit: 'etcd.service',
   agentUnit: 'lifeboat.service',
   user: 'etcd',
+  isRootByChoice: false,
+  hasPolkitRules: true,
+  hasReliableNotify: true,
+  controlSocket: '/run/etcd-lifeboat/control.sock',
+  existing: [],
   directories: ['/var/lib/etcd/default'],
 };
 
@@ -67,4 +73,37 @@ test('an instance of another template gets the drop-in of the template', () => {
   expect(files['/etc/systemd/system/kv@.service.d/50-lifeboat-hold.conf']).toContain(
     'ConditionPathExists=|!/var/lib/etcd-lifeboat-%i/hold\n',
   );
+});
+
+const DROP_IN = '/etc/systemd/system/lifeboat.service.d/50-lifeboat-init.conf';
+
+test.each([
+  ['Debian 11', 'pkaction version 0.105', 'systemd 247 (247.3-7+deb11u5)', false, true],
+  ['Ubuntu 20.04', 'pkaction version 0.105', 'systemd 245 (245.4-4ubuntu3)', false, false],
+  ['RHEL 8', 'pkaction version 0.115', 'systemd 239 (239-82.el8)', true, false],
+  ['Debian 12', 'pkaction version 122', 'systemd 252 (252.39-1~deb12u1)', true, true],
+  ['a host without polkit', '', 'systemd 246', false, true],
+])('the abilities of %s are found', (_host, pkaction, systemctl, hasPolkitRules, hasReliableNotify) => {
+  expect(abilitiesOf({ pkaction, systemctl })).toEqual({ hasPolkitRules, hasReliableNotify });
+});
+
+test('without rules of polkit, a helper for this unit and user replaces the rule', () => {
+  const needs = { user: 'keeper', etcdUnit: 'etcd@a.service', agentUnit: 'lifeboat@a.service' };
+  const files = filesFor({ ...needs, hasPolkitRules: false });
+  const helper = '/etc/systemd/system/lifeboat-control-etcd-at-a';
+  expect(Object.keys(files).slice(1)).toEqual([`${helper}.socket`, `${helper}@.service`]);
+  expect(Object.values(files)[0]).toContain('Wants=lifeboat-control-etcd-at-a.socket\n');
+  expect(files[`${helper}.socket`]).toContain('SocketUser=keeper\nSocketMode=0600\n');
+  expect(files[`${helper}@.service`]).toContain("' etcd@a.service\n");
+  expect(filesFor({ ...needs, existing: Object.keys(files) })).toEqual(files);
+});
+
+test('root needs no helper', () => {
+  expect(Object.keys(filesFor({ user: 'root', hasPolkitRules: false }))).toEqual([DROP_IN]);
+  expect(Object.keys(filesFor({ isRootByChoice: true, hasPolkitRules: false }))).toEqual([DROP_IN]);
+});
+
+test('on an old systemd, also an agent of root has no watchdog, and an upgrade brings it back', () => {
+  expect(filesFor({ user: 'root', hasReliableNotify: false })[DROP_IN]).toContain('WatchdogSec=0\n');
+  expect(filesFor({ existing: [DROP_IN] })).toEqual({ [DROP_IN]: '' });
 });
