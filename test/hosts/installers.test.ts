@@ -74,6 +74,7 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
   });
 
   test('without rules of polkit, the user of etcd controls etcd only through the helper', async () => {
+    await autobase.reboot();
     const pid = await autobase.unit('etcd', 'MainPID');
     const direct = ['runuser', '-u', 'etcd', '--', 'systemctl', '--no-ask-password', 'stop', 'etcd'];
     expect((await autobase.try(...direct)).stderr).toMatch(/Access denied|authentication required/);
@@ -112,6 +113,17 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
     expect(await debian.unit('lifeboat', 'User')).toBe('etcd');
     expect(await debian.unit('lifeboat', 'CapabilityBoundingSet')).toBe('');
     await expectGreen();
+  });
+
+  test('a shell that stays the main process does not hide the unit of etcd', async () => {
+    const command = "ExecStart=\nExecStart=/bin/bash -c 'ulimit -n 4096; etcd 2>&1'";
+    await debian.write(
+      '/etc/systemd/system/etcd.service.d/shell.conf',
+      `[Service]\nNotifyAccess=all\n${command}\n`,
+    );
+    await debian.shell('systemctl daemon-reload; systemctl restart etcd');
+    expect(await debian.run('cat', `/proc/${await debian.unit('etcd', 'MainPID')}/comm`)).toBe('bash');
+    expect(await debian.run('lifeboat', 'config', 'init')).toMatch(/^ +unit: etcd\.service$/m);
   });
 
   test('doctor names settings that a rejoin could not read, and its advice helps', async () => {
