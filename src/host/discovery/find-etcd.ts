@@ -147,8 +147,10 @@ async function etcdProcessOf(name: string, unit: UnitLaunch): Promise<number | u
 }
 
 /** Without `exec`, the shell of `sh -c "… etcd"` can stay the main process of the unit. */
-function hasShellForEtcd({ argv }: UnitLaunch): boolean {
-  return scriptIndexOf(argv) !== undefined && /(?:^|[\s/;&])etcd(?:$|[\s;])/.test(argv.at(-1) ?? '');
+function hasShellForEtcd({ argv, mainPid }: UnitLaunch): boolean {
+  return (
+    mainPid > 0 && scriptIndexOf(argv) !== undefined && /(?:^|[\s/;&])etcd(?:$|[\s;])/.test(argv.at(-1) ?? '')
+  );
 }
 
 /**
@@ -238,7 +240,7 @@ async function unitOfProcess(
   }
   try {
     const launch = await showUnit(unit.name, systemctl, signal);
-    const isChild = launch.mainPid > 0 && !unit.ofUser && hasShellForEtcd(launch);
+    const isChild = !unit.ofUser && hasShellForEtcd(launch);
     if (launch.mainPid === pid || isChild) return { name: unit.name, launch };
     const main = launch.mainPid === 0 ? 'none' : String(launch.mainPid);
     const cause = unit.ofUser ? '; the service manager of a user runs it' : '';

@@ -7,7 +7,7 @@ export type WordPart =
       readonly fallback: string;
       readonly isQuoted: boolean;
     }
-  | { readonly kind: 'command'; readonly command: string; readonly isQuoted: boolean };
+  | { readonly kind: 'output'; readonly command: string; readonly isQuoted: boolean };
 
 export type ShellWord = readonly WordPart[];
 
@@ -100,7 +100,7 @@ function readExpansion(text: string, isQuoted: boolean): Read {
     throw new NotUnderstood(text === '' ? 'an open quote' : `\`${text.split(/\s/)[0] ?? ''}\``);
   const [all, modern, old = ''] = substitution;
   return {
-    parts: [{ kind: 'command', command: (modern ?? old).trim(), isQuoted }],
+    parts: [{ kind: 'output', command: (modern ?? old).trim(), isQuoted }],
     rest: text.slice(all.length),
   };
 }

@@ -80,15 +80,7 @@ function behindShell(launch: EtcdLaunch, host: HostAnswers): EtcdLaunch {
   const index = scriptIndexOf(launch.argv);
   if (index === undefined) throw new NotUnderstood(`\`${launch.argv.slice(0, 2).join(' ')}\``);
   const commands = parseScript(launch.argv[index] ?? '');
-  const isBash = basename(launch.argv[0] ?? '') === 'bash';
-  const shell: Shell = {
-    host,
-    variables: new Map(
-      Object.entries({ ...(isBash ? { HOSTNAME: host.hostName } : {}), ...launch.environment }),
-    ),
-    exported: new Set(Object.keys(launch.environment)),
-    directory: launch.workingDirectory,
-  };
+  const shell = startShell(launch, host);
   for (const command of commands.slice(0, -1)) prepare(command, shell);
   const { assignments, rest } = splitAssignments(commands.at(-1) ?? []);
   // The shell expands the arguments before it assigns the variables of the same command.
@@ -97,6 +89,19 @@ function behindShell(launch: EtcdLaunch, host: HostAnswers): EtcdLaunch {
   const argv = words[0] === 'exec' ? words.slice(1) : words;
   if (argv[0]?.startsWith('-') !== false) throw new NotUnderstood('a command without a program');
   return { ...launch, argv, environment: environmentOf(shell), workingDirectory: shell.directory };
+}
+
+function startShell(
+  { argv: [program = ''], environment, workingDirectory }: EtcdLaunch,
+  host: HostAnswers,
+): Shell {
+  const own = basename(program) === 'bash' ? { HOSTNAME: host.hostName } : {};
+  return {
+    host,
+    variables: new Map(Object.entries({ ...own, ...environment })),
+    exported: new Set(Object.keys(environment)),
+    directory: workingDirectory,
+  };
 }
 
 /** Applies a command that runs before etcd. */
@@ -161,18 +166,17 @@ function environmentOf({ variables, exported }: Shell): Record<string, string> {
 
 /** Expands a word. The result of an expansion without quotes is split at spaces. */
 function fieldsOf(word: ShellWord, shell: Shell): string[] {
-  const fields: string[] = [];
-  let open: string | undefined;
-  for (const part of word) {
-    const value = valueOf(part, shell);
-    const isSplit = part.kind !== 'text' && !part.isQuoted;
-    for (const [index, piece] of (isSplit ? value.split(/\s+/) : [value]).entries()) {
-      if (index > 0 && open !== undefined) fields.push(open);
-      if (index > 0) open = undefined;
-      if (piece !== '' || !isSplit) open = (open ?? '') + piece;
-    }
-  }
-  return open === undefined ? fields : [...fields, open];
+  // No argument can contain a NUL, so it can mark where a field ends.
+  const marked = word.map((part) =>
+    part.isQuoted || part.kind === 'text'
+      ? valueOf(part, shell)
+      : valueOf(part, shell).replaceAll(/\s+/g, '\0'),
+  );
+  const fields = marked
+    .join('')
+    .split('\0')
+    .filter((field) => field !== '');
+  return fields.length === 0 && word.some(({ isQuoted }) => isQuoted) ? [''] : fields;
 }
 
 function textOf(word: ShellWord, shell: Shell): string {
@@ -181,7 +185,7 @@ function textOf(word: ShellWord, shell: Shell): string {
 
 function valueOf(part: WordPart, { variables, host }: Shell): string {
   if (part.kind === 'text') return part.text;
-  if (part.kind === 'command') return outputOf(part.command, host);
+  if (part.kind === 'output') return outputOf(part.command, host);
   const value = variables.get(part.name);
   if (value instanceof NotUnderstood) throw value;
   if (value === undefined && (IMPLICIT.test(part.name) || part.name === 'HOSTNAME'))

@@ -44,9 +44,13 @@ export async function askHelper(
 ): Promise<void> {
   signal.throwIfAborted();
   const socket = connect(socketPath);
-  const cancel = (): void => void socket.destroy(new Error('cancelled'));
+  const cancel = (): void => {
+    socket.destroy(new Error('cancelled'));
+  };
   signal.addEventListener('abort', cancel);
-  socket.setTimeout(timeoutMs, () => socket.destroy(new Error(`no answer within ${timeoutMs} ms`)));
+  socket.setTimeout(timeoutMs, () => {
+    socket.destroy(new Error(`no answer within ${timeoutMs} ms`));
+  });
   socket.write(`${request}\n`);
   let answer: string;
   try {

@@ -78,13 +78,33 @@ test('an instance of another template gets the drop-in of the template', () => {
 const DROP_IN = '/etc/systemd/system/lifeboat.service.d/50-lifeboat-init.conf';
 
 test.each([
-  ['Debian 11', 'pkaction version 0.105', 'systemd 247 (247.3-7+deb11u5)', false, true],
-  ['Ubuntu 20.04', 'pkaction version 0.105', 'systemd 245 (245.4-4ubuntu3)', false, false],
-  ['RHEL 8', 'pkaction version 0.115', 'systemd 239 (239-82.el8)', true, false],
-  ['Debian 12', 'pkaction version 122', 'systemd 252 (252.39-1~deb12u1)', true, true],
-  ['a host without polkit', '', 'systemd 246', false, true],
-])('the abilities of %s are found', (_host, pkaction, systemctl, hasPolkitRules, hasReliableNotify) => {
-  expect(abilitiesOf({ pkaction, systemctl })).toEqual({ hasPolkitRules, hasReliableNotify });
+  [
+    'Debian 11',
+    'pkaction version 0.105',
+    'systemd 247 (247.3-7+deb11u5)',
+    { hasPolkitRules: false, hasReliableNotify: true },
+  ],
+  [
+    'Ubuntu 20.04',
+    'pkaction version 0.105',
+    'systemd 245 (245.4-4ubuntu3)',
+    { hasPolkitRules: false, hasReliableNotify: false },
+  ],
+  [
+    'RHEL 8',
+    'pkaction version 0.115',
+    'systemd 239 (239-82.el8)',
+    { hasPolkitRules: true, hasReliableNotify: false },
+  ],
+  [
+    'Debian 12',
+    'pkaction version 122',
+    'systemd 252 (252.39-1~deb12u1)',
+    { hasPolkitRules: true, hasReliableNotify: true },
+  ],
+  ['a host without polkit', '', 'systemd 246', { hasPolkitRules: false, hasReliableNotify: true }],
+])('the abilities of %s are found', (_host, pkaction, systemctl, abilities) => {
+  expect(abilitiesOf({ pkaction, systemctl })).toEqual(abilities);
 });
 
 test('without rules of polkit, a helper for this unit and user replaces the rule', () => {
