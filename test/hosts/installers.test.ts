@@ -1,7 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { askHelper, type UnitRequest } from '../../src/host/supervisor-kinds/systemd/control-helper.ts';
+import { askHelper, type UnitRequest } from '../../src/host/supervisor/control-helper.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { builtPackage } from './agent-on-host.ts';

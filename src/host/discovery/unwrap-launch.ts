@@ -18,7 +18,7 @@ const HARMLESS = /^(?:ulimit .*|umask .*|set(?: -[eux]+| -[eux]*o pipefail)+)$/;
 const IMPLICIT = /^(?:HOME|USER|LOGNAME|SHELL|PATH|PWD|E?UID|PPID|RANDOM|INVOCATION_ID|\w+_DIRECTORY)$/;
 
 /** Reports whether a program is a shell whose `-c` the agent can read. */
-export function isShell(program: string): boolean {
+function isShell(program: string): boolean {
   return SHELLS.has(basename(program));
 }
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { namesIn, pathExists } from '../../base/files/directories.ts';
-import { HELPER_PREFIX } from '../supervisor-kinds/systemd/control-helper.ts';
+import { HELPER_PREFIX } from '../supervisor/control-helper.ts';
 
 const UNITS = '/etc/systemd/system';
 const RULES = '/etc/polkit-1/rules.d';

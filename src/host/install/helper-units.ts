@@ -1,9 +1,4 @@
-import {
-  HELPER_DONE,
-  helperNameOf,
-  helperSocketOf,
-  UNIT_REQUESTS,
-} from '../supervisor-kinds/systemd/control-helper.ts';
+import { HELPER_DONE, helperNameOf, helperSocketOf, UNIT_REQUESTS } from '../supervisor/control-helper.ts';
 
 interface HelperNeeds {
   readonly etcdUnit: string;

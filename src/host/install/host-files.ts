@@ -1,5 +1,5 @@
 import { isAbsolute, relative } from 'node:path';
-import { helperNameOf } from '../supervisor-kinds/systemd/control-helper.ts';
+import { helperNameOf } from '../supervisor/control-helper.ts';
 import { polkitRuleText } from './adapt-unit.ts';
 import { helperUnits } from './helper-units.ts';
 import type { HostAbilities } from './host-abilities.ts';

@@ -2,7 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { asAgentError, AgentError } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { runCheckedCommand, runCommand } from '../../../base/run-command.ts';
-import { askHelper, helperSocketOf, UNIT_REQUESTS, type UnitRequest } from './control-helper.ts';
+import {
+  askHelper,
+  helperSocketOf,
+  UNIT_REQUESTS,
+  type UnitRequest,
+} from '../../supervisor/control-helper.ts';
 import { parseUnitFacts, UNIT_PROPERTIES, type UnitFacts } from './unit-facts.ts';
 
 interface SystemctlOptions {
