@@ -52,11 +52,11 @@ async function findWrapperProblem({
 }
 
 /** etcd then has the groups and the file system of the agent, not those of its own unit. */
-async function requireFiles({ launch, program }: FoundEtcd): Promise<void> {
+async function requireFiles({ launch }: FoundEtcd): Promise<void> {
   const files = FILE_FLAGS.flatMap((flag) => pathOf(launch, flag) ?? []);
-  for (const path of program === undefined ? files : [program, ...files]) {
+  for (const path of files) {
     try {
-      await access(path, path === program ? constants.X_OK : constants.R_OK);
+      await access(path, constants.R_OK);
     } catch (error) {
       refuse(
         `the agent starts a new member once by itself, and cannot use ${path}: ${messageOf(error)}. Let etcd's user read this file, outside of /home, /root and /tmp`,
