@@ -506,7 +506,7 @@ export const ERROR_CODES = {
   SUPERVISOR_FORBIDDEN: {
     retryable: false,
     exitStatus: 1,
-    hint: "Install the polkit rule 50-etcd-lifeboat.rules, which allows the agent's user to start and stop etcd. See docs/security.md.",
+    hint: "Run `lifeboat init` as root. It allows the agent's user to start and stop etcd, with a polkit rule or a helper. See docs/security.md.",
   },
   PROCESSES_HIDDEN: {
     retryable: false,
@@ -745,7 +745,7 @@ export const ERROR_CODES = {
   JOIN_UNSUPPORTED: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was changed. Add the member by hand, as docs/runbook.md describes.',
+    hint: 'Nothing was changed. Correct the cause, or add the member by hand, as docs/runbook.md describes.',
   },
   JOIN_IN_PROGRESS: {
     retryable: true,
