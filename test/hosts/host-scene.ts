@@ -67,7 +67,11 @@ export async function onAll<T>(
 }
 
 /** What the owner of an etcd cluster has done before the agent comes: names, certificates, /etc/default/etcd. */
-export async function setUpEtcd({ hosts, pki }: HostScene, host: Host, dataDir?: string): Promise<void> {
+export async function setUpEtcd(
+  { hosts, pki }: { readonly hosts: readonly Host[]; readonly pki: { readonly etcd: string } },
+  host: Host,
+  dataDir?: string,
+): Promise<void> {
   const gid = Number(await host.run('id', '-g', 'etcd'));
   await host.write('/etc/hosts', hostsFile(hosts));
   await writePki(host, { from: pki.etcd, to: ETCD_PKI, gid });
@@ -186,24 +190,5 @@ export async function expectEnded(
     expect(await contentsOf(host)).toEqual(contentsByPhase[phase]);
     expect((await statusOf(host)).etcd.heldBy).toBeUndefined();
     expect(await host.unit('etcd', 'ActiveState')).toBe('active');
-  }
-}
-
-/** The operation is finished on every host: one new cluster with these contents, no hold, etcd under systemd. */
-export async function expectRestored(
-  scene: HostScene,
-  plan: RestorePlan,
-  expected: { contents: readonly string[]; oldClusterId: string | undefined },
-): Promise<void> {
-  for (const host of scene.hosts) await expectPhase(host, plan, 'finished');
-  await expectClusterComplete(scene);
-  const states = await onAll(scene, statusOf);
-  const ids = new Set(states.map(({ etcd }) => etcd.clusterId));
-  expect(ids.size).toBe(1);
-  expect(ids).not.toContain(expected.oldClusterId);
-  for (const [index, host] of scene.hosts.entries()) {
-    expect(states[index]?.etcd.heldBy).toBeUndefined();
-    expect(await host.unit('etcd', 'ActiveState')).toBe('active');
-    expect(await contentsOf(host)).toEqual(expected.contents);
   }
 }

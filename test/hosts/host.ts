@@ -90,6 +90,12 @@ export class Host {
   async powerCut(): Promise<void> {
     process.kill(this.#firstPid, 'SIGKILL');
     await this.#machine;
+    this.#machine = undefined;
+  }
+
+  /** Whether it was booted, and has had no power cut since. */
+  get isOn(): boolean {
+    return this.#machine !== undefined;
   }
 
   /** Resolves when the machine, which something else ended, is off. */
@@ -150,10 +156,13 @@ export class Host {
 
   /** Removes a directory from the disk of the machine, which is off. */
   async wipe(path: string): Promise<void> {
+    await rm(this.pathOnDisk(path), { recursive: true });
+  }
+
+  /** A path on the disk of the machine, which is off, as this machine can open it. */
+  pathOnDisk(path: string): string {
     const { pid, scratch } = this.#place;
-    await rm(join('/proc', String(pid), 'root', scratch, 'machines', this.name, 'root', path), {
-      recursive: true,
-    });
+    return join('/proc', String(pid), 'root', scratch, 'machines', this.name, 'root', path);
   }
 
   /** A path of the host as this machine can open it. */

@@ -1,5 +1,3 @@
-import { copyFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
@@ -11,7 +9,6 @@ import {
   etcdctl,
   expectClusterComplete,
   expectEnded,
-  expectRestored,
   onAll,
   openHostScene,
   planOn,
@@ -138,34 +135,6 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     await host1.run('systemctl', 'daemon-reload');
   });
 
-  test('two of three hosts lose power and data, and one command on the third restores the cluster', async () => {
-    const [host1, host2, host3] = scene.hosts;
-    await host1.run('lifeboat', 'snapshot', 'save');
-    const [contents, oldClusterId] = [await contentsOf(host1), await clusterIdAt(host1)];
-    for (const host of [host2, host3]) {
-      await host.powerCut();
-      await host.wipe(DATA_DIR);
-    }
-    await expect.poll(async () => (await statusOf(host1)).etcd.hasQuorum, PATIENT).not.toBe(true);
-    await Promise.all([host2.boot(), host3.boot()]);
-    await expect
-      .poll(async () => (await statusOf(host1)).peers.map(({ state }) => state), PATIENT)
-      .toEqual(['connected', 'connected']);
-    const plan = await planOn(host1);
-    const { exitCode, stdout } = await host1.lifeboat('restore', 'run', '--confirm', plan.hash);
-    expect({ exitCode, stdout }).toMatchObject({
-      exitCode: 0,
-      stdout: expect.stringContaining('finished') as string,
-    });
-
-    // Incident 26: right after the finish everything goes dark.
-    await Promise.all(scene.hosts.map((host) => host.powerCut()));
-    await Promise.all(scene.hosts.map((host) => host.boot()));
-    await expectRestored(scene, plan, { contents, oldClusterId });
-    expect(await host1.run('ls', DATA_DIR)).toContain(`member.before-${plan.decided.operation}`);
-    await removeSetAside(scene);
-  });
-
   test('an agent that is killed while its etcd stops leaves the operation whole or undone', async () => {
     const [host1, host2] = scene.hosts;
     const { plan, before, after } = await planBackInTime(scene);
@@ -290,29 +259,6 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
       expect(exitCode).toBe(0);
       await host1.run('test', '-s', path);
     }
-  });
-
-  test('three new hosts get the cluster from a snapshot file', async () => {
-    const [host1] = scene.hosts;
-    const { manifest } = await host1.json<{ manifest: SnapshotManifest }>('snapshot', 'save');
-    const exported = '/root/for-new-hosts.db';
-    await host1.run('lifeboat', 'snapshot', 'export', manifest.id, exported);
-    const [contents, oldClusterId] = [await contentsOf(host1), await clusterIdAt(host1)];
-    await copyFile(host1.path(exported), join(scene.lab.packages, 'etcd.db'));
-    await Promise.all(scene.hosts.map((host) => host.powerCut()));
-    await onAll(scene, async (host) => {
-      await host.install();
-      await host.boot();
-      await setUpEtcd(scene, host);
-    });
-    await installAgents(scene, packages[0]);
-    await onAll(scene, (host) => setUpAgent(scene, host));
-    // The agent opens it, not the operator.
-    await host1.run('install', '-m', '640', '-g', 'etcd', '/srv/packages/etcd.db', '/srv/etcd.db');
-    const plan = await planOn(host1, '--file', '/srv/etcd.db');
-    expect(plan.decided.snapshot.sha256).toBe(manifest.sha256);
-    await host1.run('lifeboat', 'restore', 'run', '--confirm', plan.hash);
-    await expectRestored(scene, plan, { contents, oldClusterId });
   });
 
   test('removing the package leaves etcd and the snapshots', async () => {

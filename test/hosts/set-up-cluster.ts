@@ -4,37 +4,60 @@ import { expect } from 'vitest';
 import { VERSION } from '../package/package-files.ts';
 import { builtPackage } from './agent-on-host.ts';
 import { documentedCommands } from './documented-commands.ts';
+import type { HostLab } from './host-lab.ts';
 import type { HostScene } from './host-scene.ts';
-import type { Host } from './host.ts';
+import type { Host, Outcome } from './host.ts';
 
-/** An operator who types what docs/install.md says, and nothing else. */
+/** Puts the package where `installPackage` finds it, under its name in docs/install.md. */
+export async function offerPackage(lab: HostLab): Promise<void> {
+  await copyFile(builtPackage(), join(lab.packages, `etcd-lifeboat_${VERSION}_amd64.deb`));
+}
+
+/** An operator who types what the pages say, and nothing else. */
 export class Operator {
   /** How many commands were typed on each host. */
   readonly typed = new Map<string, number>();
+  /** Each command with its output. */
+  readonly transcript: string[];
 
-  /** Types a command as root, and confirms what it asks. The command must succeed. */
-  async type(host: Host, command: string): Promise<string> {
+  constructor(transcript: string[] = []) {
+    this.transcript = transcript;
+  }
+
+  /** Types a command as root, and confirms what it asks. */
+  async try(host: Host, command: string): Promise<Outcome> {
     this.typed.set(host.name, (this.typed.get(host.name) ?? 0) + 1);
-    const { exitCode, stdout } = await host.type(command, answerTo);
+    const outcome = await host.type(command, answerTo);
+    this.transcript.push(`${host.name}# ${command}\n${outcome.stdout}`);
+    return outcome;
+  }
+
+  /** `try` for a command that must succeed: its output. */
+  async type(host: Host, command: string): Promise<string> {
+    const { exitCode, stdout } = await this.try(host, command);
     expect(exitCode, `${host.name}# ${command}\n${stdout}`).toBe(0);
     return stdout;
   }
 
+  async installPackage(host: Host): Promise<void> {
+    const [[command = ''] = []] = await documentedCommands('install.md', 'Three hosts');
+    // The page names a file in the working directory.
+    await this.type(host, `cd /srv/packages && ${command}`);
+  }
+
+  /** Runs `init` as the page says, with more options. Returns its output. */
+  async setUpFirst(host: Host, options = ''): Promise<string> {
+    const [[, init = ''] = []] = await documentedCommands('install.md', 'Three hosts');
+    return await this.type(host, `${init} ${options}`);
+  }
+
   /** Sets up the agents of all hosts: the first one, then the others with the commands that it printed. */
   async setUpAgents({ lab, hosts }: HostScene): Promise<void> {
-    const [onFirst = [], onOthers = []] = await documentedCommands('install.md', 'Three hosts');
-    await copyFile(builtPackage(), join(lab.packages, `etcd-lifeboat_${VERSION}_amd64.deb`));
+    await offerPackage(lab);
+    await Promise.all(hosts.map((host) => this.installPackage(host)));
     const [first, ...others] = hosts;
-    let output = '';
-    for (const command of onFirst) output = await this.type(first, inPackages(command));
-    const joinCommands = [...output.matchAll(/^\s*(lifeboat join \S+ \S+)/gm)].map(([, line = '']) => line);
-    expect(joinCommands).toHaveLength(others.length);
-    for (const [index, host] of others.entries()) {
-      for (const command of onOthers) {
-        const isJoin = command.startsWith('lifeboat join ');
-        await this.type(host, isJoin ? (joinCommands[index] ?? '') : inPackages(command));
-      }
-    }
+    const output = await this.setUpFirst(first);
+    for (const host of others) await this.type(host, joinCommandFor(host, output));
   }
 
   /** Checks all hosts, as the page says at the end. Returns the report. */
@@ -44,9 +67,15 @@ export class Operator {
   }
 }
 
-/** The page names a file in the working directory. */
-function inPackages(command: string): string {
-  return `cd /srv/packages && ${command}`;
+/** Returns the `lifeboat join ADDRESS TOKEN` that `init` or `invite` printed for this host. */
+export function joinCommandFor(host: Host, output: string): string {
+  const printed = [...output.matchAll(/^(.*)\n\s*(lifeboat join \S+ \S+)(.*)/gm)];
+  const mine =
+    printed.length === 1
+      ? printed[0]
+      : printed.find(([, above = '', , beside = '']) => `${above} ${beside}`.includes(host.name));
+  if (mine?.[2] === undefined) throw new Error(`no join command for ${host.name} in:\n${output}`);
+  return mine[2];
 }
 
 /** Confirms a question with `y`, and a restore with the hash that the question shows. */
