@@ -12,6 +12,7 @@ import { inBrackets, whyNoHosts } from '../why-no-hosts.ts';
 import type { Cluster } from './cluster.ts';
 import { Site } from './site.ts';
 import { Story } from './story.ts';
+import { leadOutOfWrongSteps } from './wrong-steps.ts';
 
 const reason = whyNoHosts() ?? whyNoS3Server();
 const newerEtcd = reason === undefined ? await findNewerEtcd() : undefined;
@@ -128,6 +129,11 @@ describe.skipIf(reason !== undefined)(
         expect(lost.map((host) => story.typedOn(host))).toEqual([1, 1]);
       },
     );
+
+    test('after each wrong first step with lost disks, the printed hints lead out', async () => {
+      await leadOutOfWrongSteps(site, await loseTwoHosts('the way'));
+      await site.production.expectWhole();
+    });
 
     test('a host with a new name replaces a dead one after three commands', async () => {
       const { production } = site;

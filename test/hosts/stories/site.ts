@@ -29,6 +29,8 @@ export class Site implements AsyncDisposable {
   readonly transcript: string[] = [];
   production!: Cluster;
   bucket!: LabBucket;
+  /** What `init` printed on the first day. */
+  firstOutput = '';
   readonly #resources: AsyncDisposable[] = [];
   readonly #kit: Record<KitPart, string> = { RECOVERY_FILE: '', CREDENTIALS: '', KEY: '' };
   #lab!: HostLab;
@@ -57,6 +59,7 @@ export class Site implements AsyncDisposable {
       `--s3-endpoint https://${BUCKET_HOST.name} --s3-ca /root/s3-ca.pem ${credentials}`,
     ];
     const output = await operator.setUpFirst(first, OFFSITE ? options.join(' ') : '');
+    this.firstOutput = output;
     // Before the others join: the kit must stay valid.
     this.#kit.RECOVERY_FILE = await first.shell('cat /etc/etcd-lifeboat/recovery-*.yaml');
     for (const host of others) await operator.type(host, `${joinCommandFor(host, output)} ${credentials}`);

@@ -1,0 +1,61 @@
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { expect } from 'vitest';
+import type { Host } from '../host.ts';
+import { joinCommandFor, Operator } from '../set-up-cluster.ts';
+import type { ThreeHosts } from './cluster.ts';
+import { expectOffered, followHints, type Step } from './hints.ts';
+import { KIT_PATHS, type Site } from './site.ts';
+
+const CONFIG = '/etc/etcd-lifeboat/config.yaml';
+const INVITE = 'lifeboat invite';
+const REPLACE_KEY = 'lifeboat invite --replace-key';
+const CTRL_C = '\x03';
+
+/**
+ * Two hosts have lost their disks, and are off. An operator without the runbook takes each wrong first step, and then types
+ * only what the output offers, until the cluster is restored.
+ */
+export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]: ThreeHosts): Promise<void> {
+  const operator = new Operator(site.transcript);
+  const follow = (first: Step, ...hinted: Step[]): Promise<string> => followHints(operator, first, ...hinted);
+  const join = async (host: Host, invited: string): Promise<string> => {
+    expect(invited).toContain('--s3-credentials FILE');
+    return await operator.type(host, `${joinCommandFor(host, invited)} --s3-credentials ${KIT_PATHS.CREDENTIALS}`);
+  };
+  const oldConfig = await readFile(third.pathOnDisk(CONFIG));
+  await Promise.all([second, third].map((host) => site.installHost(host)));
+
+  // These change nothing, so each is a first step, and one join stands for all.
+  const init: Step[] = [[second, 'lifeboat init'], [survivor, INVITE]];
+  const invitations = [
+    await follow([second, 'lifeboat doctor'], ...init),
+    await follow([second, 'lifeboat status'], ...init),
+    await follow([second, 'lifeboat member rejoin'], ...init),
+    await follow([second, 'lifeboat init'], [survivor, INVITE]),
+    await follow([survivor, 'lifeboat restore plan'], [survivor, REPLACE_KEY]),
+    await follow([survivor, INVITE]),
+  ];
+  expect(existsSync(second.path(CONFIG))).toBe(false);
+  for (const invited of invitations) expect(invited).toContain(`# on ${second.fqdn}`);
+  await join(second, invitations.at(-1) ?? '');
+
+  await third.write(CONFIG, oldConfig);
+  await join(third, await follow([third, 'systemctl start lifeboat || lifeboat status'], [third, 'lifeboat init'], [survivor, INVITE]));
+
+  await Promise.all([second, third].map((host) => site.installHost(host)));
+  const usedToken = joinCommandFor(second, site.firstOutput);
+  await join(second, await follow([second, usedToken], [survivor, REPLACE_KEY]));
+  // Without a terminal, it does not ask about the keys.
+  const plainToken = joinCommandFor(third, await survivor.shell(INVITE));
+  const joined = await join(third, await follow([third, plainToken], [survivor, REPLACE_KEY]));
+
+  const restore: Step = [third, 'lifeboat restore run'];
+  expectOffered({ host: third, stdout: joined }, restore);
+  // The plan says how to lose less, so the operator does not confirm it.
+  const { stdout } = await third.type(restore[1], (output) => (output.includes('type the plan hash') ? CTRL_C : undefined));
+  const save: Step = [survivor, 'lifeboat snapshot save'];
+  expectOffered({ host: third, stdout }, save);
+  await operator.type(...save);
+  await operator.type(...restore);
+}
