@@ -3,6 +3,7 @@ import { runCommand } from '../../base/run-command.ts';
 import { connectEtcd } from '../../etcd/client/client.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
 import type { ConfigDraft } from '../../host/config/config-draft.ts';
+import { defaultSnapshotDirectory } from '../../host/config/config-schema.ts';
 import { draftText } from '../../host/config/draft-text.ts';
 import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
@@ -14,6 +15,7 @@ import {
 } from '../../host/discovery/draft-config.ts';
 import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
 import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 
 export interface ConfigInitInput extends Pick<
@@ -68,7 +70,8 @@ export async function makeFirstConfig(
   const first = draftConfig(etcd, { ...seen, members: undefined });
   const members = etcd.pid === undefined ? undefined : await askMembers(first, { found, unknown }, signal);
   noteOtherUrls(etcd, members, unknown);
-  const draft = draftConfig(etcd, { ...seen, members });
+  const disk = await readDiskFacts(etcd, defaultSnapshotDirectory(first.agent.stateDir));
+  const draft = draftConfig(etcd, { ...seen, members, disk });
   const yaml = draftText(draft);
   const others = otherMembers(etcd, members);
   return { etcd, draft, others, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
