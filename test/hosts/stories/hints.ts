@@ -29,7 +29,7 @@ export function expectOffered({ host, stdout }: { host: Host; stdout: string }, 
     commandsIn(line).includes(command) ? [`${lines[index - 1] ?? ''} ${line}`] : [],
   );
   const namesTarget = (text: string): boolean => text.includes(target.name) || ELSEWHERE.test(text);
-  expect(
+  expect.soft(
     offers.filter((text) => target === host || namesTarget(text)),
     `expected the hint to run \`${command}\` on ${target.name}, in the output on ${host.name}:\n${stdout}`,
   ).not.toEqual([]);

@@ -27,11 +27,11 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
   await Promise.all([second, third].map((host) => site.installHost(host)));
 
   // These change nothing, so each is a first step, and one join stands for all.
-  const init: Step[] = [[second, 'lifeboat init'], [survivor, INVITE]];
+  const fromDoctor = (host: Host): [Step, ...Step[]] => [[host, 'lifeboat doctor'], [host, 'lifeboat init'], [survivor, INVITE]];
   const invitations = [
-    await follow([second, 'lifeboat doctor'], ...init),
-    await follow([second, 'lifeboat status'], ...init),
-    await follow([second, 'lifeboat member rejoin'], ...init),
+    await follow(...fromDoctor(second)),
+    await follow([second, 'lifeboat status'], ...fromDoctor(second)),
+    await follow([second, 'lifeboat member rejoin'], ...fromDoctor(second)),
     await follow([second, 'lifeboat init'], [survivor, INVITE]),
     await follow([survivor, 'lifeboat restore plan'], [survivor, REPLACE_KEY]),
     await follow([survivor, INVITE]),
@@ -41,7 +41,7 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
   await join(second, invitations.at(-1) ?? '');
 
   await third.write(CONFIG, oldConfig);
-  await join(third, await follow([third, 'systemctl start lifeboat || lifeboat status'], [third, 'lifeboat init'], [survivor, INVITE]));
+  await join(third, await follow([third, 'systemctl start lifeboat || lifeboat status'], ...fromDoctor(third)));
 
   await Promise.all([second, third].map((host) => site.installHost(host)));
   const usedToken = joinCommandFor(second, site.firstOutput);
