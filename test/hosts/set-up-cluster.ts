@@ -80,7 +80,7 @@ export function joinCommandFor(host: Host, output: string): string {
 
 /** Confirms a question with `y`, and a restore with the hash that the question shows. */
 function answerTo(output: string): string | undefined {
-  if (/\?\s[^]*Yes[^]*No/.test(output)) return 'y';
+  if (/Yes \/ . No/.test(output)) return 'y';
   const hash = /type the plan hash, ([0-9a-f]+):/.exec(output)?.[1];
   return hash === undefined ? undefined : `${hash}\r`;
 }

@@ -9,7 +9,6 @@ import { KIT_PATHS, type Site } from './site.ts';
 
 const CONFIG = '/etc/etcd-lifeboat/config.yaml';
 const INVITE = 'lifeboat invite';
-const REPLACE_KEY = 'lifeboat invite --replace-key';
 const CTRL_C = '\x03';
 
 /**
@@ -26,29 +25,29 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
   const oldConfig = await readFile(third.pathOnDisk(CONFIG));
   await Promise.all([second, third].map((host) => site.installHost(host)));
 
-  // These change nothing, so each is a first step, and one join stands for all.
+  // These change nothing, so each is a first step. They end with the same kind of token as the later ones.
   const fromDoctor = (host: Host): [Step, ...Step[]] => [[host, 'lifeboat doctor'], [host, 'lifeboat init'], [survivor, INVITE]];
   const invitations = [
     await follow(...fromDoctor(second)),
     await follow([second, 'lifeboat status'], ...fromDoctor(second)),
     await follow([second, 'lifeboat member rejoin'], ...fromDoctor(second)),
     await follow([second, 'lifeboat init'], [survivor, INVITE]),
-    await follow([survivor, 'lifeboat restore plan'], [survivor, REPLACE_KEY]),
     await follow([survivor, INVITE]),
   ];
   expect(existsSync(second.path(CONFIG))).toBe(false);
   for (const invited of invitations) expect(invited).toContain(`# on ${second.fqdn}`);
-  await join(second, invitations.at(-1) ?? '');
+  const replaceKey = `${INVITE} ${second.fqdn} --replace-key`;
+  await join(second, await follow([survivor, 'lifeboat restore plan'], [survivor, replaceKey]));
 
   await third.write(CONFIG, oldConfig);
   await join(third, await follow([third, 'systemctl start lifeboat || lifeboat status'], ...fromDoctor(third)));
 
   await Promise.all([second, third].map((host) => site.installHost(host)));
   const usedToken = joinCommandFor(second, site.firstOutput);
-  await join(second, await follow([second, usedToken], [survivor, REPLACE_KEY]));
+  await join(second, await follow([second, usedToken], [survivor, INVITE]));
   // Without a terminal, it does not ask about the keys.
   const plainToken = joinCommandFor(third, await survivor.shell(INVITE));
-  const joined = await join(third, await follow([third, plainToken], [survivor, REPLACE_KEY]));
+  const joined = await join(third, await follow([third, plainToken], [survivor, INVITE]));
 
   const restore: Step = [third, 'lifeboat restore run'];
   expectOffered({ host: third, stdout: joined }, restore);
