@@ -21,8 +21,6 @@ export const KIT_PATHS = {
 } as const;
 type KitPart = keyof typeof KIT_PATHS;
 
-const OFFSITE = process.env['NO_OFFSITE'] === undefined; // TEMPORARY
-
 /** A cluster in production with copies in a bucket, its recovery kit, and spare machines. */
 export class Site implements AsyncDisposable {
   /** All that operators typed, with the output. */
@@ -52,13 +50,13 @@ export class Site implements AsyncDisposable {
 
   async #setUpAgents([first, ...others]: ThreeHosts): Promise<void> {
     const operator = new Operator(this.transcript);
-    const credentials = OFFSITE ? `--s3-credentials ${KIT_PATHS.CREDENTIALS}` : '';
+    const credentials = `--s3-credentials ${KIT_PATHS.CREDENTIALS}`;
     await first.write('/root/s3-ca.pem', this.bucket.ca);
     const options = [
       `--offsite ${this.bucket.location} --encrypt-to ${await identityToRecipient(this.#kit.KEY)}`,
       `--s3-endpoint https://${BUCKET_HOST.name} --s3-ca /root/s3-ca.pem ${credentials}`,
     ];
-    const output = await operator.setUpFirst(first, OFFSITE ? options.join(' ') : '');
+    const output = await operator.setUpFirst(first, options.join(' '));
     this.firstOutput = output;
     // Before the others join: the kit must stay valid.
     this.#kit.RECOVERY_FILE = await first.shell('cat /etc/etcd-lifeboat/recovery-*.yaml');

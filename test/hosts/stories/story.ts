@@ -52,8 +52,6 @@ export class Story {
   }
 
   #fill(command: string, host: Host): string {
-    if (process.env['NO_OFFSITE'] !== undefined)
-      command = command.replace(' --s3-credentials CREDENTIALS', ''); // TEMPORARY
     const [first = ''] = this.#outputs;
     const values: Record<string, string | undefined> = {
       ...KIT_PATHS,
