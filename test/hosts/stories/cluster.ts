@@ -46,7 +46,6 @@ export class Cluster {
     };
     const voters = members.map(({ name, isLearner }) => (isLearner === true ? `learner ${name}` : name));
     expect(voters.toSorted()).toEqual(this.hosts.map(({ name }) => name).toSorted());
-    if (process.env['SOFT']) { let f; for (let i = 0; i < 4; i++) { f = await findingsOfDoctor(first); if (f.problems.length === 0 && f.hosts === 3) return; } (await import('node:fs')).appendFileSync('/tmp/stories-soft.txt', `${expect.getState().currentTestName}: ${JSON.stringify(f, null, 1)}\n`); return; } // TEMPORARY
     // An agent can still be dialling a peer, or listing the bucket.
     await expect
       .poll(() => findingsOfDoctor(first), { ...PATIENT, interval: 1000 })

@@ -35,11 +35,6 @@ describe.skipIf(reason !== undefined)(
       await site.production.expectWhole();
     }, LIMIT_MS);
     afterEach(async ({ task }) => {
-      if (process.env['SHOW'])
-        (await import('node:fs')).appendFileSync(
-          process.env['SHOW'],
-          `\n######## ${task.name}\n${site.transcript.join('\n')}`,
-        ); // TEMPORARY
       if (task.result?.state === 'fail') {
         process.stderr.write(await site.report());
         await closeSite();
