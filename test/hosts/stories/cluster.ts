@@ -36,21 +36,21 @@ export class Cluster {
     await expect.poll(() => etcdctl(this.hosts[0], 'put', key, value), PATIENT).toBe('OK');
     this.keys.set(key, value);
   }
+}
 
-  /** The end of every story: each member has exactly the keys, all three vote, and the doctor finds nothing. */
-  async expectWhole(): Promise<void> {
-    const [first] = this.hosts;
-    for (const host of this.hosts) await expect.poll(() => keysOn(host), PATIENT).toEqual(this.keys);
-    const { members } = JSON.parse(await etcdctl(first, 'member', 'list', '-w', 'json')) as {
-      members: { name: string; isLearner?: boolean }[];
-    };
-    const voters = members.map(({ name, isLearner }) => (isLearner === true ? `learner ${name}` : name));
-    expect(voters.toSorted()).toEqual(this.hosts.map(({ name }) => name).toSorted());
-    // An agent can still be dialling a peer, or listing the bucket.
-    await expect
-      .poll(() => findingsOfDoctor(first), { ...PATIENT, interval: 1000 })
-      .toEqual({ hosts: 3, problems: [] });
-  }
+/** The end of every story: each member has exactly the keys, all three vote, and the doctor finds nothing. */
+export async function expectWhole({ hosts, keys }: Cluster): Promise<void> {
+  const [first] = hosts;
+  for (const host of hosts) await expect.poll(() => keysOn(host), PATIENT).toEqual(keys);
+  const { members } = JSON.parse(await etcdctl(first, 'member', 'list', '-w', 'json')) as {
+    members: { name: string; isLearner?: boolean }[];
+  };
+  const voters = members.map(({ name, isLearner }) => (isLearner === true ? `learner ${name}` : name));
+  expect(voters.toSorted()).toEqual(hosts.map(({ name }) => name).toSorted());
+  // An agent can still be dialling a peer, or listing the bucket.
+  await expect
+    .poll(() => findingsOfDoctor(first), { ...PATIENT, interval: 1000 })
+    .toEqual({ hosts: 3, problems: [] });
 }
 
 async function keysOn(host: Host): Promise<Map<string, string>> {

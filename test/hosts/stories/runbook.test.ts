@@ -9,7 +9,7 @@ import { etcdctl, onAll, statusOf } from '../host-scene.ts';
 import { PATIENT, type Host } from '../host.ts';
 import { DATA_DIR } from '../operator-files.ts';
 import { inBrackets, whyNoHosts } from '../why-no-hosts.ts';
-import type { Cluster } from './cluster.ts';
+import { expectWhole, type Cluster } from './cluster.ts';
 import { Site } from './site.ts';
 import { Story } from './story.ts';
 import { leadOutOfWrongSteps } from './wrong-steps.ts';
@@ -32,7 +32,7 @@ describe.skipIf(reason !== undefined)(
       site = new Site();
       isOpen = true;
       await site.open(process.env['LIFEBOAT_ETCD_BIN']);
-      await site.production.expectWhole();
+      await expectWhole(site.production);
     }, LIMIT_MS);
     afterEach(async ({ task }) => {
       if (task.result?.state === 'fail') {
@@ -54,7 +54,7 @@ describe.skipIf(reason !== undefined)(
         hosts: { any: [host2] },
         known: { PREFIX: '/app/' },
       }).type();
-      await production.expectWhole();
+      await expectWhole(production);
     });
 
     test('a full database takes writes again', async () => {
@@ -70,7 +70,7 @@ describe.skipIf(reason !== undefined)(
         await story.operator.type(host, command);
       }
       await production.put('/after/nospace');
-      await production.expectWhole();
+      await expectWhole(production);
     });
 
     test('a cluster that lost quorum loses no key, also if all hosts lose power right after the restore', async () => {
@@ -84,7 +84,7 @@ describe.skipIf(reason !== undefined)(
       await new Story(site, 'Quorum is lost', { hosts: { survivor: [survivor] } }).type();
       await onAll(production, (host) => host.powerCut());
       await onAll(production, (host) => host.boot());
-      await production.expectWhole();
+      await expectWhole(production);
     });
 
     test.skipIf(whyNoUpgrade !== undefined)(
@@ -104,7 +104,7 @@ describe.skipIf(reason !== undefined)(
               host.shell('mv /root/former-etcd /usr/bin/etcd; systemctl start --no-block etcd'),
             ),
         );
-        await production.expectWhole();
+        await expectWhole(production);
         expect(await releaseOfNewSnapshot(hosts[0])).toBe(former);
       },
     );
@@ -119,7 +119,7 @@ describe.skipIf(reason !== undefined)(
         await Promise.all(lost.map(install));
         const story = new Story(site, 'Disks are lost', { hosts: { survivor: [survivor], new: lost } });
         await story.type();
-        await site.production.expectWhole();
+        await expectWhole(site.production);
         expect(story.typedOn(survivor)).toBeLessThanOrEqual(3);
         expect(lost.map((host) => story.typedOn(host))).toEqual([1, 1]);
       },
@@ -127,7 +127,7 @@ describe.skipIf(reason !== undefined)(
 
     test('after each wrong first step with lost disks, the printed hints lead out', async () => {
       await leadOutOfWrongSteps(site, await loseTwoHosts('the way'));
-      await site.production.expectWhole();
+      await expectWhole(site.production);
     });
 
     test('a host with a new name replaces a dead one after three commands', async () => {
@@ -143,7 +143,7 @@ describe.skipIf(reason !== undefined)(
         known: { NAME: dead.name },
       });
       await story.type();
-      await production.expectWhole();
+      await expectWhole(production);
       expect(story.typedOn(...production.hosts)).toBeLessThanOrEqual(3);
       // The dead host must not block the next restore.
       await survivor.json('restore', 'plan', '--discard-current');
@@ -158,10 +158,10 @@ describe.skipIf(reason !== undefined)(
       await staging.put('/only/in/staging');
       await staging.hosts[0].json('snapshot', 'save');
       expect((await staging.hosts[0].lifeboat('snapshot', 'push')).stderr).toContain('REMOTE_READ_ONLY');
-      await staging.expectWhole();
+      await expectWhole(staging);
       expect(objects).not.toEqual([]);
       expect(await bucket.objects()).toEqual(objects);
-      await production.expectWhole();
+      await expectWhole(production);
       await onAll(staging, (host) => host.powerCut());
     });
 
@@ -171,7 +171,7 @@ describe.skipIf(reason !== undefined)(
       site.production = await site.newCluster(site.production.keys);
       const story = await storyWithKit('All hosts are gone', site.production);
       await story.type();
-      await site.production.expectWhole();
+      await expectWhole(site.production);
       expect(story.typedOn(...site.production.hosts)).toBeLessThanOrEqual(6);
       await storeCopy('/of/the/new/hosts');
     });
