@@ -110,14 +110,17 @@ describe.skipIf(reason !== undefined)(
     );
 
     test.for([
-      ['their whole disks', (host: Host) => site.installHost(host)],
-      ['all but /etc', (host: Host) => site.installHostWithOldEtc(host)],
+      ['their whole disks', (host: Host) => site.installHost(host), false],
+      ['all but /etc', (host: Host) => site.installHostWithOldEtc(host), true],
     ] as const)(
       'two hosts that lost %s need one command each, and the survivor three',
-      async ([what, install]) => {
+      async ([what, install, hasEtcdStarted]) => {
         const [survivor, ...lost] = await loseTwoHosts(what);
         await Promise.all(lost.map(install));
-        const story = new Story(site, 'Disks are lost', { hosts: { survivor: [survivor], new: lost } });
+        const story = new Story(site, 'Disks are lost', {
+          hosts: { survivor: [survivor], new: lost },
+          hasEtcdStarted,
+        });
         await story.type();
         await expectWhole(site.production);
         expect(story.typedOn(survivor)).toBeLessThanOrEqual(3);

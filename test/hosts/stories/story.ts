@@ -8,6 +8,8 @@ interface StoryFacts {
   readonly hosts: Readonly<Record<string, readonly Host[]>>;
   /** Placeholders that the operator knows, apart from the kit. */
   readonly known?: Readonly<Record<string, string>>;
+  /** etcd has started without data. The page then says to use the `restore run` that was printed. */
+  readonly hasEtcdStarted?: boolean;
 }
 
 const SNAPSHOT_ID = /\b\d{8}T\d{6}Z-[\w.-]*\w/;
@@ -52,6 +54,13 @@ export class Story {
   }
 
   #fill(command: string, host: Host): string {
+    if (command === 'lifeboat restore run' && this.#facts.hasEtcdStarted === true)
+      return (
+        this.#outputs
+          .join('\n')
+          .match(/(?<=^ +)lifeboat restore run.*/gm)
+          ?.at(-1) ?? command
+      );
     const [first = ''] = this.#outputs;
     const values: Record<string, string | undefined> = {
       ...KIT_PATHS,
