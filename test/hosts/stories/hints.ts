@@ -23,16 +23,21 @@ export async function followHints(operator: Operator, first: Step, ...hinted: St
   return stdout;
 }
 
-export function expectOffered({ host, stdout }: { host: Host; stdout: string }, [target, command]: Step): void {
+export function expectOffered(
+  { host, stdout }: { host: Host; stdout: string },
+  [target, command]: Step,
+): void {
   const lines = stdout.split('\n');
   const offers = lines.flatMap((line, index) =>
     commandsIn(line).includes(command) ? [`${lines[index - 1] ?? ''} ${line}`] : [],
   );
   const namesTarget = (text: string): boolean => text.includes(target.name) || ELSEWHERE.test(text);
-  expect.soft(
-    offers.filter((text) => target === host || namesTarget(text)),
-    `expected the hint to run \`${command}\` on ${target.name}, in the output on ${host.name}:\n${stdout}`,
-  ).not.toEqual([]);
+  expect
+    .soft(
+      offers.filter((text) => target === host || namesTarget(text)),
+      `expected the hint to run \`${command}\` on ${target.name}, in the output on ${host.name}:\n${stdout}`,
+    )
+    .not.toEqual([]);
 }
 
 /** A command stands in backquotes, or at the end of a line. */

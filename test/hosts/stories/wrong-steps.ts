@@ -20,13 +20,20 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
   const follow = (first: Step, ...hinted: Step[]): Promise<string> => followHints(operator, first, ...hinted);
   const join = async (host: Host, invited: string): Promise<string> => {
     expect(invited).toContain('--s3-credentials FILE');
-    return await operator.type(host, `${joinCommandFor(host, invited)} --s3-credentials ${KIT_PATHS.CREDENTIALS}`);
+    return await operator.type(
+      host,
+      `${joinCommandFor(host, invited)} --s3-credentials ${KIT_PATHS.CREDENTIALS}`,
+    );
   };
   const oldConfig = await readFile(third.pathOnDisk(CONFIG));
   await Promise.all([second, third].map((host) => site.installHost(host)));
 
   // These change nothing, so each is a first step. They end with the same kind of token as the later ones.
-  const fromDoctor = (host: Host): [Step, ...Step[]] => [[host, 'lifeboat doctor'], [host, 'lifeboat init'], [survivor, INVITE]];
+  const fromDoctor = (host: Host): [Step, ...Step[]] => [
+    [host, 'lifeboat doctor'],
+    [host, 'lifeboat init'],
+    [survivor, INVITE],
+  ];
   const invitations = [
     await follow(...fromDoctor(second)),
     await follow([second, 'lifeboat status'], ...fromDoctor(second)),
@@ -40,7 +47,10 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
   await join(second, await follow([survivor, 'lifeboat restore plan'], [survivor, replaceKey]));
 
   await third.write(CONFIG, oldConfig);
-  await join(third, await follow([third, 'systemctl start lifeboat || lifeboat status'], ...fromDoctor(third)));
+  await join(
+    third,
+    await follow([third, 'systemctl start lifeboat || lifeboat status'], ...fromDoctor(third)),
+  );
 
   await Promise.all([second, third].map((host) => site.installHost(host)));
   const usedToken = joinCommandFor(second, site.firstOutput);
@@ -52,7 +62,9 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
   const restore: Step = [third, 'lifeboat restore run'];
   expectOffered({ host: third, stdout: joined }, restore);
   // The plan says how to lose less, so the operator does not confirm it.
-  const { stdout } = await third.type(restore[1], (output) => (output.includes('type the plan hash') ? CTRL_C : undefined));
+  const { stdout } = await third.type(restore[1], (output) =>
+    output.includes('type the plan hash') ? CTRL_C : undefined,
+  );
   const save: Step = [survivor, 'lifeboat snapshot save'];
   expectOffered({ host: third, stdout }, save);
   await operator.type(...save);
