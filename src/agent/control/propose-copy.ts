@@ -3,6 +3,7 @@ import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { orTimeout } from '../../base/time-limit.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
@@ -52,14 +53,26 @@ export async function withNewerCopy(
     const plan = isPassed ? first : await makePlan(found.highestRevision);
     return recommendCopy(plan, found, history.record.generations);
   } catch (cause) {
-    const { code, message, details } = asAgentError(cause);
-    if (code !== 'NO_SNAPSHOT') throw cause;
-    const found = await looking;
-    if ('problem' in found || found.newest === undefined) throw cause;
-    const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
-    const proposals = [...others, proposalText(fetchProposal(found.newest, found.planCommand))];
-    throw new AgentError(code, message, { cause, details: { ...details, proposals } });
+    const error = asAgentError(cause);
+    if (error.code !== 'NO_SNAPSHOT' && !isAboutEmptyCluster(error)) throw cause;
+    throw withFetchAdvice(error, await looking);
   }
+}
+
+/** New hosts found an empty cluster by themselves. */
+function isAboutEmptyCluster({ code, details }: AgentError): boolean {
+  return code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
+}
+
+function withFetchAdvice(cause: AgentError, found: NewestCopy): AgentError {
+  const { code, message, details } = cause;
+  const isEmpty = isAboutEmptyCluster(cause);
+  if ('problem' in found || found.newest === undefined) return cause;
+  if (isEmpty && found.newest.revision <= 1) return cause;
+  const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
+  const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
+  const proposals = [...others, proposalText(fetchProposal(found.newest, planAgain))];
+  return new AgentError(code, message, { cause, details: { ...details, proposals } });
 }
 
 /**
@@ -92,7 +105,7 @@ async function findNewest(
   signal: AbortSignal,
 ): Promise<NewestCopy & { readonly highestRevision: number }> {
   try {
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(LOOK_TIMEOUT_MS)]);
+    const limited = orTimeout(signal, LOOK_TIMEOUT_MS);
     const listed = await listLiveCopies(context, limited);
     const highestRevision = listed.copies
       .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)

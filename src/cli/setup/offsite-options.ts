@@ -5,10 +5,11 @@ import { withoutFinalSlashes } from '../../base/final-slashes.ts';
 import { isJsonObject } from '../../formats/former-fields.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { offsiteIn, parseOffsite, type WrittenOffsite } from '../../host/config/offsite-text.ts';
+import { signatureKindOf, type FormerSigners, type Kit } from '../../host/config/parse-kit.ts';
 import { isMixture } from '../../host/config/recipient-checks.ts';
 import { onlyCertificates } from '../../host/identity/bucket-ca.ts';
 import { bucketCaIn } from '../../host/identity/recovery-file.ts';
-import { readKit, type FormerSigners, type Kit } from '../kit/read-kit.ts';
+import { readKit } from '../kit/read-kit.ts';
 import type { Session } from '../session.ts';
 import {
   readBucketCredentials,
@@ -63,28 +64,25 @@ export async function applyOffsiteOptions(
   return lacksCa ? await withBucketFiles(found, { ca: bucketCaIn(text) }) : found;
 }
 
-function requireCombination({
-  offsite,
-  encryptTo,
-  s3Endpoint,
-  s3Region,
-  recover,
-  readOnly,
-}: OffsiteOptions): void {
-  const problem = [
-    offsite !== undefined &&
-      recover !== undefined &&
-      'use either --offsite or --recover: the recovery file names the store',
-    readOnly === true && recover === undefined && '--read-only needs --recover',
-    offsite === undefined && encryptTo !== undefined && '--encrypt-to needs --offsite',
-    offsite !== undefined &&
-      encryptTo === undefined &&
-      '--offsite needs --encrypt-to with a public key. `age-keygen -o backup.key` prints one. Run it on another machine',
-    offsite?.startsWith('s3://') !== true &&
-      (s3Endpoint ?? s3Region) !== undefined &&
-      '--s3-endpoint and --s3-region need --offsite s3://BUCKET/PREFIX',
-  ].find((found) => found !== false);
-  if (problem !== undefined) throw new AgentError('USAGE', problem);
+/** An option, the one that it needs, and what to say if that is missing. */
+const NEEDS = [
+  ['readOnly', 'recover', '--read-only needs --recover'],
+  ['encryptTo', 'offsite', '--encrypt-to needs --offsite'],
+  [
+    'offsite',
+    'encryptTo',
+    '--offsite needs --encrypt-to with a public key. `age-keygen -o backup.key` prints one. Run it on another machine',
+  ],
+] as const;
+
+function requireCombination(options: OffsiteOptions): void {
+  const { offsite = '', recover, s3Endpoint, s3Region } = options;
+  if (offsite !== '' && recover !== undefined)
+    throw new AgentError('USAGE', 'use either --offsite or --recover: the recovery file names the store');
+  for (const [given, needed, problem] of NEEDS)
+    if (options[given] !== undefined && options[needed] === undefined) throw new AgentError('USAGE', problem);
+  if (!offsite.startsWith('s3://') && (s3Endpoint ?? s3Region) !== undefined)
+    throw new AgentError('USAGE', '--s3-endpoint and --s3-region need --offsite s3://BUCKET/PREFIX');
 }
 
 /** @param present - Its keys that no option sets stay, so that the same command works after an operator added some. */
@@ -174,9 +172,4 @@ function requireSameSignatures(own: Config['mesh'], { path, mesh }: Kit): void {
   }[kind];
   const found = `the hosts of ${path} signed their copies with ${kind}, so this host could not check them`;
   throw new AgentError('SETUP_REFUSED', `${found}. ${advice}`);
-}
-
-function signatureKindOf({ tls }: Config['mesh']) {
-  if (tls === undefined) return '`mesh.secretFile`';
-  return tls.isPinned === true ? 'their own keys' : '`mesh.tls`';
 }

@@ -1,7 +1,7 @@
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import type { EtcdState } from '../../host/supervisor/supervisor.ts';
 import { emptyStartText, type EmptyStart } from './assess-empty-start.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 
 /** What is known about an etcd that is not running. */
 export interface StoppedEtcdFacts {
@@ -11,6 +11,8 @@ export interface StoppedEtcdFacts {
   readonly fence: Fence | undefined;
   /** The data directory, or `member` in it, if it does not exist. */
   readonly missingPath: string | undefined;
+  /** Whether there is neither a log nor a database with keys. */
+  readonly isWiped?: boolean;
   /** Whether etcd may start without its data. `undefined` if the agent does not run, or if there is data. */
   readonly emptyStart?: EmptyStart | undefined;
   /** False if this host is the whole cluster. */
@@ -24,13 +26,15 @@ export interface StoppedEtcd {
   readonly cause: string;
   /** The next command for the operator. */
   readonly command: string;
+  /** Set if no further start can succeed, because the data is lost. */
+  readonly isWiped?: true;
   /** The command to use instead in another situation. */
   readonly otherwise?: { readonly when: 'without quorum' | 'for a new cluster'; readonly command: string };
 }
 
 /** Explains why etcd is not running. */
 export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
-  const { state, heldBy, fence, missingPath, hasPeers, startCommand, logCommand } = facts;
+  const { state, heldBy, fence, missingPath, hasPeers, startCommand } = facts;
   if (heldBy === 'unknown') {
     // No restore belongs to this hold, so `restore status` cannot help.
     return { cause: 'etcd is stopped: the hold file blocks it', command: 'lifeboat restore release' };
@@ -46,8 +50,12 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
     const found = missingData(missingPath, facts.emptyStart, hasPeers);
     if (found !== undefined) return found;
   }
-  if (state.state === 'stopped') return { cause: 'etcd is stopped', command: startCommand };
-  return { cause: causeFrom(state), command: logCommand };
+  return state.state === 'stopped' ? { cause: 'etcd is stopped', command: startCommand } : failure(facts);
+}
+
+function failure({ state, isWiped, missingPath, logCommand }: StoppedEtcdFacts): StoppedEtcd {
+  if (isWiped !== true || missingPath !== undefined) return { cause: causeFrom(state), command: logCommand };
+  return { cause: `this host is wiped, and ${causeFrom(state)}`, command: STATUS_COMMAND, isWiped };
 }
 
 /** Returns `undefined` if etcd may start without data, because the host is new. */

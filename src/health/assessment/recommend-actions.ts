@@ -2,11 +2,12 @@ import { majorityOf } from '../../base/majority.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { historyStatus } from '../history/history-status.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
-import { REJOIN_COMMAND, replaceCommand, undoCommand } from './commands.ts';
+import { REJOIN_COMMAND, replaceCommand, STATUS_COMMAND, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
   hasNothing,
+  isWipedHost,
   memberIdOf,
   servingHosts,
   type ClusterEvidence,
@@ -44,12 +45,15 @@ export function recommendActions(
     : recoverCluster(evidence, assessment, plan);
 }
 
-/** Whether new hosts founded this cluster beside one with data, and nobody has used it. */
+/**
+ * Whether new hosts founded this cluster beside one with data, and nobody has used it. With the old token, it has the ID
+ * of a cluster that a restore has replaced.
+ */
 function isFoundedEmpty(
-  { clusterId, agents, replacedBy }: OtherCluster,
+  { clusterId, agents }: OtherCluster,
   { hosts, newest, generations }: ClusterAssessment,
 ): boolean {
-  if (replacedBy !== undefined || generations.some((one) => one.clusterId === clusterId)) return false;
+  if (generations.some((one) => one.clusterId === clusterId)) return false;
   return (newest?.revision ?? 0) > 1 && hosts.filter(({ agent }) => agents.includes(agent)).every(hasNothing);
 }
 
@@ -66,7 +70,7 @@ function chooseCluster(
       hosts: [...agents],
       loss: 'the data that you give up',
       what,
-      command: 'lifeboat status --all',
+      command: STATUS_COMMAND,
     };
   }
   const state = 'value' in quorum && quorum.value ? 'also has quorum' : 'has no quorum';
@@ -118,7 +122,8 @@ function repairMember(host: HostEvidence, assessment: ClusterAssessment): Propos
     const loss = `what clients wrote to cluster ${other.clusterId} alone, up to revision ${other.newest.revision}`;
     return { ...rejoin(host, 'the host has the data of another cluster'), loss };
   }
-  if (!holdsData(host, assessment)) return rejoin(host, 'the host has no data of the cluster');
+  if (!holdsData(host, assessment))
+    return rejoin(host, isWipedHost(host) ? 'the host is wiped' : 'the host has no data of the cluster');
   if (found === 'restarting')
     return rejoin(host, 'etcd exits again and again. If its log shows damaged data');
   if (found === 'running') return checkHost(host);
@@ -139,15 +144,33 @@ function recoverCluster(
 ): Proposal[] {
   const { hosts, silent, declaredDead } = evidence;
   const { quorum } = assessment;
-  const { holders, members } = findVoters(hosts, assessment);
   const lost = silent.filter(({ agent }) => !declaredDead.includes(agent));
+  const unjoined = hosts.every(hasNothing) ? addMissingAgents(evidence) : [];
+  if (unjoined.length > 0) return [...recoverHosts(lost, hosts), ...unjoined, ...restoreFrom(plan)];
+  const proposals = regainQuorum(hosts, lost, assessment);
+  if (plan !== undefined)
+    return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
+  // Reinstalled hosts are not dead, so no restore without them is recommended.
+  if (lost.some(({ mismatch }) => mismatch !== undefined))
+    return [...proposals.filter(({ command }) => command === START_COMMAND), ...recoverHosts(lost, hosts)];
+  const repairs = proposals.length > 0 ? proposals : recoverHosts(lost, hosts);
+  const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
+  return [...checks, ...recommendPlan(evidence, assessment)];
+}
+
+/** Returns the ways to a quorum without a restore. */
+function regainQuorum(
+  hosts: readonly HostEvidence[],
+  lost: readonly SilentHost[],
+  assessment: ClusterAssessment,
+): Proposal[] {
+  const { quorum } = assessment;
+  const { holders, members } = findVoters(hosts, assessment);
   const needed = majorityOf(members);
   const down = holders.filter(({ found }) => found !== 'running');
   // After a start without quorum, etcd does not respond. That needs no check of its own.
   const isExpected = ({ isEtcdSilent, problems }: HostEvidence): boolean =>
     'value' in quorum && isEtcdSilent === true && problems.length === 0;
-  const unjoined = hosts.every(hasNothing) ? addMissingAgents(evidence) : [];
-  if (unjoined.length > 0) return [...recoverHosts(lost, hosts), ...unjoined, ...restoreFrom(plan)];
   const proposals = hosts.filter((host) => hasDoubt(host) && !isExpected(host)).map(checkHost);
   if (holders.length >= needed && down.length > 0) {
     const why = `${holders.length} of ${members} members still have their data, and a quorum needs ${needed}`;
@@ -157,15 +180,7 @@ function recoverCluster(
   } else if (holders.length + lost.length >= needed) {
     proposals.push(...recoverHosts(lost, hosts));
   }
-  // Such hosts are not dead, so no restore without them is recommended.
-  const reinstalled = lost.filter(({ mismatch }) => mismatch !== undefined);
-  if (plan === undefined && reinstalled.length > 0)
-    return [...proposals.filter(({ command }) => command === START_COMMAND), ...recoverHosts(lost, hosts)];
-  if (plan !== undefined)
-    return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
-  const repairs = proposals.length > 0 ? proposals : recoverHosts(lost, hosts);
-  const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
-  return [...checks, ...recommendPlan(evidence, assessment)];
+  return proposals;
 }
 
 /** The logs of a majority have all acknowledged writes, unless some of them are in doubt. */

@@ -52,6 +52,8 @@ export interface RunningAgent {
   readonly peerMembers: Readonly<Record<string, MemberIdentity>>;
   /** Returns the time on a peer, in milliseconds since the epoch. Throws the same errors as `Mesh.request`. */
   readonly clockOf: (peer: string, signal: AbortSignal) => Promise<number>;
+  /** The verified snapshots of the peers, newest first. Empty once the schedule of this host has run. */
+  readonly snapshotsUntilFirstRun: (signal: AbortSignal) => Promise<readonly SnapshotManifest[]>;
   readonly activeOperation: string | undefined;
   /** Why the agent cannot read or continue that operation. No restore can start then. */
   readonly operationError: AgentError | undefined;
@@ -59,6 +61,7 @@ export interface RunningAgent {
   readonly otherSnapshotUsers: () => Promise<readonly string[]>;
   /** Looks at the store for off-site copies. `undefined` if none is configured. */
   readonly examineStore: ((signal: AbortSignal) => Promise<StoreFacts>) | undefined;
+  readonly examineOffsiteSettings: (signal: AbortSignal) => Promise<SettingsFacts>;
   /** Why a restore would refuse the running or the next etcd: it differs from the configuration. */
   readonly settingsProblem: (signal: AbortSignal) => Promise<string | undefined>;
   /** Whether etcd may start without data. `undefined` if it has data. */
@@ -97,4 +100,23 @@ export interface StoreFacts extends StoreAccess {
   readonly slowLink?: string;
   /** Why the agent's own last attempt failed. */
   readonly waiting?: CopyState['waiting'] | undefined;
+}
+
+interface HostSettings {
+  readonly agent: string;
+  readonly hasStore: boolean;
+  /** See `offsiteHashes`. An earlier release does not send them. */
+  readonly hashes: Readonly<Record<string, string>> | undefined;
+}
+
+/** What the agent knows about the off-site settings without a request to the store. */
+export interface SettingsFacts {
+  readonly own: HostSettings;
+  /** Those that answered. */
+  readonly peers: readonly HostSettings[];
+  /** Whether the agents know each other by their keys, so that `lifeboat join` works. */
+  readonly canJoin: boolean;
+  readonly missingFiles: readonly { readonly key: 'caFile' | 'credentialsFile'; readonly path: string }[];
+  /** Set if a recovery with this file would fail. `gap`: see `findKitGap`. */
+  readonly recoveryFile: { readonly path: string; readonly gap: string } | undefined;
 }

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { WebSocket, type ClientOptions } from 'ws';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { mismatchError } from '../key-mismatch.ts';
+import { mismatchError } from '../../base/key-mismatch.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer, OTHER_KEY } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';
@@ -12,7 +12,7 @@ export const MESH_PATH = '/v1/mesh';
 
 const MAX_BODY_CHARS = 512;
 /** How `allowedPeersOf` refuses a key that it does not know, in all releases. */
-const UNKNOWN_KEY = /a client certificate .* is required|has another key than before/;
+const UNKNOWN_KEY = /a client certificate .* is required/;
 
 /**
  * Opens a WebSocket to a peer, without the greeting. Reads the certificates on each call, so that
