@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
+import { limitedRecord } from './limited-record.ts';
 import { disagreement } from './member-agreement.ts';
 import { storeFindings } from './offsite/store-claim.ts';
 
@@ -60,10 +61,7 @@ export const hostVitals = z.object({
     .optional(),
   hasOffsiteStore: z.boolean(),
   /** See `offsiteHashes`. */
-  offsiteHashes: z
-    .record(z.string().max(64), z.string().max(64))
-    .refine((all) => Object.keys(all).length <= 64)
-    .optional(),
+  offsiteHashes: limitedRecord(64, z.string().max(64)).optional(),
   offsite: storeFindings.optional(),
 });
 export type HostVitals = z.infer<typeof hostVitals>;

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { limitedRecord } from './limited-record.ts';
 import { STOP_AT_FIRST_ERROR } from './parse-message.ts';
 
 export interface ProtocolRange {
@@ -64,11 +65,6 @@ const response = z.object({ kind: z.literal('response'), id: requestId, result: 
 const detailList = z.array(z.string().max(MAX_DETAIL_CHARS)).max(1024);
 const detail = z.union([z.string().max(MAX_DETAIL_CHARS), z.number(), z.boolean(), detailList]);
 
-/** Checked before the entries, because zod has no limit for the size of a record. */
-const hasFewEntries = z.custom<Record<string, unknown>>(
-  (value) => typeof value === 'object' && value !== null && Object.keys(value).length <= MAX_DETAILS,
-);
-
 const failure = z.object({
   kind: z.literal('failure'),
   /**
@@ -79,7 +75,7 @@ const failure = z.object({
   code: z.string().max(64),
   message: z.string().max(MAX_MESSAGE_CHARS),
   // Ignore unexpected details from a newer release, but keep the message.
-  details: hasFewEntries.pipe(z.record(z.string().max(64), detail)).catch({}),
+  details: limitedRecord(MAX_DETAILS, detail).catch({}),
   retryable: z.boolean(),
 });
 

@@ -12,6 +12,7 @@ import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
+import { identityOf } from '../../support/lab-identity.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { until } from '../../support/until.ts';
@@ -68,13 +69,9 @@ async function restartWith({ lab }: Site, host: LabHost, change: (mesh: MeshSect
   await lab.startAgent(host);
 }
 
-function selfOf({ name, directory, meshPort }: LabHost) {
-  return { name, url: `wss://127.0.0.1:${meshPort}`, stateDir: join(directory, 'state') };
-}
-
 /** What `lifeboat invite` and `lifeboat join` do with the state. The commands need root and systemd. */
 async function joinThrough({ lab }: Site, inviter: LabHost, host: LabHost): Promise<void> {
-  const { stateDir, ...self } = selfOf(host);
+  const { stateDir, ...self } = identityOf(host);
   const params = { name: host.name, replaceKey: false, requestedBy: 'test' };
   const { signal } = new AbortController();
   // The inviter does not answer while it applies the previous change of its peers.
@@ -101,7 +98,7 @@ test('with own keys, a distrust reaches new hosts and the recovery file, and spa
   });
   const { lab } = site;
   const [h1, h2, h3] = threeOf(site);
-  await createIdentity(selfOf(h1));
+  await createIdentity(identityOf(h1));
   for (const host of lab.hosts) {
     if (host !== h1) await joinThrough(site, h1, host);
     await lab.startAgent(host);
@@ -117,7 +114,11 @@ test('with own keys, a distrust reaches new hosts and the recovery file, and spa
   await expectTrust(site, h2, { [early]: 'trusted', [late]: DISTRUSTED });
   expect(await refused(site, h1, 'snapshot', 'fetch', late)).toMatchObject({ code: 'COPY_UNSIGNED' });
   const { address, token } = await lab.ask(h1, 'mesh.invite', { replaceKey: false, requestedBy: 'test' });
-  const oldKey = { self: selfOf(h3), stateDir: selfOf(h3).stateDir, signal: new AbortController().signal };
+  const oldKey = {
+    self: identityOf(h3),
+    stateDir: identityOf(h3).stateDir,
+    signal: new AbortController().signal,
+  };
   await expect(joinCluster({ address, token, ...oldKey })).rejects.toThrow('an operator distrusts this key');
 
   await forgetState(site, h3, 'identity', 'signers.json');
@@ -131,14 +132,14 @@ test('with own keys, a distrust reaches new hosts and the recovery file, and spa
   expect(await lab.json(h1, ...correction, '--former-keys')).toMatchObject({ isPeer: true });
 
   // All hosts are lost. h1 comes back with nothing but its recovery file.
-  const { stateDir } = selfOf(h1);
+  const { stateDir } = identityOf(h1);
   const agents = await readFile(identityFiles(stateDir).caFile, 'utf8');
   const text = recoveryText('h1', await readFile(h1.configFile, 'utf8'), agents, {
     signers: await readSigners(stateDir),
   });
   for (const host of lab.hosts) await forgetState(site, host, 'identity', 'signers.json');
   await writeFile(h1.configFile, text);
-  await createIdentity({ ...selfOf(h1), formerAgents: formerAgentsIn(text) ?? '' });
+  await createIdentity({ ...identityOf(h1), formerAgents: formerAgentsIn(text) ?? '' });
   await lab.startAgent(h1);
   await expectTrust(site, h1, { ...wanted, [early]: DISTRUSTED });
 });
