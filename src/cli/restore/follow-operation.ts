@@ -69,6 +69,8 @@ async function takeOverCommands(session: Session, { phase }: OperationView): Pro
   // The restore has succeeded. `lifeboat status` names the command, too.
   const offsite = (await session.call('status', {}).catch(() => undefined))?.offsite;
   if (offsite?.isReadOnly !== true || offsite.isReader === true) return [];
+  const { problems = [] } = (await session.call('cluster.status', {}).catch(() => undefined)) ?? {};
+  if (!problems.some(({ id }) => id === 'offsite-read-only')) return [];
   return [
     `${TAKE_OVER_STORE_COMMAND}  # if the old cluster is gone for good; until then, there are no new off-site copies`,
   ];

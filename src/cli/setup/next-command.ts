@@ -63,16 +63,13 @@ function restoreOf({ headline, hosts, proposals, quorum, silent }: Findings): Ne
   );
   const missing = silent.map(({ agent }) => agent).join(' and ');
   const ahead = proposals.find(({ command }) => command === 'lifeboat snapshot save')?.hosts.join(' and ');
-  const reason = [
-    headline,
-    ...(missing === '' ? [] : [`First bring back the agent of ${missing}.`]),
-    ...(ahead === undefined
-      ? []
-      : [`No snapshot has the newest data: run \`lifeboat snapshot save\` on ${ahead}.`]),
-    'Restore the cluster from any host. The command shows what is lost, and asks.',
+  const before = [
+    ...(missing === '' ? [] : [`${missing} has joined or runs its agent again`]),
+    ...(ahead === undefined ? [] : [`\`lifeboat snapshot save\` on ${ahead} has saved the newest data`]),
   ];
+  const note = before.length === 0 ? '' : `  # after ${before.join(', and ')}`;
   return {
-    reason: reason.join(' '),
-    command: `lifeboat restore run${servesEmpty ? ' --discard-current' : ''}`,
+    reason: `${headline} Restore the cluster from any host. The command shows what is lost, and asks.`,
+    command: `lifeboat restore run${servesEmpty ? ' --discard-current' : ''}${note}`,
   };
 }

@@ -5,6 +5,7 @@ import type { InstallPlan } from '../../host/install/plan-install.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { verbatim } from '../terminal/printable.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';
@@ -110,7 +111,7 @@ export function resultText(result: SetupResult, config: Config): string[] {
     ...(reason === undefined ? [] : ['', reason]),
     '',
     joins.length === 0 ? 'next' : 'then',
-    ...indent(next),
+    ...indent(commandLines(next)),
   ];
 }
 

@@ -75,7 +75,7 @@ function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string |
   const lostDisk =
     inviter === undefined
       ? ''
-      : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter })}.`;
+      : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter })}. A new host in its place joins in the same way, with \`lifeboat invite\`.`;
   return {
     ...{ action: 'start', hosts: [agent], loss: 'nothing' },
     what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}).${lostDisk} ${lostDisk === '' ? 'Run' : 'Otherwise run'} this on ${agent}`,

@@ -13,7 +13,9 @@ function readOnlyStore(hosts: Hosts): KnownProblem[] {
     hosts.filter(({ offsite }) => offsite?.isReadOnly === true && offsite.isReader !== true),
   );
   const [host] = readers;
-  if (host === undefined) return [];
+  // A new host gets the right to write from its peers, at its next look at the store.
+  const mayWrite = hosts.some(({ offsite }) => offsite !== undefined && offsite.isReadOnly !== true);
+  if (host === undefined || mayWrite) return [];
   return [
     {
       ...{ id: 'offsite-read-only', severity: 'warning', title: 'The off-site store is only read' },

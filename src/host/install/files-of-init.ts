@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { namesIn, pathExists } from '../../base/files/directories.ts';
+import { namesIn } from '../../base/files/directories.ts';
+import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { HELPER_PREFIX } from '../supervisor/control-helper.ts';
 
 const UNITS = '/etc/systemd/system';
@@ -19,6 +20,13 @@ export async function findFilesOfInit(): Promise<string[]> {
       .filter((name) => /^50-lifeboat-.+\.rules$/.test(name))
       .map((name) => join(RULES, name)),
   ];
-  const present = await Promise.all(candidates.map(pathExists));
+  const present = await Promise.all(candidates.map(isOfInit));
   return candidates.filter((_, index) => present[index] === true);
+}
+
+/** With another state directory, a drop-in can enforce a hold that the uninstallation does not know. */
+async function isOfInit(path: string): Promise<boolean> {
+  const text = await readTextIfPresent(path);
+  const holds = text?.match(/^Condition.*\/hold$/gm) ?? [];
+  return text !== undefined && holds.every((line) => /\/var\/lib\/etcd-lifeboat[^/]*\/hold$/.test(line));
 }

@@ -37,7 +37,7 @@ test.each<[string, Partial<ClusterStatus>, string | undefined]>([
       silent: [{ agent: 'h3', message: '' }],
       proposals: [proposal('restore', 'lifeboat restore plan --without h3')],
     },
-    'lifeboat restore run',
+    'lifeboat restore run  # after h3 has joined or runs its agent again',
   ],
   [
     'a majority that still has its data',
@@ -75,5 +75,5 @@ test('the advice to restore names the host whose newest data must be saved first
     { headline: 'So.', quorum: 'no', hosts: [SURVIVOR], silent: [], proposals },
     'h2',
   );
-  expect(repair?.reason).toContain('run `lifeboat snapshot save` on h1');
+  expect(repair?.command).toContain('run  # after `lifeboat snapshot save` on h1');
 });
