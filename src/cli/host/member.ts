@@ -249,5 +249,6 @@ function joinResultText(result: JoinResult, paint: Paint): string[] {
       (name) =>
         `${paint('yellow', 'next')}  Remove ${name} from \`mesh.peers\` on all hosts, and run \`systemctl reload lifeboat.service\` there. Until then, a restore needs \`--without ${name}\``,
     ),
+    `${paint('bold', 'next')}  \`lifeboat doctor --all\` checks the result, and whether etcd starts at the next boot`,
   ];
 }

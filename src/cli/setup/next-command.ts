@@ -48,7 +48,7 @@ export function chooseRepair(status: Findings, self: string): NextRepair | undef
 function repairOf(headline: string, proposal: Proposal | undefined): NextRepair | undefined {
   if (proposal?.command === undefined) return undefined;
   const { what, command } = proposal;
-  return { reason: `${headline} ${what.charAt(0).toUpperCase()}${what.slice(1)}.`, command };
+  return { reason: `${headline} Advice: ${what}.`, command };
 }
 
 /** The command shows its plan and asks, so the operator still learns how to lose less. */

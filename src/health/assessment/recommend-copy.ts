@@ -66,7 +66,7 @@ export function fetchProposal(
   return {
     ...{ action: 'restore', hosts: [] },
     what:
-      planCommand === undefined ? `fetch ${copy}, and plan again` : `restore ${copy}, which this host has`,
+      planCommand === undefined ? `fetch ${copy}, and restore it` : `restore ${copy}, which this host has`,
     loss: `the writes after revision ${revision}`,
     command: planCommand ?? fetchCommand(id),
   };

@@ -121,7 +121,7 @@ function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessmen
   const lists = hosts
     .filter((host) => clusterOfHost(host) === clusterId)
     .map(({ etcd, knownMembers }) => (etcd?.members ?? knownMembers).length);
-  const members = Math.max(serving, ...lists);
+  const members = Math.max(serving, ...lists) || hosts.length;
   return `${serving} of ${members === 1 ? '1 member serves' : `${members} members serve`}`;
 }
 
