@@ -52,7 +52,7 @@ export async function planJoin(
   }));
   const seen = { ...own, formerMembers, peers, peerNames: looking.peers };
   const decided = decideJoin(input, seen);
-  if (isUnaskedEnlargement(input, decided, own)) await refuseBesideDead(looking.call, decided, seen, signal);
+  if (isUnaskedEnlargement(input, decided, seen)) await refuseBesideDead(looking.call, decided, seen, signal);
   await requireRoom(looking.call, decided, peers, signal);
   const planned = { decided, localEtcd: own.localEtcd };
   const urls = urlsOf(decided, peers).filter(
@@ -77,11 +77,12 @@ export async function planJoin(
 /** Whether a rejoin adds a host that the cluster never had, although the operator did not ask for that. */
 function isUnaskedEnlargement(
   input: JoinInput,
-  { remove, reuse }: JoinDecision,
-  { status }: Pick<JoinCircumstances, 'status'>,
+  { remove, reuse, clusterId }: JoinDecision,
+  { status, identity, formerMembers = [] }: JoinCircumstances,
 ): boolean {
   if (input.kind !== 'rejoin' || input.enlarge === true) return false;
-  return remove.length === 0 && reuse === undefined && status?.kind !== 'superseded';
+  const wasMember = [identity, ...formerMembers].some((member) => member?.clusterId === clusterId);
+  return !wasMember && remove.length === 0 && reuse === undefined && status?.kind !== 'superseded';
 }
 
 /** @throws {AgentError} `MEMBER_IS_NEW` if a dead voter would stay beside the new one. */
