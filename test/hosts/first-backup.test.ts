@@ -36,7 +36,7 @@ describe.skipIf(reason !== undefined)(`an operator with the page${inBrackets(rea
       const operator = new Operator();
       await operator.setUpAgents(scene);
       const report = await operator.checkAll(scene);
-      expect(report.match(/^\d+ ok, /gm)).toHaveLength(3);
+      expect(report.match(/checked by its agent/g)).toHaveLength(3);
       expect(problemsIn(report)).toEqual([]);
       expect(Math.max(...operator.typed.values())).toBeLessThanOrEqual(3);
       await onAll(scene, async (host) => {
