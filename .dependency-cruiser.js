@@ -3,7 +3,11 @@
 export const LAYERS = {
   base: [],
   formats: [],
-  etcd: [['generated', 'bbolt', 'wal'], ['client', 'mvcc'], ['data-directory']],
+  etcd: [
+    ['generated', 'bbolt', 'wal'],
+    ['client', 'mvcc'],
+    ['data-directory', 'kubernetes'],
+  ],
   host: [
     ['procfs', 'identity', 'audit'],
     ['config', 'supervisor'],
@@ -17,7 +21,11 @@ export const LAYERS = {
     ['take', 'peers', 'offsite'],
   ],
   health: [['history', 'member-data'], ['assessment'], ['survey'], ['doctor']],
-  recovery: [['restore', 'keys', 'start-guard', 'fence'], ['rejoin', 'test-restore'], ['release']],
+  recovery: [
+    ['restore', 'keys', 'start-guard', 'fence'],
+    ['rejoin', 'test-restore', 'namespace'],
+    ['release'],
+  ],
   agent: [],
   cli: [],
 };
@@ -101,6 +109,7 @@ const PURE = {
   'recovery/rejoin': ['assess-etcd', 'decide-join'],
   'recovery/release': ['decide-release'],
   'recovery/keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],
+  'recovery/namespace': ['leave-out', 'order-writes'],
   'host/discovery': [
     'command-for',
     'compare-settings',

@@ -265,6 +265,21 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'List the keys with `lifeboat snapshot keys SNAPSHOT --prefix …`. Type the key exactly as this command prints it.',
   },
+  NOT_KUBERNETES: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Select keys with `--prefix`. If the snapshot is from Kubernetes, give the `--etcd-prefix` of its API server.',
+  },
+  KIND_UNKNOWN: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Use a kind or its plural, with or without its group. Short names such as `svc` do not work.',
+  },
+  NAMESPACE_UNKNOWN: {
+    retryable: false,
+    exitStatus: 1,
+    hint: '`lifeboat snapshot inspect SNAPSHOT` lists the namespaces of a snapshot, and `lifeboat snapshot list` the older snapshots.',
+  },
   REVISION_COMPACTED: {
     retryable: false,
     exitStatus: 1,
@@ -284,6 +299,16 @@ export const ERROR_CODES = {
     retryable: false,
     exitStatus: 1,
     hint: 'Run the command again to compare these keys and write the missing ones. All other keys were written.',
+  },
+  NAMESPACE_REFUSED: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was written. Do what the message says, and run the command again.',
+  },
+  OBJECTS_VANISHED: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Restore absent owners, restart kube-controller-manager, which remembers them as absent, and run the command again with `--missing`. Of two Services with one address or port, create one anew.',
   },
   SNAPSHOT_IN_USE: {
     retryable: true,

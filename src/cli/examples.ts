@@ -74,6 +74,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   ],
   'snapshot keys': [
     ['List all ConfigMaps in the latest snapshot', 'snapshot keys latest --prefix /registry/configmaps/'],
+    ['List the Secrets of a Kubernetes namespace', 'snapshot keys latest --namespace shop --kind Secret'],
   ],
   'snapshot get': [
     ['Write the value of a key to a file', 'snapshot get latest /registry/configmaps/default/app > app'],
@@ -81,6 +82,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   'snapshot diff': [
     ['List the keys that changed since a snapshot', `snapshot diff ${SNAPSHOT} latest`],
     ['Compare two files', 'snapshot diff monday.db tuesday.db --prefix /registry/secrets/'],
+    ['Compare a Kubernetes namespace', `snapshot diff ${SNAPSHOT} latest --namespace shop`],
   ],
   'snapshot test-restore': [['Test whether the latest snapshot can be restored', 'snapshot test-restore']],
   'snapshot restore-keys': [
@@ -89,6 +91,10 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
       'snapshot restore-keys latest --prefix /registry/deployments/ --dry-run',
     ],
     ['Undo a deletion', 'snapshot restore-keys latest --prefix /app/ --before-deletion --missing'],
+    [
+      'Bring a deleted Kubernetes namespace back',
+      'snapshot restore-keys latest --namespace shop --before-deletion',
+    ],
     ['Restore one key', 'snapshot restore-keys latest /registry/configmaps/default/app'],
   ],
   'restore plan': [

@@ -12,6 +12,7 @@ import { writeLines } from '../terminal/write-lines.ts';
 import { keyFacts, keyFields } from './key-document.ts';
 import type { KeysInput } from './keys.ts';
 import { lookInto, type OpenSnapshot, showReading, type SnapshotReading } from './open-snapshot.ts';
+import { selectObjects, type SelectedObjects } from './select-objects.ts';
 
 /** Both snapshots share the memory budget. */
 const SIDE_BYTES = BUDGET_BYTES / 2;
@@ -28,22 +29,30 @@ const DIFFERENT_EXIT_STATUS = 1;
 export async function diffSnapshots(
   session: Session,
   words: readonly [before: string, after: string],
-  { prefix, scratchDirectory }: Omit<KeysInput, 'revision'>,
+  { prefix, objects, scratchDirectory }: Omit<KeysInput, 'revision'>,
 ): Promise<number> {
   return await lookInto(session, words, async ([before, after], signal) => {
     if (before === undefined || after === undefined) return 0;
+    const { filter, fieldsOf } = await selectObjects([before, after], objects, signal);
     const ranges = prefix === undefined ? {} : { ranges: [rangeOfPrefix(prefix)] };
     const readings: SnapshotReading[] = [];
     const keysOf = (snapshot: OpenSnapshot): ReturnType<typeof liveKeys> => {
       const reading = showReading(session, snapshot);
       readings.push(reading);
-      const options = { ...ranges, ...reading, scratchDirectory, hashValues: true, budgetBytes: SIDE_BYTES };
+      const options = {
+        ...ranges,
+        ...filter,
+        ...reading,
+        scratchDirectory,
+        hashValues: true,
+        budgetBytes: SIDE_BYTES,
+      };
       return liveKeys(snapshot.file, options, signal);
     };
     const counts = { added: 0, removed: 0, changed: 0, rewritten: 0, same: 0 };
     try {
       const differences = diffKeys(keysOf(before), keysOf(after));
-      await writeLines(lines(session, differences, counts), session.surroundings);
+      await writeLines(lines(session, differences, counts, fieldsOf), session.surroundings);
     } finally {
       for (const reading of readings) reading.onRead();
     }
@@ -56,12 +65,13 @@ async function* lines(
   session: Session,
   differences: AsyncIterable<KeyDifference>,
   counts: Record<keyof DiffCounts, number>,
+  fieldsOf: SelectedObjects['fieldsOf'],
 ): AsyncGenerator<string> {
   const paint = paintFor(session.surroundings.terminal.stdout);
   for await (const difference of differences) {
     counts[difference.kind] += 1;
     if (difference.kind === 'same') continue;
-    if (session.isJson) yield JSON.stringify(differenceDocument(difference));
+    if (session.isJson) yield JSON.stringify(differenceDocument(difference, fieldsOf));
     else if (difference.kind !== 'rewritten') yield differenceLine(difference, paint);
   }
 }
@@ -103,7 +113,7 @@ function differenceLine(difference: Shown, paint: Paint): string {
   }
 }
 
-function differenceDocument(difference: Shown): object {
+function differenceDocument(difference: Shown, fieldsOf: SelectedObjects['fieldsOf']): object {
   const { kind } = difference;
   const key = kind === 'removed' ? difference.before.key : difference.after.key;
   return {
@@ -111,6 +121,7 @@ function differenceDocument(difference: Shown): object {
     ...keyFields(key),
     ...(kind === 'added' ? {} : { before: stateDocument(difference.before) }),
     ...(kind === 'removed' ? {} : { after: stateDocument(difference.after) }),
+    ...fieldsOf(key),
   };
 }
 

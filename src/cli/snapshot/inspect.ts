@@ -13,6 +13,7 @@ import type { Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatTaken } from '../terminal/times.ts';
+import { inspectObjects, objectLines, type ObjectsInput } from './inspect-objects.ts';
 import {
   inspection,
   type TopPrefix,
@@ -31,7 +32,7 @@ import { lookInto, type OpenSnapshot } from './open-snapshot.ts';
 export async function inspectSnapshot(
   session: Session,
   which: string,
-  top: TopInput | undefined,
+  { top, objects }: { readonly top: TopInput | undefined; readonly objects: ObjectsInput },
 ): Promise<number> {
   return await lookInto(session, [which], async ([snapshot], signal) => {
     if (snapshot === undefined) return 0;
@@ -45,8 +46,9 @@ export async function inspectSnapshot(
       isSound ? readMembership(snapshot.file) : undefined,
     );
     const largest = top && isSound ? { top: await topOf(snapshot.file, top, signal) } : {};
+    const counted = isSound ? await inspectObjects(snapshot.file, objects, signal) : {};
     const nowMs = session.surroundings.clock.now();
-    session.print({ ...facts, ...largest }, (shown, paint) => inspectText(shown, nowMs, paint));
+    session.print({ ...facts, ...largest, ...counted }, (shown, paint) => inspectText(shown, nowMs, paint));
     return facts.findingCount === 0 ? 0 : exitStatusOfError('SNAPSHOT_DAMAGED');
   });
 }
@@ -91,6 +93,7 @@ function inspectText(shown: Inspection, nowMs: number, paint: Paint): string[] {
     shown.name,
     ...indent(formatFields([...fileFields(shown, nowMs), ...keyFields(shown), ...clusterFields(shown)])),
     ...memberLines(shown),
+    ...objectLines(shown),
     ...(shown.top === undefined ? [] : prefixLines(shown.top)),
     ...findingLines(shown, paint),
   ];

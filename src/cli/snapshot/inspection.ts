@@ -6,6 +6,7 @@ import type { LargestPrefixes, PrefixSize } from '../../etcd/mvcc/prefix-sizes.t
 import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { FoundSnapshot } from './find-snapshot.ts';
+import type { InspectedObjects } from './inspect-objects.ts';
 
 export interface TopInput {
   readonly count: number;
@@ -30,7 +31,7 @@ export type SnapshotFinding =
   Finding | { readonly kind: 'trailer' | 'size' | 'manifest'; readonly message: string };
 
 /** The JSON output of `snapshot inspect`. Values that damage makes unreadable are absent. */
-export interface Inspection extends Partial<KeyspaceFacts>, Partial<Membership> {
+export interface Inspection extends Partial<KeyspaceFacts>, Partial<Membership>, InspectedObjects {
   readonly name: string;
   readonly path: string;
   readonly manifest?: SnapshotManifest;

@@ -10,10 +10,13 @@ import type { Session } from '../session.ts';
 import { verbatim } from '../terminal/printable.ts';
 import { writeLines } from '../terminal/write-lines.ts';
 import { keyFacts, keyFields } from './key-document.ts';
+import type { ObjectQuery } from './object-options.ts';
 import { lookInto, showReading, type OpenSnapshot } from './open-snapshot.ts';
+import { selectObjects } from './select-objects.ts';
 
 export interface KeysInput {
   readonly prefix?: Buffer;
+  readonly objects: ObjectQuery | undefined;
   readonly revision?: number;
   readonly scratchDirectory: string;
 }
@@ -22,14 +25,16 @@ export interface KeysInput {
 export async function listKeys(
   session: Session,
   which: string,
-  { limit, prefix, ...input }: KeysInput & { readonly limit?: number },
+  { limit, prefix, objects, ...input }: KeysInput & { readonly limit?: number },
 ): Promise<number> {
-  const lineOf = session.isJson ? keyLine : ({ key }: LiveKey) => keyText(key);
   return await lookInto(session, [which], async ([snapshot], signal) => {
     if (snapshot === undefined) return 0;
+    const { filter, fieldsOf } = await selectObjects([snapshot], objects, signal);
+    const lineOf = (key: LiveKey): string =>
+      session.isJson ? keyLine(key, fieldsOf(key.key)) : keyText(key.key);
     const ranges = prefix === undefined ? {} : { ranges: [rangeOfPrefix(prefix)] };
     const reading = showReading(session, snapshot);
-    const keys = liveKeys(snapshot.file, { ...input, ...ranges, ...reading }, signal);
+    const keys = liveKeys(snapshot.file, { ...input, ...ranges, ...filter, ...reading }, signal);
     try {
       await writeLines(lines(keys, lineOf, limit), session.surroundings);
     } finally {
@@ -52,8 +57,13 @@ async function* lines(
   }
 }
 
-function keyLine(key: LiveKey): string {
-  return JSON.stringify({ ...keyFields(key.key), ...keyFacts(key), valueSizeBytes: key.valueSizeBytes });
+function keyLine(key: LiveKey, more: object): string {
+  return JSON.stringify({
+    ...keyFields(key.key),
+    ...keyFacts(key),
+    valueSizeBytes: key.valueSizeBytes,
+    ...more,
+  });
 }
 
 interface GetInput {

@@ -3,6 +3,15 @@ import type { Command } from 'commander';
 import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession } from '../session.ts';
 import { wholeNumber } from '../terminal/option-values.ts';
+import {
+  ETCD_PREFIX_OPTION,
+  etcdPrefixOf,
+  KIND_OPTION,
+  namespaceOption,
+  objectQueryOf,
+  type ObjectOptions,
+  type ObjectQuery,
+} from './object-options.ts';
 
 const SNAPSHOT = 'snapshot ID, latest, or path of a file';
 const PREFIX_OPTION = [
@@ -17,10 +26,11 @@ const SCRATCH_OPTION = [
   '--scratch <directory>',
   'directory for temporary sort files (default: TMPDIR, then /tmp)',
 ] as const;
+const NAMESPACE_OPTION = namespaceOption('Kubernetes: only this namespace and its objects');
 const MOST_PREFIXES_SHOWN = 1000;
 const DEEPEST_PREFIX = 32;
 
-interface KeyOptions {
+interface KeyOptions extends ObjectOptions {
   readonly prefix?: string;
   readonly revision?: string;
   readonly limit?: string;
@@ -42,16 +52,19 @@ function addInspect(snapshot: Command, run: RunInSession): void {
     .argument('<snapshot>', SNAPSHOT)
     .option('--top <n>', 'show the <n> largest key prefixes')
     .option('--depth <n>', 'with --top: maximum number of slashes in a prefix', '2')
-    .action((which: string, options: { top?: string; depth: string }, command: Command) =>
+    .option(...ETCD_PREFIX_OPTION)
+    .option(...SCRATCH_OPTION)
+    .action((which: string, options: KeyOptions & { top?: string; depth: string }, command: Command) =>
       run(command, async (session) => {
         const depth = wholeNumber('--depth', options.depth, DEEPEST_PREFIX);
         const top =
           options.top === undefined
             ? undefined
             : { count: wholeNumber('--top', options.top, MOST_PREFIXES_SHOWN), depth };
+        const objects = { etcdPrefix: etcdPrefixOf(options), scratchDirectory: options.scratch ?? tmpdir() };
         // Imported on demand, here and below, so that other commands start fast.
         const { inspectSnapshot } = await import('./inspect.ts');
-        return await inspectSnapshot(session, which, top);
+        return await inspectSnapshot(session, which, { top, objects });
       }),
     );
 }
@@ -62,6 +75,9 @@ function addKeys(snapshot: Command, run: RunInSession): void {
     .description('List the keys in a snapshot; works without an agent')
     .argument('<snapshot>', SNAPSHOT)
     .option(...PREFIX_OPTION)
+    .option(...NAMESPACE_OPTION)
+    .option(...KIND_OPTION)
+    .option(...ETCD_PREFIX_OPTION)
     .option(...REVISION_OPTION)
     .option('--limit <n>', 'list at most <n> keys')
     .option(...SCRATCH_OPTION)
@@ -97,6 +113,9 @@ function addDiff(snapshot: Command, run: RunInSession): void {
     .argument('<before>', SNAPSHOT)
     .argument('<after>', SNAPSHOT)
     .option(...PREFIX_OPTION)
+    .option(...NAMESPACE_OPTION)
+    .option(...KIND_OPTION)
+    .option(...ETCD_PREFIX_OPTION)
     .option(...SCRATCH_OPTION)
     .action((before: string, after: string, options: KeyOptions, command: Command) =>
       run(command, async (session) => {
@@ -109,12 +128,14 @@ function addDiff(snapshot: Command, run: RunInSession): void {
 
 function inputOf(options: KeyOptions): {
   readonly prefix?: Buffer;
+  readonly objects: ObjectQuery | undefined;
   readonly revision?: number;
   readonly scratchDirectory: string;
 } {
   const { prefix, scratch = tmpdir() } = options;
   return {
     ...(prefix === undefined ? {} : { prefix: keyOfText(prefix) }),
+    objects: objectQueryOf(options),
     ...revisionOf(options),
     scratchDirectory: scratch,
   };

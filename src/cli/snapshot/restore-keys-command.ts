@@ -4,9 +4,10 @@ import { AgentError } from '../../base/agent-error.ts';
 import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { wholeNumber } from '../terminal/option-values.ts';
+import { ETCD_PREFIX_OPTION, namespaceOption, objectQueryOf, type ObjectOptions } from './object-options.ts';
 import type { RestoreKeysInput } from './restore-keys.ts';
 
-interface RestoreKeysOptions {
+interface RestoreKeysOptions extends ObjectOptions {
   readonly prefix?: readonly string[];
   readonly revision?: string;
   readonly scratch?: string;
@@ -15,6 +16,7 @@ interface RestoreKeysOptions {
   readonly overwrite?: boolean;
   readonly leased?: boolean;
   readonly allowDamaged?: boolean;
+  readonly allowUnchecked?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
@@ -31,6 +33,8 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
       "restore all keys with this prefix; can be repeated; '' selects every key",
       (text: string, others: readonly string[] | undefined) => [...(others ?? []), text],
     )
+    .option(...namespaceOption('Kubernetes: restore this namespace and its objects'))
+    .option(...ETCD_PREFIX_OPTION)
     .option('--revision <n>', 'restore the keys as of this revision (default: the latest in the snapshot)')
     .option('--before-deletion', 'restore the keys as of the revision before they were deleted')
     .option('--missing', 'write only absent keys, and leave other values as they are')
@@ -38,6 +42,7 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     .option('--leased', 'also restore keys that had a lease; they get no lease and never expire')
     .option('--scratch <directory>', 'directory for temporary sort files (default: TMPDIR, then /tmp)')
     .option('--allow-damaged', 'restore the readable keys of a damaged snapshot')
+    .option('--allow-unchecked', 'with --namespace: write although encryption prevents a check')
     .option('--dry-run', 'show the keys without writing them')
     .option('--yes', 'do not prompt')
     .action((which: string, keys: readonly string[], options: RestoreKeysOptions, command: Command) =>
@@ -53,17 +58,14 @@ async function loadAndRestoreKeys(session: Session, input: RestoreKeysInput): Pr
 
 function inputOf(which: string, keys: readonly string[], options: RestoreKeysOptions): RestoreKeysInput {
   const { prefix = [], revision, scratch = tmpdir(), overwrite, leased, allowDamaged, dryRun, yes } = options;
-  if (keys.length === 0 && prefix.length === 0) {
-    throw new AgentError(
-      'USAGE',
-      "no keys selected: name keys, or use --prefix TEXT (--prefix '' selects every key)",
-    );
-  }
+  const namespace = namespaceOf(options);
+  requireOneSelection(keys.length + prefix.length > 0, namespace !== undefined);
   requireNoContradiction(options);
   if (keys.includes('')) throw new AgentError('USAGE', 'a key cannot be empty');
   return {
     which,
     selection: { keys: keys.map(keyOfText), prefixes: prefix.map(keyOfText) },
+    namespace,
     ...(revision === undefined ? {} : { revision: wholeNumber('--revision', revision) }),
     scratchDirectory: scratch,
     beforeDeletion: options.beforeDeletion === true,
@@ -74,6 +76,23 @@ function inputOf(which: string, keys: readonly string[], options: RestoreKeysOpt
     dryRun: dryRun === true,
     yes: yes === true,
   };
+}
+
+function namespaceOf(options: RestoreKeysOptions): RestoreKeysInput['namespace'] {
+  const { namespace, etcdPrefix } = objectQueryOf(options) ?? {};
+  const allowUnchecked = options.allowUnchecked === true;
+  if (namespace !== undefined) return { name: namespace, etcdPrefix, allowUnchecked };
+  if (allowUnchecked) throw new AgentError('USAGE', '--allow-unchecked needs --namespace');
+  return undefined;
+}
+
+function requireOneSelection(hasKeys: boolean, hasNamespace: boolean): void {
+  if (hasKeys && hasNamespace) throw new AgentError('USAGE', 'use either --namespace, or keys and --prefix');
+  if (hasKeys || hasNamespace) return;
+  throw new AgentError(
+    'USAGE',
+    "no keys selected: name keys, or use --prefix TEXT (--prefix '' selects every key) or --namespace NAME",
+  );
 }
 
 function requireNoContradiction({ revision, beforeDeletion, missing, overwrite }: RestoreKeysOptions): void {

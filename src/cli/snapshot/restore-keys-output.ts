@@ -123,6 +123,7 @@ function leftAloneDocument(left: SkippedKey): object {
 interface RestoreKeysHeading {
   readonly input: {
     readonly selection: Selection;
+    readonly namespace: { readonly name: string } | undefined;
     readonly beforeDeletion: boolean;
     readonly dryRun: boolean;
   };
@@ -172,7 +173,7 @@ function headingLines({ input, snapshot, cluster, lineage }: RestoreKeysHeading,
           `${formatCount(snapshot.revision)}${beforeDeletion ? deletionText(snapshot.deletion) : ''}`,
         ],
         ['cluster', `${cluster.clusterId} at ${cluster.endpoint}, revision ${formatCount(cluster.revision)}`],
-        ['selected', chosenText(input.selection)],
+        ['selected', input.namespace ? `namespace ${input.namespace.name}` : chosenText(input.selection)],
       ]),
     ),
     ...problems,

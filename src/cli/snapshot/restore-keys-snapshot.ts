@@ -15,6 +15,7 @@ import { findSnapshot } from './find-snapshot.ts';
 export interface RestoreKeysSnapshot extends Disposable {
   /** The name for output. */
   readonly name: string;
+  readonly file: PageFile;
   readonly sha256: string;
   readonly origin: SnapshotOrigin;
   /** Of the keys in `source`. */
@@ -32,7 +33,9 @@ export interface SnapshotInput {
   readonly scratchDirectory: string;
   readonly allowDamaged: boolean;
   /** Chooses the revision, in place of `revision`. */
-  readonly findDeletion?: (file: PageFile) => Promise<Deletion | undefined>;
+  readonly findDeletion?: (
+    snapshot: Pick<RestoreKeysSnapshot, 'name' | 'file'>,
+  ) => Promise<Deletion | undefined>;
 }
 
 /**
@@ -59,11 +62,12 @@ export async function openRestoreKeysSnapshot(
   const file = openPageFile(path);
   try {
     const origin = originOfSnapshot(file, described.manifest?.clusterId);
-    const deletion = await findDeletion?.(file);
+    const deletion = await findDeletion?.({ name, file });
     const revision = deletion === undefined ? (asked ?? origin.revision) : deletion.firstRevision - 1;
     const source = keySourceOf(file, { scratchDirectory, revision });
     return {
       name,
+      file,
       sha256: verification.bytes.sha256,
       problems,
       ...{ origin, revision, deletion },

@@ -22,11 +22,14 @@ import {
   type RestoreKeysSnapshot,
   type SnapshotInput,
 } from './restore-keys-snapshot.ts';
+import { NamespaceRestore, type GuardedPlan, type NamespaceInput } from './restore-namespace.ts';
 
 export interface RestoreKeysInput {
   /** A path, an ID, or `latest`. */
   readonly which: string;
+  /** Empty with `namespace`. */
   readonly selection: Selection;
+  readonly namespace: NamespaceInput | undefined;
   readonly revision?: number;
   readonly scratchDirectory: string;
   readonly beforeDeletion: boolean;
@@ -42,8 +45,9 @@ export interface RestoreKeysInput {
  * Shows the plan, asks for confirmation, and writes the keys to the configured etcd. Needs no agent.
  *
  * @returns The exit status.
- * @throws {AgentError} `RESTORE_KEYS_CONFLICT`, `KEY_UNKNOWN`, `SNAPSHOT_DAMAGED`, `USAGE` and `CANCELLED` before anything was written;
- *   `RESTORE_KEYS_INCOMPLETE`; the errors of reading the snapshot and of `EtcdClient`.
+ * @throws {AgentError} `RESTORE_KEYS_CONFLICT`, `KEY_UNKNOWN`, `NAMESPACE_UNKNOWN`, `NAMESPACE_REFUSED`, `SNAPSHOT_DAMAGED`,
+ *   `USAGE` and `CANCELLED` before anything was written; `RESTORE_KEYS_INCOMPLETE`, `OBJECTS_VANISHED`;
+ *   the errors of reading the snapshot and of `EtcdClient`.
  */
 export async function restoreKeys(session: Session, input: RestoreKeysInput): Promise<number> {
   const { signals, endNow, stdoutGone } = session.surroundings;
@@ -56,8 +60,9 @@ export async function restoreKeys(session: Session, input: RestoreKeysInput): Pr
   const etcd = connectEtcd(etcdOptions(config));
   try {
     const report = await planAndWrite({ session, input, etcd, config }, { planning, writing: stop.signal });
-    const isCut = stop.received !== undefined && report !== undefined && report.remaining > 0;
-    return isCut ? SIGNAL_EXIT_STATUS[stop.received] : 0;
+    // With a namespace, a signal also cuts the second look.
+    const isCut = report !== undefined && (report.remaining > 0 || input.namespace !== undefined);
+    return isCut && stop.received !== undefined ? SIGNAL_EXIT_STATUS[stop.received] : 0;
   } catch (error) {
     if (!planning.aborted || !isCancellation(error)) throw error;
     if (stop.received === undefined) return READER_GONE_EXIT_STATUS;
@@ -86,8 +91,10 @@ async function planAndWrite(
 ): Promise<WriteReport | undefined> {
   // Read the cluster first: without it, verifying the snapshot would be wasted time.
   const cluster = await readCluster(etcd, signals.planning);
-  const findDeletion: SnapshotInput['findDeletion'] = (file) =>
-    findDeletionToUndo(file, { ...input, etcd }, signals.planning);
+  const namespace = input.namespace && new NamespaceRestore({ session, etcd, input: input.namespace });
+  const findDeletion: SnapshotInput['findDeletion'] = (opened) =>
+    namespace?.findDeletion(opened, input.scratchDirectory, signals.planning) ??
+    findDeletionToUndo(opened.file, { ...input, etcd }, signals.planning);
   const wanted = input.beforeDeletion ? { ...input, findDeletion } : input;
   using snapshot = await openRestoreKeysSnapshot(session, wanted, signals.planning);
   const lineage = comparabilityOf(snapshot.origin, cluster);
@@ -98,15 +105,22 @@ async function planAndWrite(
     cluster: { ...cluster, endpoint },
     lineage,
   });
-  const task: Task = { session, input, etcd, snapshot, output, clusterId: cluster.clusterId };
+  const task: Task = { session, input, etcd, snapshot, output, namespace, clusterId: cluster.clusterId };
   const plan = await showPlan(task, lineage, signals.planning);
   if (input.dryRun) return undefined;
   if (plan.writes.count === 0) return await write(task, plan, signals.writing);
   if (cluster.isFull) throw new AgentError('ETCD_NO_SPACE', 'the cluster refuses writes: alarm NOSPACE');
   const consequences = consequencesOf(plan, `cluster ${cluster.clusterId} at ${endpoint}`);
   await confirmChange(session, { consequences, question: 'Write these keys?', yes: input.yes });
-  return await write(task, plan, signals.writing);
+  await plan.beforeWrite?.(signals.planning);
+  const report = await write(task, plan, signals.writing);
+  if (report.revision !== undefined && report.remaining === 0)
+    await plan.afterWrite?.(report.revision, signals.writing);
+  return report;
 }
+
+/** Only the plan for a namespace has guards. */
+type Plan = RestoreKeysPlan & Partial<GuardedPlan>;
 
 interface Task {
   readonly session: Session;
@@ -114,27 +128,30 @@ interface Task {
   readonly etcd: EtcdClient;
   readonly snapshot: RestoreKeysSnapshot;
   readonly output: RestoreKeysOutput;
+  readonly namespace: NamespaceRestore | undefined;
   readonly clusterId: string;
 }
 
 async function showPlan(
-  { session, input, etcd, snapshot, output }: Task,
+  { session, input, etcd, snapshot, output, namespace }: Task,
   { comparable }: Comparability,
   signal: AbortSignal,
-): Promise<RestoreKeysPlan> {
+): Promise<Plan> {
   const display = session.openProgress();
   display?.show({ phase: 'comparing' });
-  let plan: RestoreKeysPlan;
+  let plan: Plan;
   try {
     const { overwrite, missingOnly, leased } = input;
     const rules = { overwrite, missingOnly, leased, comparable };
     const planning = { source: snapshot.source, etcd, rules, onKey: output.key };
-    plan = await planRestoreKeys(input.selection, planning, signal);
+    plan = await (namespace?.plan(snapshot, planning, signal) ??
+      planRestoreKeys(input.selection, planning, signal));
   } finally {
     display?.clear();
   }
   requireMet(plan.unmet, snapshot.name, input);
   output.plan(plan);
+  await plan.review?.(signal);
   const { conflict } = plan.counts;
   if (conflict === 0) return plan;
   const values = conflict === 1 ? '1 key has another value' : `${conflict} keys have other values`;
@@ -190,11 +207,12 @@ async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Pr
 }
 
 /** The flags that accept a risk. */
-function acceptedBy({ overwrite, leased, allowDamaged }: RestoreKeysInput): string[] {
+function acceptedBy({ overwrite, leased, allowDamaged, namespace }: RestoreKeysInput): string[] {
   return [
     ...(overwrite ? ['--overwrite'] : []),
     ...(leased ? ['--leased'] : []),
     ...(allowDamaged ? ['--allow-damaged'] : []),
+    ...(namespace?.allowUnchecked === true ? ['--allow-unchecked'] : []),
   ];
 }
 

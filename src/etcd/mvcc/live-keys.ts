@@ -16,6 +16,8 @@ export interface LiveKeysOptions {
   readonly revision?: number;
   /** Default: all keys. */
   readonly ranges?: readonly KeyRange[];
+  /** Narrows `ranges`. It gets each key as Latin-1 text. */
+  readonly only?: (key: string) => boolean;
   /** Adds the hash of the value to each key. */
   readonly hashValues?: boolean;
   /** The directory for a temporary file with the keys that do not fit into memory. */
@@ -102,7 +104,9 @@ class Collector {
     this.#spilled = spilled;
     this.#budgetBytes = options.budgetBytes ?? BUDGET_BYTES;
     this.#hashValues = options.hashValues ?? false;
-    this.#isWanted = options.ranges === undefined ? () => true : rangeTest(options.ranges);
+    const isInRange = options.ranges === undefined ? () => true : rangeTest(options.ranges);
+    const { only } = options;
+    this.#isWanted = only === undefined ? isInRange : (key) => isInRange(key) && only(key);
   }
 
   add(change: KeyspaceEntry): void {

@@ -1,0 +1,36 @@
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
+import type { PageFile } from '../bbolt/page-file.ts';
+import { etcdBucket } from '../mvcc/etcd-bucket.ts';
+import { keyspacePages, type KeyspaceEntry } from '../mvcc/keyspace-entries.ts';
+
+const PAGES_AT_A_TIME = 256;
+
+export interface Visit {
+  /** `key` is Latin-1 text. */
+  readonly onChange: (key: string, change: KeyspaceEntry) => void;
+  /** Asked after each page. */
+  readonly isDone?: (pageCount: number) => boolean;
+}
+
+/**
+ * Reads all changes in a database, oldest first.
+ *
+ * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`, `FILE_UNREADABLE`. An abort
+ *   throws the signal's reason.
+ */
+export async function visitChanges(file: PageFile, visit: Visit, signal: AbortSignal): Promise<void> {
+  let pageCount = 0;
+  const lastRevision = Number.MAX_SAFE_INTEGER - 1;
+  for (const changes of keyspacePages(etcdBucket(file, 'key'), { lastRevision })) {
+    for (const change of changes) {
+      visit.onChange(change.bytes.toString('latin1', change.head.keyStart, change.head.keyEnd), change);
+    }
+    pageCount += 1;
+    if (visit.isDone?.(pageCount) === true) return;
+    if (pageCount % PAGES_AT_A_TIME === 0) await yieldToEventLoop(signal);
+  }
+}
+
+export function valueOfChange({ bytes, head }: KeyspaceEntry): Buffer {
+  return bytes.subarray(head.valueStart, head.valueEnd);
+}

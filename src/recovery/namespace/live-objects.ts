@@ -1,0 +1,46 @@
+import { keyOfObject, parseObjectKey, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
+import { readObject, type StoredObject } from '../../etcd/kubernetes/stored-object.ts';
+import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
+import type { KeyClient } from '../keys/compare-keys.ts';
+
+/** So many values of 1.5 MiB fit into one response. */
+const PAGE_SIZE = 32;
+
+export interface LiveObject extends ObjectKey {
+  readonly createRevision: number;
+  /** `undefined` if the value is encrypted or unreadable. */
+  readonly object: StoredObject | undefined;
+}
+
+/** Reads objects from the running cluster, linearizably. All methods throw the errors of `EtcdClient`. */
+export class LiveObjects {
+  readonly #etcd: KeyClient;
+  readonly #prefix: string;
+  readonly #signal: AbortSignal;
+
+  constructor(etcd: KeyClient, prefix: string, signal: AbortSignal) {
+    this.#etcd = etcd;
+    this.#prefix = prefix;
+    this.#signal = signal;
+  }
+
+  async get({ path, namespace, name }: ObjectKey): Promise<LiveObject | undefined> {
+    const key = keyOfObject({ path, namespace, name }, this.#prefix);
+    const [found] = (await this.#etcd.range({ key }, this.#signal)).keyValues;
+    if (found === undefined) return undefined;
+    return { path, namespace, name, createRevision: found.createRevision, object: readObject(found.value) };
+  }
+
+  async *list(path: string): AsyncGenerator<LiveObject> {
+    const { start, end: rangeEnd = '\0' } = rangeOfPrefix(Buffer.from(`${this.#prefix}${path}/`, 'latin1'));
+    for (let key = start, more = true; more;) {
+      const page = await this.#etcd.range({ key, rangeEnd, limit: PAGE_SIZE }, this.#signal);
+      more = page.more;
+      for (const { key: found, value, createRevision } of page.keyValues) {
+        const named = parseObjectKey(found.toString('latin1'), this.#prefix);
+        if (named !== undefined) yield { ...named, createRevision, object: readObject(value) };
+        key = Buffer.concat([found, Buffer.of(0)]);
+      }
+    }
+  }
+}
