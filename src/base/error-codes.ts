@@ -308,7 +308,7 @@ export const ERROR_CODES = {
   OBJECTS_VANISHED: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Restore absent owners, restart kube-controller-manager, which remembers them as absent, and run the command again with `--missing`. Of two Services with one address or port, create one anew.',
+    hint: 'The garbage collector remembers absent owners: restore them, restart kube-controller-manager, and repeat with `--missing`. Of two Services with one address or port, create one anew.',
   },
   SNAPSHOT_IN_USE: {
     retryable: true,

@@ -135,10 +135,12 @@ function guarded(plan: NamespacePlan, guarding: Guarding): GuardedPlan {
   };
 }
 
+const GRAVEST_FIRST = ['refusal', 'unchecked', 'warning'];
+
 async function collect(findings: AsyncIterable<NamespaceFinding>): Promise<NamespaceFinding[]> {
   const all: NamespaceFinding[] = [];
   for await (const found of findings) all.push(found);
-  return all;
+  return all.sort((a, b) => GRAVEST_FIRST.indexOf(a.severity) - GRAVEST_FIRST.indexOf(b.severity));
 }
 
 const WAYS_OUT: Partial<Record<NamespaceFinding['reason'], string>> = {
@@ -146,6 +148,8 @@ const WAYS_OUT: Partial<Record<NamespaceFinding['reason'], string>> = {
   taken:
     'Delete the other Service. Or create the namespace and your Service anew with kubectl, and add --missing',
   'claim-replaced': 'Use --missing to keep the newer claim, or delete it with kubectl',
+  'other-key':
+    'Without the key, the API server can list no object of this kind. Put it into the encryption configuration, then add --allow-unchecked',
   unreadable: 'Check this with kubectl, then add --allow-unchecked',
 };
 

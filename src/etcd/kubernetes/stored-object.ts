@@ -52,6 +52,12 @@ export function isEncrypted(value: Buffer): boolean {
   return beginsWith(value, ENCRYPTED_MARK);
 }
 
+/** Returns the provider and the name of the key, such as `aesgcm:v1:key1`. `undefined` for a plain value. */
+export function encryptionKeyOf(value: Buffer): string | undefined {
+  if (!isEncrypted(value)) return undefined;
+  return value.toString('latin1', ENCRYPTED_MARK.length, MAX_TEXT_LENGTH).split(':', 3).join(':');
+}
+
 /** Reads a value in protobuf, JSON or CBOR. @returns `undefined` if it is encrypted, or no object. */
 export function readObject(value: Buffer): StoredObject | undefined {
   const { type, object } = (value.length > MAX_VALUE_BYTES ? undefined : decode(value)) ?? {};

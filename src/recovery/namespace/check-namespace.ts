@@ -1,6 +1,7 @@
 import { PATHS } from '../../etcd/kubernetes/object-key.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import { volumeNameOf } from '../../etcd/kubernetes/specs.ts';
+import { checkEncryption } from './check-encryption.ts';
 import { checkDefinitions, checkOwners, checkVolumes } from './check-references.ts';
 import { checkServices } from './check-services.ts';
 import { finding, type NamespaceFinding } from './finding.ts';
@@ -24,6 +25,7 @@ export async function* checkNamespace(
     const present = await live.get(planned);
     if (present !== undefined) yield* checkReplaced(planned, present);
   }
+  yield* checkEncryption(objects, live);
   yield* checkVolumes(objects, live);
   yield* checkDefinitions(objects, live);
   yield* checkOwners(objects, live, scope);

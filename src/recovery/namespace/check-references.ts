@@ -14,7 +14,9 @@ export async function* checkOwners(
   scope: NamespaceScope,
 ): AsyncGenerator<NamespaceFinding> {
   const planned = new Map(objects.map((object) => [objectName(object), object]));
+  const plannedUids = new Set(objects.map(({ uid }) => uid));
   const isPresent = async (owner: Owner): Promise<boolean> => {
+    if (plannedUids.has(owner.uid)) return true;
     for (const key of placesOf(owner, scope)) {
       const found = planned.get(objectName(key)) ?? uidOf(await live.get(key));
       // Of an encrypted owner, only the name is known.

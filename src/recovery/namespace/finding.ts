@@ -7,6 +7,8 @@ const SEVERITIES = {
   taken: 'refusal',
   'claim-replaced': 'refusal',
   unreadable: 'unchecked',
+  'other-key': 'unchecked',
+  key: 'warning',
   replaced: 'warning',
   owner: 'warning',
   volume: 'warning',

@@ -1,5 +1,6 @@
+import type { KeyValuePair } from '../../etcd/client/key-value-messages.ts';
 import { keyOfObject, parseObjectKey, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
-import { readObject, type StoredObject } from '../../etcd/kubernetes/stored-object.ts';
+import { encryptionKeyOf, readObject, type StoredObject } from '../../etcd/kubernetes/stored-object.ts';
 import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
 import type { KeyClient } from '../keys/compare-keys.ts';
 
@@ -10,6 +11,7 @@ export interface LiveObject extends ObjectKey {
   readonly createRevision: number;
   /** `undefined` if the value is encrypted or unreadable. */
   readonly object: StoredObject | undefined;
+  readonly encryptionKey: string | undefined;
 }
 
 /** Reads objects from the running cluster, linearizably. All methods throw the errors of `EtcdClient`. */
@@ -27,8 +29,7 @@ export class LiveObjects {
   async get({ path, namespace, name }: ObjectKey): Promise<LiveObject | undefined> {
     const key = keyOfObject({ path, namespace, name }, this.#prefix);
     const [found] = (await this.#etcd.range({ key }, this.#signal)).keyValues;
-    if (found === undefined) return undefined;
-    return { path, namespace, name, createRevision: found.createRevision, object: readObject(found.value) };
+    return found && liveObject({ path, namespace, name }, found);
   }
 
   async *list(path: string): AsyncGenerator<LiveObject> {
@@ -36,11 +37,15 @@ export class LiveObjects {
     for (let key = start, more = true; more;) {
       const page = await this.#etcd.range({ key, rangeEnd, limit: PAGE_SIZE }, this.#signal);
       more = page.more;
-      for (const { key: found, value, createRevision } of page.keyValues) {
-        const named = parseObjectKey(found.toString('latin1'), this.#prefix);
-        if (named !== undefined) yield { ...named, createRevision, object: readObject(value) };
-        key = Buffer.concat([found, Buffer.of(0)]);
+      for (const found of page.keyValues) {
+        const named = parseObjectKey(found.key.toString('latin1'), this.#prefix);
+        if (named !== undefined) yield liveObject(named, found);
+        key = Buffer.concat([found.key, Buffer.of(0)]);
       }
     }
   }
+}
+
+function liveObject(key: ObjectKey, { value, createRevision }: KeyValuePair): LiveObject {
+  return { ...key, createRevision, object: readObject(value), encryptionKey: encryptionKeyOf(value) };
 }

@@ -30,11 +30,13 @@ interface Place<T> {
  * - The Namespace comes last. Until then, the API server lets no controller create or change objects in it.
  * - An object follows its last owner, because the garbage collector deletes one whose owners are absent.
  * - Workloads and custom objects follow the objects that they can use.
+ * - Encrypted objects can have any owner, and so follow all others, except those that they can own.
  */
 export function orderWrites<T extends Orderable>(objects: readonly T[]): T[] {
+  const uids = new Set(objects.map(({ uid }) => uid));
   const places = objects
     .filter(({ path }) => path !== PATHS.namespaces)
-    .sort((a, b) => rankOf(a) - rankOf(b))
+    .sort((a, b) => rankOf(a, uids) - rankOf(b, uids))
     .map((object): Place<T> => ({ object, dependents: [], ownersLeft: 0 }));
   linkOwners(places);
   const ordered: T[] = [];
@@ -77,7 +79,10 @@ function dependentsOf<T extends Orderable>(owners: readonly T[], ordered: readon
   return found;
 }
 
-function rankOf({ path }: Orderable): number {
-  if (path.includes('.')) return 2;
-  return Number(WORKLOADS.has(path));
+function rankOf({ path, uid, owners }: Orderable, uids: ReadonlySet<string | undefined>): number {
+  const level = path.includes('.') ? 2 : Number(WORKLOADS.has(path));
+  // Usually, custom objects own workloads, and workloads own Pods and the rest.
+  if (uid === undefined) return path === PATHS.pods ? 5 : 5 - level;
+  const canHaveEncryptedOwner = uids.has(undefined) && owners.some((owner) => !uids.has(owner.uid));
+  return canHaveEncryptedOwner ? 6 : level;
 }

@@ -1,6 +1,11 @@
 import { parseObjectKey, PATHS, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
 import { allocationsOf, volumeNameOf } from '../../etcd/kubernetes/specs.ts';
-import { readObject, type Owner, type StoredObject } from '../../etcd/kubernetes/stored-object.ts';
+import {
+  encryptionKeyOf,
+  readObject,
+  type Owner,
+  type StoredObject,
+} from '../../etcd/kubernetes/stored-object.ts';
 import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
 import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
 import { batchesOf, requestBytes } from '../keys/batches.ts';
@@ -20,6 +25,7 @@ import { orderWrites } from './order-writes.ts';
 /** An object to write, without its value. */
 export interface PlannedObject extends ObjectKey, PlannedWrite {
   readonly requestBytes: number;
+  readonly encryptionKey: string | undefined;
   /** `undefined` if the value is encrypted or unreadable. The following fields are then empty. */
   readonly uid: string | undefined;
   readonly owners: readonly Owner[];
@@ -118,11 +124,13 @@ function plannedObject(key: KeyPlan, source: KeySource, prefix: string): Planned
   const named = parseObjectKey(key.key.toString('latin1'), prefix);
   if (named === undefined || (decision.kind !== 'create' && decision.kind !== 'overwrite')) return [];
   const guardRevision = decision.kind === 'create' ? 0 : decision.modRevision;
+  const { value } = source.read(key);
   return [
     {
       ...{ ...named, modRevision, sub, guardRevision },
       requestBytes: requestBytes(key.key.length, key.valueSizeBytes),
-      ...factsOf(named.path, readObject(source.read(key).value)),
+      encryptionKey: encryptionKeyOf(value),
+      ...factsOf(named.path, readObject(value)),
     },
   ];
 }
