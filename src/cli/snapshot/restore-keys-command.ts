@@ -91,7 +91,7 @@ function requireOneSelection(hasKeys: boolean, hasNamespace: boolean): void {
   if (hasKeys || hasNamespace) return;
   throw new AgentError(
     'USAGE',
-    "no keys selected: name keys, or use --prefix TEXT (--prefix '' selects every key) or --namespace NAME",
+    "no keys selected: name keys, or use --prefix TEXT (--prefix '' selects every key), or --namespace NAME",
   );
 }
 

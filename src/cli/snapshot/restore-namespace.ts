@@ -148,6 +148,7 @@ const WAYS_OUT: Partial<Record<NamespaceFinding['reason'], string>> = {
   taken:
     'Delete the other Service. Or create the namespace and your Service anew with kubectl, and add --missing',
   'claim-replaced': 'Use --missing to keep the newer claim, or delete it with kubectl',
+  created: 'Add --missing to keep what was created',
   'other-key':
     'Without the key, the API server can list no object of this kind. Put it into the encryption configuration, then add --allow-unchecked',
   unreadable: 'Check this with kubectl, then add --allow-unchecked',

@@ -20,6 +20,9 @@ export async function* checkNamespace(
   scope: NamespaceScope,
 ): AsyncGenerator<NamespaceFinding> {
   yield* checkTerminating(objects, await live.get(namespaceObject(scope)));
+  for await (const created of live.existing(objects.filter(({ guardRevision }) => guardRevision === 0))) {
+    yield finding('created', created, 'was created after the plan');
+  }
   yield* checkServices(objects, live);
   for (const planned of objects.filter(({ guardRevision }) => guardRevision !== 0)) {
     const present = await live.get(planned);

@@ -6,6 +6,7 @@ const SEVERITIES = {
   terminating: 'refusal',
   taken: 'refusal',
   'claim-replaced': 'refusal',
+  created: 'refusal',
   unreadable: 'unchecked',
   'other-key': 'unchecked',
   key: 'warning',

@@ -2,7 +2,8 @@ import type { KeyValuePair } from '../../etcd/client/key-value-messages.ts';
 import { keyOfObject, parseObjectKey, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
 import { encryptionKeyOf, readObject, type StoredObject } from '../../etcd/kubernetes/stored-object.ts';
 import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
-import type { KeyClient } from '../keys/compare-keys.ts';
+import { batchesOf, requestBytes } from '../keys/batches.ts';
+import { compareKeys, type KeyClient } from '../keys/compare-keys.ts';
 
 /** So many values of 1.5 MiB fit into one response. */
 const PAGE_SIZE = 32;
@@ -30,6 +31,19 @@ export class LiveObjects {
     const key = keyOfObject({ path, namespace, name }, this.#prefix);
     const [found] = (await this.#etcd.range({ key }, this.#signal)).keyValues;
     return found && liveObject({ path, namespace, name }, found);
+  }
+
+  /** Returns those of `wanted` that exist. */
+  async *existing(wanted: readonly ObjectKey[]): AsyncGenerator<ObjectKey> {
+    const keys = wanted.map((named) => ({
+      named,
+      key: keyOfObject(named, this.#prefix),
+      value: () => Buffer.of(),
+    }));
+    for await (const batch of batchesOf(keys, ({ key }) => requestBytes(key.length, 0))) {
+      const found = await compareKeys(this.#etcd, batch, this.#signal);
+      yield* batch.filter((_, index) => found[index]?.kind === 'present').map(({ named }) => named);
+    }
   }
 
   async *list(path: string): AsyncGenerator<LiveObject> {
