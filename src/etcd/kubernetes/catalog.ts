@@ -8,7 +8,7 @@ import { valueOfChange, visitChanges, type Visit } from './visit-changes.ts';
 
 /** The largest clusters have a few thousand resources. */
 export const MAX_RESOURCES = 10_000;
-const MAX_NAMESPACES_NAMED = 30;
+const MAX_NAMED = 300;
 
 /** What the history of Kubernetes in some snapshots contains, deleted objects included. */
 export interface Catalog {
@@ -50,15 +50,15 @@ export async function readCatalog(
     if (types.get(path) === undefined) types.set(path, typeIn(valueOfChange(change)));
     if (types.size > MAX_RESOURCES) throw notKubernetes(`${where} has more than ${MAX_RESOURCES} kinds`);
     if (namespace !== undefined && belongsTo(object, namespace)) pathsOfNamespace.add(path);
-    if (path === PATHS.namespaces && namespaces.size <= MAX_NAMESPACES_NAMED) namespaces.add(name);
+    if (path === PATHS.namespaces && namespaces.size <= MAX_NAMED) namespaces.add(name);
   };
   for (const { file } of snapshots) await visitChanges(file, { onChange }, signal);
   if (types.size === 0) throw notKubernetes(`no objects under ${shownName(prefix)} in ${where}`);
   if (namespace !== undefined && pathsOfNamespace.size === 0) {
-    const names = [...namespaces].sort().map(shownName).fill('…', MAX_NAMESPACES_NAMED);
+    const names = [...namespaces].sort().map(shownName);
     throw new AgentError(
       'NAMESPACE_UNKNOWN',
-      `no namespace ${shownName(namespace)} in ${where}. Present: ${names.join(', ') || 'none'}`,
+      `no namespace ${shownName(namespace)} in ${where}. Present: ${listText(names)}`,
     );
   }
   return { prefix, resources: [...types].map(([path, type]) => ({ path, type })), pathsOfNamespace };
@@ -74,7 +74,7 @@ export function resourcesCalled({ resources }: Catalog, words: readonly string[]
     const found = resources.filter((resource) => isCalled(resource, word));
     if (found.length > 0) return found;
     const present = resources.map(resourceName).sort();
-    throw new AgentError('KIND_UNKNOWN', `no objects of kind ${word}. Present: ${present.join(', ')}`, {
+    throw new AgentError('KIND_UNKNOWN', `no objects of kind ${word}. Present: ${listText(present)}`, {
       details: { present },
     });
   });
@@ -99,6 +99,10 @@ async function onlyPrefix(
   if (found.size === 1) return first;
   const prefixes = [...found].map(shownName).join(', ');
   throw new AgentError('USAGE', `several Kubernetes clusters use this etcd (${prefixes}): add --etcd-prefix`);
+}
+
+function listText(names: readonly string[]): string {
+  return [...names.slice(0, MAX_NAMED), ...(names.length > MAX_NAMED ? ['…'] : [])].join(', ') || 'none';
 }
 
 function notKubernetes(message: string): AgentError {

@@ -1,4 +1,4 @@
-import { MAX_TEXT_LENGTH, type Field, type Fields } from './fields.ts';
+import { MAX_LIST_LENGTH, MAX_TEXT_LENGTH, type Field, type Fields } from './fields.ts';
 
 /** RFC 8949, section 3.1. */
 const [UNSIGNED, BYTES, TEXT, ARRAY, MAP, TAG, SIMPLE] = [0, 2, 3, 4, 5, 6, 7];
@@ -26,7 +26,8 @@ function mapFields(bytes: Buffer, map: Head | undefined): Fields | undefined {
   const find = ([name]: Field): Head | undefined => valueIn(bytes, map, name);
   const listOf = (field: Field): Head[] => {
     const list = find(field);
-    return list?.type === ARRAY ? [...itemsOf(bytes, list)] : [];
+    if (list?.type !== ARRAY) return [];
+    return [...itemsOf(bytes, { ...list, argument: Math.min(list.argument, MAX_LIST_LENGTH) })];
   };
   return {
     has: (field) => {

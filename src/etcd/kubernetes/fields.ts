@@ -1,4 +1,4 @@
-import { allBytesIn, numberIn, parseMessage } from '../../base/protobuf-message.ts';
+import { bytesIn, fieldAt, numberIn, parseMessage, type Span } from '../../base/protobuf-message.ts';
 
 /** A field: its name in JSON and CBOR, and its number in protobuf. */
 export type Field = readonly [name: string, number: number];
@@ -18,24 +18,37 @@ export interface Fields {
 
 /** Longer texts are cut. No name in Kubernetes is longer. */
 export const MAX_TEXT_LENGTH = 512;
+/** Longer lists are cut. By default, a whole cluster has 2,768 node ports. */
+export const MAX_LIST_LENGTH = 10_000;
 
 /** @returns `undefined` if the bytes are not a protobuf message. */
 export function protobufFields(bytes: Buffer): Fields | undefined {
   const message = parseMessage(bytes);
   if (message === undefined) return undefined;
-  const all = ([, number]: Field): Buffer[] =>
-    (allBytesIn(bytes, number) ?? []).map(({ start, end }) => bytes.subarray(start, end));
-  const children = (field: Field): Fields[] => all(field).flatMap((part) => protobufFields(part) ?? []);
-  const texts = (field: Field): string[] =>
-    all(field).map((part) => part.toString('latin1', 0, MAX_TEXT_LENGTH));
+  const last = ([, number]: Field): Span | undefined =>
+    message.has(number) ? bytesIn(message, number) : undefined;
+  const fieldsAt = (span: Span | undefined): Fields | undefined =>
+    span && protobufFields(bytes.subarray(span.start, span.end));
+  const textAt = (span: Span | undefined): string =>
+    span ? bytes.toString('latin1', span.start, Math.min(span.end, span.start + MAX_TEXT_LENGTH)) : '';
   return {
     has: ([, number]) => message.has(number),
-    child: (field) => children(field).at(-1),
-    children,
-    text: (field) => texts(field).at(-1) ?? '',
-    texts,
+    child: (field) => fieldsAt(last(field)),
+    children: (field) => spansOf(bytes, field).flatMap((span) => fieldsAt(span) ?? []),
+    text: (field) => textAt(last(field)),
+    texts: (field) => spansOf(bytes, field).map(textAt),
     integer: ([, number]) => numberIn(message, number) ?? 0,
   };
+}
+
+function spansOf(message: Buffer, [, number]: Field): Span[] {
+  const spans: Span[] = [];
+  let found = fieldAt(message, 0);
+  while (found !== undefined && spans.length < MAX_LIST_LENGTH) {
+    if (found.number === number && 'start' in found.value) spans.push(found.value);
+    found = fieldAt(message, found.value.end);
+  }
+  return spans;
 }
 
 /** @returns `undefined` if the bytes are not a JSON object. */
@@ -50,7 +63,10 @@ export function jsonFields(bytes: Buffer): Fields | undefined {
 function parsedFields(parsed: unknown): Fields | undefined {
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) return undefined;
   const valueOf = ([name]: Field): unknown => (parsed as Record<string, unknown>)[name] ?? undefined;
-  const listOf = (field: Field): unknown[] => [valueOf(field)].flat();
+  const listOf = (field: Field): unknown[] => {
+    const list = valueOf(field);
+    return Array.isArray(list) ? list.slice(0, MAX_LIST_LENGTH) : [];
+  };
   const textOf = (value: unknown): string =>
     typeof value === 'string' ? value.slice(0, MAX_TEXT_LENGTH) : '';
   return {

@@ -35,8 +35,7 @@ export function parseObjectKey(key: string, prefix: string): ObjectKey | undefin
   const name = parts.pop() ?? '';
   const [first = ''] = parts;
   if (name === '' || NO_OBJECTS.has(first) || !parts.every(isPart)) return undefined;
-  // The group of a custom resource must have a dot. Most built-in groups are not part of the key.
-  const pathLength = first.includes('.') || first === 'services' ? 2 : 1;
+  const pathLength = pathLengthOf(first);
   if (![pathLength, pathLength + 1].includes(parts.length)) return undefined;
   return { path: parts.slice(0, pathLength).join('/'), namespace: parts[pathLength], name };
 }
@@ -48,6 +47,11 @@ export function keyOfObject({ path, namespace, name }: ObjectKey, prefix: string
 /** The Namespace object belongs to its own namespace. */
 export function belongsTo({ path, namespace, name }: ObjectKey, wanted: string): boolean {
   return (namespace ?? (path === PATHS.namespaces ? name : undefined)) === wanted;
+}
+
+/** The group of a custom resource must have a dot. Most built-in groups are not part of the key. */
+function pathLengthOf(firstPart: string): number {
+  return firstPart.includes('.') || firstPart === 'services' ? 2 : 1;
 }
 
 function isPart(part: string): boolean {

@@ -8,6 +8,7 @@ import {
   readObject,
   type StoredObject,
 } from '../../../../src/etcd/kubernetes/stored-object.ts';
+import { bytesField } from '../../../../src/etcd/wal/encode-protobuf.ts';
 import { jsonObject, OBJECTS, recordedValue } from '../../../support/kubernetes/recorded-objects.ts';
 
 function objectIn(value: Buffer): StoredObject {
@@ -111,6 +112,14 @@ test.each([
   ['a huge value', jsonObject('v1 Pod', { name: 'x'.repeat(5 << 20) })],
 ])('%s is no object', (_, value) => {
   expect(readObject(value)).toBeUndefined();
+});
+
+test('a million owners or ports are cut off', () => {
+  const million = (field: number) => Buffer.alloc(2_000_000, bytesField(field, Buffer.of()));
+  const type = Buffer.concat([bytesField(1, Buffer.from('v1')), bytesField(2, Buffer.from('Service'))]);
+  const raw = Buffer.concat([bytesField(1, million(13)), bytesField(2, million(1))]);
+  const object = objectIn(Buffer.concat([Buffer.from('k8s\0'), bytesField(1, type), bytesField(2, raw)]));
+  expect([object.owners.length, object.spec()?.children(['ports', 1]).length]).toEqual([64, 10_000]);
 });
 
 test('a damaged value never throws, and its texts stay short', () => {
