@@ -11,7 +11,7 @@ export const MAX_RESOURCES = 10_000;
 const MAX_NAMED = 300;
 
 /** What the history of Kubernetes in some snapshots contains, deleted objects included. */
-export interface Catalog {
+export interface ObjectCatalog {
   readonly prefix: string;
   readonly resources: readonly Resource[];
   /** The paths that have objects of the namespace in question. */
@@ -37,7 +37,7 @@ export async function readCatalog(
   snapshots: readonly NamedFile[],
   { etcdPrefix, namespace }: CatalogQuery,
   signal: AbortSignal,
-): Promise<Catalog> {
+): Promise<ObjectCatalog> {
   const where = snapshots.map(({ name }) => name).join(' or ');
   const prefix = etcdPrefix ?? (await onlyPrefix(snapshots, where, signal));
   const types = new Map<string, ObjectType | undefined>();
@@ -69,7 +69,7 @@ export async function readCatalog(
  *
  * @throws {AgentError} `KIND_UNKNOWN`.
  */
-export function resourcesCalled({ resources }: Catalog, words: readonly string[]): Resource[] {
+export function resourcesCalled({ resources }: ObjectCatalog, words: readonly string[]): Resource[] {
   return words.flatMap((word) => {
     const found = resources.filter((resource) => isCalled(resource, word));
     if (found.length > 0) return found;

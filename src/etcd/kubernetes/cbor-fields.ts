@@ -1,4 +1,4 @@
-import { MAX_LIST_LENGTH, MAX_TEXT_LENGTH, type Field, type Fields } from './fields.ts';
+import { MAX_LIST_LENGTH, MAX_TEXT_LENGTH, type ObjectField, type Fields } from './fields.ts';
 
 /** RFC 8949, section 3.1. */
 const [UNSIGNED, BYTES, TEXT, ARRAY, MAP, TAG, SIMPLE] = [0, 2, 3, 4, 5, 6, 7];
@@ -23,8 +23,8 @@ export function cborFields(bytes: Buffer): Fields | undefined {
 
 function mapFields(bytes: Buffer, map: Head | undefined): Fields | undefined {
   if (map?.type !== MAP) return undefined;
-  const find = ([name]: Field): Head | undefined => valueIn(bytes, map, name);
-  const listOf = (field: Field): Head[] => {
+  const find = ([name]: ObjectField): Head | undefined => valueIn(bytes, map, name);
+  const listOf = (field: ObjectField): Head[] => {
     const list = find(field);
     if (list?.type !== ARRAY) return [];
     return [...itemsOf(bytes, { ...list, argument: Math.min(list.argument, MAX_LIST_LENGTH) })];

@@ -1,19 +1,19 @@
 import { bytesIn, fieldAt, numberIn, parseMessage, type Span } from '../../base/protobuf-message.ts';
 
 /** A field: its name in JSON and CBOR, and its number in protobuf. */
-export type Field = readonly [name: string, number: number];
+export type ObjectField = readonly [name: string, number: number];
 
 /** A part of a stored object, in any encoding. A field of another type than expected counts as absent. */
 export interface Fields {
   /** Whether the field is present and not null. */
-  has(field: Field): boolean;
-  child(field: Field): Fields | undefined;
-  children(field: Field): Fields[];
+  has(field: ObjectField): boolean;
+  child(field: ObjectField): Fields | undefined;
+  children(field: ObjectField): Fields[];
   /** Latin-1 text, like keys. Empty if absent. */
-  text(field: Field): string;
-  texts(field: Field): string[];
+  text(field: ObjectField): string;
+  texts(field: ObjectField): string[];
   /** 0 if absent. 1 for `true`. */
-  integer(field: Field): number;
+  integer(field: ObjectField): number;
 }
 
 /** Longer texts are cut. No name in Kubernetes is longer. */
@@ -25,7 +25,7 @@ export const MAX_LIST_LENGTH = 10_000;
 export function protobufFields(bytes: Buffer): Fields | undefined {
   const message = parseMessage(bytes);
   if (message === undefined) return undefined;
-  const last = ([, number]: Field): Span | undefined =>
+  const last = ([, number]: ObjectField): Span | undefined =>
     message.has(number) ? bytesIn(message, number) : undefined;
   const fieldsAt = (span: Span | undefined): Fields | undefined =>
     span && protobufFields(bytes.subarray(span.start, span.end));
@@ -41,7 +41,7 @@ export function protobufFields(bytes: Buffer): Fields | undefined {
   };
 }
 
-function spansOf(message: Buffer, [, number]: Field): Span[] {
+function spansOf(message: Buffer, [, number]: ObjectField): Span[] {
   const spans: Span[] = [];
   let found = fieldAt(message, 0);
   while (found !== undefined && spans.length < MAX_LIST_LENGTH) {
@@ -62,8 +62,8 @@ export function jsonFields(bytes: Buffer): Fields | undefined {
 
 function parsedFields(parsed: unknown): Fields | undefined {
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) return undefined;
-  const valueOf = ([name]: Field): unknown => (parsed as Record<string, unknown>)[name] ?? undefined;
-  const listOf = (field: Field): unknown[] => {
+  const valueOf = ([name]: ObjectField): unknown => (parsed as Record<string, unknown>)[name] ?? undefined;
+  const listOf = (field: ObjectField): unknown[] => {
     const list = valueOf(field);
     return Array.isArray(list) ? list.slice(0, MAX_LIST_LENGTH) : [];
   };

@@ -1,14 +1,14 @@
 import { cborFields } from './cbor-fields.ts';
-import { jsonFields, MAX_TEXT_LENGTH, protobufFields, type Field, type Fields } from './fields.ts';
+import { jsonFields, MAX_TEXT_LENGTH, protobufFields, type ObjectField, type Fields } from './fields.ts';
 
 // The numbers are from generated.proto in k8s.io/apimachinery (runtime, meta/v1) and k8s.io/api (core/v1).
 // Kubernetes never changes them.
 const ENVELOPE = { typeMeta: ['', 1], raw: ['', 2] } as const;
 const TYPE = { apiVersion: ['apiVersion', 1], kind: ['kind', 2] } as const;
 const OBJECT = { metadata: ['metadata', 1], spec: ['spec', 2] } as const;
-const UID: Field = ['uid', 5];
-const DELETION_TIMESTAMP: Field = ['deletionTimestamp', 9];
-const OWNER_REFERENCES: Field = ['ownerReferences', 13];
+const UID: ObjectField = ['uid', 5];
+const DELETION_TIMESTAMP: ObjectField = ['deletionTimestamp', 9];
+const OWNER_REFERENCES: ObjectField = ['ownerReferences', 13];
 const OWNER = {
   kind: ['kind', 1],
   name: ['name', 3],

@@ -5,7 +5,7 @@ import type { StoredObject } from '../../etcd/kubernetes/stored-object.ts';
 export type LeftOutReason = 'controlled-pod' | 'event' | 'endpoints' | 'in-deletion';
 
 /** `undefined` stands for a value that is encrypted, unreadable or absent. */
-export interface Candidate {
+export interface ObjectToJudge {
   readonly path: string;
   readonly object: StoredObject | undefined;
   /** For Endpoints: the Service of the same name. */
@@ -16,7 +16,7 @@ export interface Candidate {
  * Decides whether an object stays deleted. Controllers make new Pods and endpoints, and the old ones
  * have addresses that other Pods can have by now. Nobody would make those again that a person wrote.
  */
-export function reasonToLeaveOut({ path, object, service }: Candidate): LeftOutReason | undefined {
+export function reasonToLeaveOut({ path, object, service }: ObjectToJudge): LeftOutReason | undefined {
   if (path === PATHS.events) return 'event';
   if (path === PATHS.endpoints && !isWithoutSelector(service)) return 'endpoints';
   if (object === undefined) return path === PATHS.endpointSlices ? 'endpoints' : undefined;

@@ -1,9 +1,9 @@
-import type { Catalog } from '../../etcd/kubernetes/catalog.ts';
+import type { ObjectCatalog } from '../../etcd/kubernetes/catalog.ts';
 import { keyOfObject, PATHS, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
 import type { Selection } from '../keys/selection.ts';
 
 /** One namespace of one Kubernetes cluster. */
-export interface NamespaceScope extends Catalog {
+export interface NamespaceScope extends ObjectCatalog {
   readonly namespace: string;
 }
 
