@@ -62,9 +62,9 @@ describe.skipIf(noTerminal)('on a terminal (needs script(1))', () => {
   });
 
   test('the help breaks no command', async () => {
-    const { screen } = await printedBy(60, 'member', 'replace', '--help');
+    const { screen } = await printedBy(68, 'join', '--help');
 
-    expect(longerThan(60, screen)).toEqual([]);
-    expect(screen).toContain('`etcdctl member list`');
+    // The first word of the second command would still fit into the line.
+    expect(screen).toMatch(/token from `lifeboat init` or\s*\n +`lifeboat invite`/);
   });
 });
