@@ -97,7 +97,8 @@ function settingsWithoutNotify(controlSocket: string): string[] {
     'NotifyAccess=none',
     'WatchdogSec=0',
     `ExecStartPre=-/bin/rm -f ${socket}`,
-    `ExecStartPost=/bin/sh -c 'until [ -S "$$0" ]; do kill -0 $$MAINPID || exit 1; sleep 0.2; done' ${socket}`,
+    // Not `kill -0`: it fails while the new process still belongs to root.
+    `ExecStartPost=/bin/sh -c 'until [ -S "$$0" ]; do [ -d /proc/$$MAINPID ] || exit 1; sleep 0.2; done' ${socket}`,
   ];
 }
 
