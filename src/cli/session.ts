@@ -112,6 +112,11 @@ export class Session {
     return config === undefined ? 'lifeboat' : `lifeboat --config ${shellWord(config)}`;
   }
 
+  /** Adapts a command that an agent recommends, so that it reaches the same agent. */
+  withPrefix(command: string): string {
+    return command.replace(/^lifeboat\b/, () => this.commandPrefix);
+  }
+
   /** Returns the socket from `--socket`, the `--config` file, LIFEBOAT_SOCKET, or the default, in this order. */
   async socketPath(): Promise<string> {
     const { socket, config } = this.#options;

@@ -108,7 +108,7 @@ async function tryKit(
   return { location, copy };
 }
 
-/** A recovery would take an older copy, and lose data. So a newer one that the kit cannot use is a failure. */
+/** Fails if the kit cannot use the newest copy. A recovery would then take an older one, and lose data. */
 function requireNewest(listed: OffsiteCopies, { offsite }: Kit): CopyManifest {
   const ids = [...listed.copies.map(({ manifest }) => manifest.id), ...listed.unusable.map(({ id }) => id)];
   const lastId = ids.sort().at(-1);

@@ -96,14 +96,13 @@ function displayFor(session: Session): OperationDisplay {
 
 /** Prints the commands that the operation allows in its last known phase. */
 function printNextCommands(session: Session, { method, latest, isRefused }: Interrupted): void {
-  const command = session.commandPrefix;
   if (latest !== undefined) {
     session.note([
       `Restore ${latest.operation} continues without this command (phase: ${latest.phase}).`,
       'Next:',
-      ...indent(commandLines(latest.next.map((next) => next.replace(/^lifeboat\b/, () => command)))),
+      ...indent(commandLines(latest.next.map((next) => session.withPrefix(next)))),
     ]);
   } else if (method === 'restore.run' && !isRefused) {
-    session.note([`The restore may have started. To check: ${command} restore status`]);
+    session.note([`The restore may have started. To check: ${session.commandPrefix} restore status`]);
   }
 }

@@ -35,7 +35,7 @@ export async function finishSetup(
   const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
   const recoveryFile = await writeRecoveryFile(chosen, signal);
   const check = (await needsCopy(chosen, snapshot))
-    ? fetchCommand('latest').replace(/^lifeboat\b/, () => session.commandPrefix)
+    ? session.withPrefix(fetchCommand('latest'))
     : `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
   const done = {
     agent,
@@ -66,7 +66,7 @@ async function needsCopy({ config, recovered }: ChosenConfig, snapshot: FirstSna
 }
 
 const TIMEOUT_MS = 20_000;
-/** Peers learn of a new host within seconds. The others are lost, and the cluster may be down while this one waits. */
+/** Running peers connect within seconds. Waiting longer for lost peers would delay the restore. */
 const AFTER_FIRST_PEER_MS = 10_000;
 const PAUSE_MS = 250;
 

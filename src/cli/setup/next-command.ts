@@ -1,5 +1,6 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
+import { SAVE_COMMAND, START_COMMAND } from '../../health/assessment/commands.ts';
 import type { Session } from '../session.ts';
 
 /** The one command that a new or wiped host needs next. */
@@ -19,7 +20,7 @@ export async function nextAfterJoin(session: Session, signal: AbortSignal): Prom
   const { agent } = await session.call('agent.name', {}, { signal });
   const repair = chooseRepair(status, agent);
   if (repair === undefined) return undefined;
-  return { ...repair, command: repair.command.replace(/^lifeboat\b/, () => session.commandPrefix) };
+  return { ...repair, command: session.withPrefix(repair.command) };
 }
 
 type Findings = Pick<ClusterStatus, 'headline' | 'hosts' | 'proposals' | 'quorum' | 'silent'>;
@@ -37,12 +38,12 @@ export function chooseRepair(status: Findings, self: string): NextRepair | undef
   // A cluster with quorum can be an empty one that new hosts have founded.
   if (quorum === 'yes')
     return repairOf(headline, fetch ?? proposals.find(({ action }) => action === 'restore'));
-  // Only a copy of its data has the last writes of a member that cannot stream them.
+  // A stopped member cannot stream a snapshot. Only a copy of its data has its last writes.
   const copy =
     status.silent.length === 0
       ? proposals.find(({ command }) => command?.includes('--from-member'))
       : undefined;
-  return repairOf(headline, withCommand('lifeboat member start') ?? fetch ?? copy) ?? restoreOf(status);
+  return repairOf(headline, withCommand(START_COMMAND) ?? fetch ?? copy) ?? restoreOf(status);
 }
 
 function repairOf(headline: string, proposal: Proposal | undefined): NextRepair | undefined {
@@ -62,10 +63,10 @@ function restoreOf({ headline, hosts, proposals, quorum, silent }: Findings): Ne
     ({ member, revision }) => ['leader', 'follower'].includes(member) && revision === 1,
   );
   const missing = silent.map(({ agent }) => agent).join(' and ');
-  const ahead = proposals.find(({ command }) => command === 'lifeboat snapshot save')?.hosts.join(' and ');
+  const ahead = proposals.find(({ command }) => command === SAVE_COMMAND)?.hosts.join(' and ');
   const before = [
     ...(missing === '' ? [] : [`${missing} has joined or runs its agent again`]),
-    ...(ahead === undefined ? [] : [`\`lifeboat snapshot save\` on ${ahead} has saved the newest data`]),
+    ...(ahead === undefined ? [] : [`\`${SAVE_COMMAND}\` on ${ahead} has saved the newest data`]),
   ];
   const note = before.length === 0 ? '' : `  # after ${before.join(', and ')}`;
   return {

@@ -18,7 +18,7 @@ export async function hostsWithoutAgent(config: Config, signal: AbortSignal): Pr
   return (await membersWithoutAgent(config, signal)).map(hostNameOf);
 }
 
-/** Asks each host whether an agent runs there, at the port of this one. With `mesh.tls`, nobody joins, so there are none. */
+/** Asks each host whether an agent runs there, at the port of this agent. With `mesh.tls`, asks no host. */
 export async function askOtherHosts(config: Config, signal: AbortSignal): Promise<OtherHosts> {
   const members = config.mesh.tls?.isPinned === true ? await membersWithoutAgent(config, signal) : [];
   const ask = async ({ peerUrls }: Member): Promise<boolean> => {

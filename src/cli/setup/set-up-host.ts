@@ -80,7 +80,7 @@ interface Started {
   readonly offsite?: OffsiteTakeover;
 }
 
-/** The inviter names its off-site settings only to a host that has joined. So they are a second change. */
+/** The inviter sends its off-site settings only after the join. So a second step writes them. */
 async function start(session: Session, confirmed: Confirmed, signal: AbortSignal): Promise<Started> {
   const { plan, chosen, invitation, credentials } = confirmed;
   const { release } = session.surroundings;
@@ -120,7 +120,7 @@ function requireRoot({ surroundings: { userId } }: Session): void {
   throw new AgentError('SETUP_REFUSED', message);
 }
 
-/** A second group of agents would not know the snapshots of the first, and would advise its hosts to join. */
+/** If other members have agents, `init` would create a second group of agents. This host must join instead. */
 async function requireFirstHost({ config }: ChosenConfig, signal: AbortSignal): Promise<void> {
   if ((await readIdentity(config.agent.stateDir)) !== undefined) return;
   const { withAgent } = await askOtherHosts(config, signal);

@@ -1,5 +1,6 @@
 import type { HostSummary } from '../../formats/cluster-status.ts';
 import type { RepairStep } from '../../formats/problem.ts';
+import { SAVE_COMMAND } from './commands.ts';
 import { servingHosts, type ClusterEvidence } from './evidence.ts';
 import { findProblems, mostUrgentFirst } from './find-problems.ts';
 import type { KnownProblem, ReportingHost } from './problem-facts.ts';
@@ -47,7 +48,7 @@ function noOffsiteCopy(hosts: readonly ReportingHost[]): KnownProblem {
     host === undefined
       ? [{ what: 'Set `snapshots.offsite` in the configuration of each host: see docs/offsite.md' }]
       : [
-          { what: 'Take a snapshot', host, command: 'lifeboat snapshot save' },
+          { what: 'Take a snapshot', host, command: SAVE_COMMAND },
           { what: 'Store it off-site now', host, command: 'lifeboat snapshot push' },
         ];
   return {

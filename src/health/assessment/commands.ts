@@ -11,6 +11,12 @@ export function replaceCommand(name: string): string {
 /** Shows the next step for each host. */
 export const STATUS_COMMAND = 'lifeboat status --all';
 
+/** Starts the local member on its data. */
+export const START_COMMAND = 'lifeboat member start';
+
+/** Takes a snapshot of the local member. Works without quorum. */
+export const SAVE_COMMAND = 'lifeboat snapshot save';
+
 /** Shows what a restore would do and lose. Changes nothing. */
 export const PLAN_COMMAND = 'lifeboat restore plan';
 

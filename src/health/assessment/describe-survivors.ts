@@ -2,6 +2,7 @@ import { formatCount } from '../../base/units.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
+import { SAVE_COMMAND } from './commands.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
 import { hasDataOf, isWipedHost, type ClusterEvidence, type HostEvidence } from './evidence.ts';
 import { quorumOfMember } from './member-quorum.ts';
@@ -81,7 +82,7 @@ export function saveSurvivor(
     {
       ...{ action: 'start', hosts: [agent], loss: 'nothing' },
       what: `first, on ${agent}: save its data, because it can be the last copy`,
-      command: canStream(survivor, access) ? 'lifeboat snapshot save' : 'lifeboat snapshot copy',
+      command: canStream(survivor, access) ? SAVE_COMMAND : 'lifeboat snapshot copy',
     },
   ];
 }

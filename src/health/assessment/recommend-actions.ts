@@ -2,7 +2,7 @@ import { majorityOf } from '../../base/majority.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { historyStatus } from '../history/history-status.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
-import { REJOIN_COMMAND, replaceCommand, STATUS_COMMAND, undoCommand } from './commands.ts';
+import { REJOIN_COMMAND, replaceCommand, START_COMMAND, STATUS_COMMAND, undoCommand } from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
@@ -21,8 +21,6 @@ import { addMissingAgents, recoverHosts } from './missing-agents.ts';
 import { urlsOfOtherMembers } from './other-members.ts';
 import { recommendPlan, restoreFrom, saveFirst } from './recommend-restore.ts';
 import { restoreLostData } from './restore-lost-data.ts';
-
-const START_COMMAND = 'lifeboat member start';
 
 /**
  * Returns the possible repairs of the cluster, the least destructive first. A restore discards all data that is not in

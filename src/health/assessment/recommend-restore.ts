@@ -3,7 +3,7 @@ import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { assessCluster, lossOf, type ClusterAssessment } from './assess-cluster.ts';
-import { planCommandWithout } from './commands.ts';
+import { planCommandWithout, SAVE_COMMAND } from './commands.ts';
 import { servingHosts, type ClusterEvidence, type HostEvidence } from './evidence.ts';
 import { lossOfPlan, lossText, type MeasuredLoss } from './loss-text.ts';
 import { isCorrupt, isNamedCorrupt } from './member-logs.ts';
@@ -56,7 +56,7 @@ export function saveFirst(
         : `copy the data of ${agent} first (revision ${newest.revision}), and restore from it`,
       loss: lossText(loss),
       command: isStreamable
-        ? 'lifeboat snapshot save'
+        ? SAVE_COMMAND
         : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
     },
   ];
