@@ -8,6 +8,7 @@ import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
+import type { IncludedFiles } from '../../formats/included-files.ts';
 import { withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
@@ -163,6 +164,30 @@ export class Catalog {
     } catch {
       return undefined;
     }
+  }
+
+  /**
+   * Returns the files of `snapshots.include` that are stored with a snapshot. They contain secrets.
+   *
+   * @param which - An ID, or `latest`.
+   * @returns `undefined` if the snapshot has none.
+   * @throws {AgentError} `STATE_DAMAGED`, `FORMAT_TOO_NEW`, and the errors of `get`.
+   */
+  async includedFiles(which: string): Promise<IncludedFiles | undefined> {
+    return await this.#snapshots.readIncludedFiles(await this.get(which));
+  }
+
+  /**
+   * Durably stores included files from another host or from the store with their snapshot. Replaces
+   * those that it has.
+   *
+   * @throws {AgentError} `STORAGE_CORRUPTED` if they belong to other data, and the errors of `get`.
+   */
+  async addIncludedFiles(id: string, files: IncludedFiles): Promise<void> {
+    using _lock = this.use(id);
+    await this.#manifestChanges.run(async () => {
+      await this.#snapshots.writeIncludedFiles(await this.get(id), files);
+    });
   }
 
   /** The directory of `incomingPath`. */

@@ -15,12 +15,14 @@ import {
   writeTextDurably,
 } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import type { IncludedFiles } from '../../formats/included-files.ts';
 import {
   formatManifest,
   isSnapshotId,
   parseManifest,
   type SnapshotManifest,
 } from '../../formats/snapshot-manifest.ts';
+import { readIncluded, writeIncluded } from './storage/included-file.ts';
 import { INCOMING, MANIFEST_FILE, REMOVING_SUFFIX, removeLeftovers } from './storage/remove-leftovers.ts';
 import { SNAPSHOT_FILE, SnapshotDraft, type KeptDraft } from './storage/snapshot-draft.ts';
 
@@ -86,6 +88,14 @@ export class SnapshotDirectoryReader {
   /** Returns the time of a snapshot's file in milliseconds since the epoch. */
   async modifiedMs(id: string): Promise<number> {
     return (await lookAt(this.path, () => stat(this.pathOf(id)))).mtimeMs;
+  }
+
+  /** Returns the included files of a stored snapshot. For the result and errors see `readIncluded`. */
+  async readIncludedFiles(
+    snapshot: Pick<SnapshotManifest, 'id' | 'sha256'>,
+  ): Promise<IncludedFiles | undefined> {
+    this.requireId(snapshot.id);
+    return await lookAt(this.path, () => readIncluded(join(this.path, snapshot.id), snapshot));
   }
 
   async #readNow(id: string): Promise<SnapshotEntry | undefined> {
@@ -243,6 +253,12 @@ export class SnapshotDirectory extends SnapshotDirectoryReader {
     await changeIn(this.path, () =>
       writeTextDurably(join(this.path, id, MANIFEST_FILE), formatManifest(manifest)),
     );
+  }
+
+  /** Adds or replaces the included files of a stored snapshot. For errors see `writeIncluded`. */
+  async writeIncludedFiles(snapshot: SnapshotManifest, files: IncludedFiles): Promise<void> {
+    this.requireId(snapshot.id);
+    await changeIn(this.path, () => writeIncluded(join(this.path, snapshot.id), snapshot, files));
   }
 
   /** The directory of `incomingPath`. */

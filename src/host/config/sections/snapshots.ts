@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { absolutePath, command, seconds } from './fields.ts';
+import { absolutePath, command, listOrOne, seconds } from './fields.ts';
 import { keepPolicy } from './keep-policy.ts';
 import { offsiteSection } from './offsite.ts';
 import { scheduleKeys } from './schedule.ts';
@@ -36,6 +36,16 @@ const postSnapshot = z
     'A command that runs after each new snapshot, for example to copy it to another site. A failure is reported, and the snapshot is kept.',
   );
 
+const include = listOrOne(
+  z
+    .array(absolutePath().refine((path) => path !== '/', 'must not be the root directory'))
+    .max(64, 'must have at most 64 entries'),
+)
+  .default([])
+  .describe(
+    'Files and directories that are stored with each snapshot, for example the keys without which its data is useless. At most 256 files, 512 KiB each and 2 MiB in all. Peers get them only over mutual TLS, and the off-site store only encrypted.',
+  );
+
 export const snapshotsSection = z
   .strictObject({
     directory: absolutePath()
@@ -63,6 +73,7 @@ export const snapshotsSection = z
       .describe(
         'Up to this database size, in MiB, the agent also compares the hash of each new snapshot with the HashKV of the member. 0 disables this. etcd blocks writes while it computes HashKV.',
       ),
+    include,
     schedule: schedule.exactOptional(),
     offsite: offsiteSection.exactOptional(),
     postSnapshot: postSnapshot.exactOptional(),
