@@ -1,6 +1,7 @@
 import type { Config } from '../config/config-schema.ts';
 import { commandKind } from './command/command-kind.ts';
 import { processKind } from './process/process-kind.ts';
+import { staticPodKind } from './static-pod/static-pod-kind.ts';
 import type { HostSections, SupervisorKind } from './supervisor-kind.ts';
 import { systemdKind } from './systemd/systemd-kind.ts';
 
@@ -15,5 +16,7 @@ export function configuredKind(config: HostSections & Pick<Config, 'supervisor'>
       return processKind(supervisor, config);
     case 'command':
       return commandKind(supervisor, config);
+    case 'static-pod':
+      return staticPodKind(supervisor, config);
   }
 }

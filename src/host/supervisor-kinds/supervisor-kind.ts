@@ -25,6 +25,8 @@ export interface SupervisorKind {
   readonly systemctl: string;
   /** Whether the agent is the parent of etcd. A reload then cannot change the kind or the data directory. */
   readonly isChildOfAgent: boolean;
+  /** Whether a hold also stops the control plane of Kubernetes. The supervisor then has `controlPlane`. */
+  readonly stopsControlPlane: boolean;
   /** Where the service manager looks for the permit to start without data. `undefined` if it does not. */
   readonly emptyStartPermitDir: string | undefined;
   /** What `lifeboat init` must allow the unit of the agent. */

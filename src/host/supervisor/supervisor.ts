@@ -32,12 +32,30 @@ export function hasProcess({ state, pid }: EtcdState): boolean {
 }
 
 /**
+ * The API server, controller manager and scheduler of Kubernetes on this host. They are stopped while a
+ * hold or a fence exists, and come back when the last of both goes.
+ */
+export interface ControlPlane {
+  /** Whether their manifests are parked, and none of their processes is left on this host. */
+  isStopped(signal: AbortSignal): Promise<boolean>;
+
+  /**
+   * Looks once, and returns why the API server of this host is not ready. `undefined` if it is ready,
+   * or if the host has no manifest of an API server.
+   */
+  findNotReady(signal: AbortSignal): Promise<string | undefined>;
+}
+
+/**
  * Starts, stops and watches the etcd of this host. Every implementation passes
  * test/contract/supervisor-contract.ts. Calls on one object run one after the other.
  */
 export interface Supervisor {
   /** The value of `supervisor.kind`, for display. Ask `SupervisorKind` for what depends on it. */
   readonly kind: string;
+
+  /** Present if the hold also stops the control plane of Kubernetes. */
+  readonly controlPlane?: ControlPlane;
 
   /** Returns the state of etcd. Read-only. @throws {AgentError} `SUPERVISOR_FAILED` */
   state(signal: AbortSignal): Promise<EtcdState>;

@@ -1,6 +1,6 @@
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
-import { absolutePath, command, seconds } from './fields.ts';
+import { absolutePath, command, HOST, seconds, url } from './fields.ts';
 
 const common = {
   stopTimeoutSeconds: seconds()
@@ -93,8 +93,59 @@ const operatorCommands = z
   })
   .describe('command');
 
+/** The manifests that kubeadm writes beside that of etcd. */
+const CONTROL_PLANE_MANIFESTS = [
+  'kube-apiserver.yaml',
+  'kube-controller-manager.yaml',
+  'kube-scheduler.yaml',
+];
+
+function manifestPath(): z.ZodType<string, string> {
+  return absolutePath().refine(
+    (path) => !basename(path).startsWith('.'),
+    'must not name a file that begins with a dot, because the kubelet ignores it',
+  );
+}
+
+const staticPod = z
+  .strictObject({
+    kind: z
+      .literal('static-pod')
+      .describe('The kubelet runs etcd as a static pod, as with kubeadm. The agent must run as root.'),
+    manifest: manifestPath()
+      .default('/etc/kubernetes/manifests/etcd.yaml')
+      .describe("The manifest of etcd, in the kubelet's directory of static pods."),
+    controlPlane: z
+      .array(manifestPath())
+      .exactOptional()
+      .describe(
+        'The manifests of the static pods that stop while etcd is held. If unset: `kube-apiserver.yaml`, `kube-controller-manager.yaml` and `kube-scheduler.yaml` beside `manifest`. Absent files are skipped.',
+      ),
+    kubeletHealthUrl: url(String.raw`http://${HOST}:\d+/\S*[^\s/]`, 'must be http://host:port/path')
+      .default('http://127.0.0.1:10248/healthz')
+      .describe("The kubelet's health endpoint: its `healthzBindAddress` and `healthzPort`."),
+    podLogDir: absolutePath()
+      .default('/var/log/pods')
+      .describe("The kubelet's `podLogsDir`. The agent reads there why etcd did not start."),
+    ...common,
+    // The kubelet can wait for an API server that hangs before it starts a pod.
+    startTimeoutSeconds: seconds()
+      .default(180)
+      .describe(
+        'Timeout for the kubelet to start the etcd process, in seconds. This does not include the time until the cluster has quorum.',
+      ),
+  })
+  .superRefine(({ manifest, controlPlane = [] }, context) => {
+    for (const [index, path] of controlPlane.entries()) {
+      if (path !== manifest && controlPlane.indexOf(path) === index) continue;
+      const message = 'must differ from supervisor.manifest and from the other entries';
+      context.addIssue({ code: 'custom', path: ['controlPlane', index], message });
+    }
+  })
+  .describe('static-pod');
+
 export const supervisorSection = z
-  .discriminatedUnion('kind', [systemd, childProcess, operatorCommands])
+  .discriminatedUnion('kind', [systemd, childProcess, operatorCommands, staticPod])
   .describe(
     'How the agent starts and stops etcd on this host. `kind` determines which of the keys below apply.',
   );
@@ -103,17 +154,22 @@ type SupervisorSection = z.output<typeof supervisorSection>;
 
 /** The section with all defaults. */
 export type SupervisorConfig =
-  | Exclude<SupervisorSection, { kind: 'process' }>
-  | (Extract<SupervisorSection, { kind: 'process' }> & { logFile: string });
+  | Exclude<SupervisorSection, { kind: 'process' | 'static-pod' }>
+  | (Extract<SupervisorSection, { kind: 'process' }> & { logFile: string })
+  | (Extract<SupervisorSection, { kind: 'static-pod' }> & { controlPlane: string[] });
 
 // The configuration is read before a `SupervisorKind` exists, so each kind gives two answers here.
 
-/** Adds the default paths below `agent.stateDir`. */
+/** Adds the default paths that depend on other keys. */
 export function completeSupervisor(supervisor: SupervisorSection, stateDir: string): SupervisorConfig {
   // eslint-disable-next-line no-restricted-syntax -- the compiler checks that no kind is missing
   switch (supervisor.kind) {
     case 'process':
       return { ...supervisor, logFile: supervisor.logFile ?? join(stateDir, 'etcd.log') };
+    case 'static-pod': {
+      const beside = CONTROL_PLANE_MANIFESTS.map((name) => join(dirname(supervisor.manifest), name));
+      return { ...supervisor, controlPlane: supervisor.controlPlane ?? beside };
+    }
     case 'systemd':
     case 'command':
       return supervisor;
@@ -128,6 +184,7 @@ export function etcdCommandIn(supervisor: SupervisorSection): readonly string[] 
       return supervisor.command;
     case 'systemd':
     case 'command':
+    case 'static-pod':
       return undefined;
   }
 }

@@ -16,6 +16,7 @@ export function commandKind(section: SectionOf<'command'>, host: HostSections): 
     etcdTarget: {},
     systemctl: 'systemctl',
     isChildOfAgent: false,
+    stopsControlPlane: false,
     emptyStartPermitDir: undefined,
     agentNeeds: { etcdUnit: undefined, directories: [] },
     open: async (context, signal) => {

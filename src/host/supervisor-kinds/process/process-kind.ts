@@ -18,6 +18,7 @@ export function processKind(section: SectionOf<'process'>, host: HostSections): 
     etcdTarget: {},
     systemctl: 'systemctl',
     isChildOfAgent: true,
+    stopsControlPlane: false,
     emptyStartPermitDir: undefined,
     agentNeeds: { etcdUnit: undefined, directories: [] },
     open: async ({ refuseStart, ...context }) => {

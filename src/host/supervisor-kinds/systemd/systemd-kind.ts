@@ -33,6 +33,7 @@ export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): 
     etcdTarget: { unit },
     systemctl,
     isChildOfAgent: false,
+    stopsControlPlane: false,
     emptyStartPermitDir: runtimeDir,
     agentNeeds: { etcdUnit: unit, directories: [] },
     open: async (context) => {
