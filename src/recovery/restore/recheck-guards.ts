@@ -53,7 +53,9 @@ function requireSameHosts(plan: OperationPlan, facts: readonly HostFacts[]): voi
     if (now?.journalId !== host.journalId) {
       throw new AgentError('GUARD_CHANGED', `${host.agent} was reimaged after the plan was made`);
     }
-    if ((now.found === 'absent') !== (host.found === 'absent')) {
+    // An etcd that fails without data leaves a database without a log.
+    const isStillLost = host.found === 'absent' && now.isLogMissing === true && now.etcd === undefined;
+    if (!isStillLost && (now.found === 'absent') !== (host.found === 'absent')) {
       const change =
         host.found === 'absent'
           ? 'had no etcd data when the plan was made, but has some now'

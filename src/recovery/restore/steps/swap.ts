@@ -33,9 +33,12 @@ export function commitSteps(context: HostContext): Step[] {
 
 function setAsideMember(context: HostContext): Step {
   const { layout, host } = context;
+  // An etcd that fails without data leaves `member/snap/db`, also between the plan and the hold.
+  const isInTheWay = async (): Promise<boolean> =>
+    host.found !== 'absent' || ((await pathExists(layout.member)) && (await pathExists(layout.stagedMember)));
   return {
     name: 'set-aside-member',
-    isDone: async () => host.found === 'absent' || (await pathExists(layout.setAsideMember)),
+    isDone: async () => (await pathExists(layout.setAsideMember)) || !(await isInTheWay()),
     run: async (signal) => {
       await requireStopped(context, signal);
       await renameDurably(layout.member, layout.setAsideMember);

@@ -137,6 +137,19 @@ async function stateOf({ supervisor }: { supervisor: IdleSupervisor }) {
   return { running: supervisor.running, heldBy: await supervisor.heldBy() };
 }
 
+test('a database that a failing etcd left after the plan is set aside, and a rollback brings it back', async () => {
+  await using directory = await temporaryDirectory();
+  const found = await stepHost({ root: directory.path, found: 'stopped', separateWal: false });
+  const context = { ...found, host: { ...found.host, found: 'absent' as const } };
+  await using _etcd = context.supervisor;
+  const databaseText = () => readFile(join(context.layout.member, 'snap', 'db'), 'utf8');
+  await stageByHand(context);
+  await runPhases(context, FORWARD, { step: 'committing/install-member', when: 'after' });
+  expect(await databaseText()).toBe('new');
+  await runPhases(context, BACK);
+  expect(await databaseText()).toBe('old');
+});
+
 test('an etcd that was started a moment ago and has nothing open yet is stopped before data is moved', async () => {
   await using directory = await temporaryDirectory();
   const context = await stepHost({ root: directory.path, found: 'running', separateWal: false });
