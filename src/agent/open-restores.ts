@@ -90,7 +90,11 @@ function planningMethods(
   { config, threadProgram }: AgentOptions,
   { backup, supervisor, etcd, catalog, clock, verifications, applyLog }: LocalParts,
 ): Pick<PeerHandlers, 'member.copy' | 'host.next-start' | 'host.replay'> {
-  const settings = { check: settingsCheck(config, supervisor), connection: etcdOptions(config) };
+  const settings = {
+    check: settingsCheck(config, supervisor),
+    connection: etcdOptions(config),
+    stopsControlPlane: supervisor.controlPlane !== undefined,
+  };
   const source = { files: memberPathsOf(config.etcd), verifier: verifications.urgent, applyLog, catalog };
   const replays = new OneAtATime();
   return {

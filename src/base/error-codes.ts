@@ -655,6 +655,11 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'Nothing was changed. On the host named above, correct the configuration of the agent, or the command or unit that starts etcd, and restart what you changed. Then check it there: `lifeboat doctor`. If its data was copied from another host, stop etcd, move `member` out of the data directory, and run `lifeboat member rejoin`.',
   },
+  GUARD_REVISION: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Plan again without `--no-bump-revision` and `--bump-revision`.',
+  },
   GUARD_PEERS_UNREACHABLE: {
     retryable: true,
     exitStatus: 3,

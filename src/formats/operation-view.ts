@@ -66,6 +66,8 @@ export const operationView = z.object({
         totalBytes: sizeBytes.optional(),
         failure: failure.optional(),
         setAside: z.array(z.string().max(4096)).max(64).optional(),
+        /** Why the Kubernetes API server of the host was not ready at the end of the operation. */
+        apiServerProblem: sentence.optional(),
       }),
     )
     .max(64),
@@ -75,6 +77,8 @@ export const operationView = z.object({
   stoppedAt: isoTime.optional(),
   /** Time from the first stop of an etcd to the first linearizable read in the new cluster. */
   downtimeMs: z.int().nonnegative().optional(),
+  /** Time from the first stop of a Kubernetes API server until all of them were ready again. */
+  apiDowntimeMs: z.int().nonnegative().optional(),
   result: z
     .object({ clusterId: etcdId, revision, hashKv: z.number(), keyCount: z.int().nonnegative().optional() })
     .optional(),

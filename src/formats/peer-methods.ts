@@ -26,6 +26,7 @@ import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
 import {
   advanceRequest,
+  controlPlaneState,
   gateFacts,
   gateRequest,
   nextStartFacts,
@@ -81,6 +82,7 @@ export const PEER_METHODS = {
   /** Which off-site store the cluster of each side owns. */
   'offsite.exchange': { since: 2, params: claimExchange, result: claimExchange },
   'restore.advance': { since: 1, params: advanceRequest, result: participantReport },
+  'restore.control-plane': { since: 2, params: outcomeRequest, result: controlPlaneState },
   'restore.gate': { since: 1, params: gateRequest, result: gateFacts },
   'restore.outcome': { since: 1, params: outcomeRequest, result: outcomeResponse },
   'restore.promise': { since: 1, params: promiseRequest, result: participantReport },

@@ -68,6 +68,19 @@ export const promiseRequest = z.object({
 });
 export type PromiseRequest = z.infer<typeof promiseRequest>;
 
+/** The Kubernetes API server of a host in an operation. Times are in milliseconds since the epoch. */
+const apiServerRecord = z.object({
+  /** The hold stops the API server. */
+  heldAtMs: z.int().optional(),
+  readyAtMs: z.int().optional(),
+  /** Why it did not become ready in time. */
+  problem: z.string().max(8192).optional(),
+});
+export type ApiServerRecord = z.infer<typeof apiServerRecord>;
+
+/** The result of `restore.control-plane`. `isStopped` is also true for a host that controls none. */
+export const controlPlaneState = z.object({ isStopped: z.boolean() });
+
 export const participantReport = z.object({
   operation: operationId,
   agent: agentName,
@@ -88,6 +101,8 @@ export const participantReport = z.object({
   /** Time when the agent started to stop etcd, in milliseconds since the epoch. */
   stopAskedAtMs: z.int().optional(),
   setAside: z.array(z.string().max(4096)).max(8).optional(),
+  /** Set if the supervisor controls Kubernetes. */
+  apiServer: apiServerRecord.optional(),
 });
 export type ParticipantReport = z.infer<typeof participantReport>;
 
@@ -168,6 +183,8 @@ export const nextStartRequest = z.object({
   peerUrls: z.array(z.string().max(512)).max(1024),
   /** A snapshot that the host has. */
   snapshotId: snapshotId.optional(),
+  /** Also find out whether that snapshot is from Kubernetes. */
+  findsKubernetes: z.boolean().optional(),
 });
 export type NextStartRequest = z.infer<typeof nextStartRequest>;
 
@@ -189,5 +206,9 @@ export const nextStartFacts = z.object({
   credentialProblems: z.array(z.string().max(8192)).max(16),
   /** The release to which the cluster of the snapshot was being downgraded. */
   downgradeTo: z.string().max(64).optional(),
+  /** The supervisor also stops and starts the Kubernetes control plane of the host. */
+  stopsControlPlane: z.boolean().optional(),
+  /** Set if the snapshot is from Kubernetes: the addresses of its API servers, as far as it has them. */
+  apiServers: z.array(z.string().max(256)).max(64).optional(),
 });
 export type NextStartFacts = z.infer<typeof nextStartFacts>;

@@ -21,7 +21,9 @@ export function operationSection(
   const title = `${undoes === undefined ? 'Restore' : 'Undo'} ${outcomeOf(view)}`;
   return [
     // Until then, the title of the page says it.
-    ...(isOver(view) ? [element('h2', {}, icon(phase === 'finished' ? 'ok' : 'warning'), title)] : []),
+    ...(isOver(view)
+      ? [element('h2', {}, icon(phase === 'finished' && !lacksApiServer(view) ? 'ok' : 'warning'), title)]
+      : []),
     factList(isOver(view) ? outcomeFacts(view, nowMs) : progressFacts(view, nowMs)),
     ...(failure === undefined ? [] : [causeText(failure)]),
     ...(isOver(view) ? [] : [stageTable(view, remaining)]),
@@ -36,11 +38,17 @@ function causeText({ code }: NonNullable<OperationView['failure']>): Element {
   return element('p', {}, `Cause: ${code}. For details, run `, details, '.');
 }
 
-function outcomeOf({ phase, undoneBy }: OperationView): string {
+function lacksApiServer({ hosts }: OperationView): boolean {
+  return hosts.some(({ apiServerProblem }) => apiServerProblem !== undefined);
+}
+
+function outcomeOf(view: OperationView): string {
+  const { phase, undoneBy } = view;
   if (phase === 'aborted') return 'aborted: nothing was changed';
   if (phase === 'rolled-back') return 'rolled back: the old data is in use again';
   if (phase === 'released') return 'continued without this host';
-  return undoneBy === undefined ? 'finished' : 'finished, and was undone later';
+  if (undoneBy !== undefined) return 'finished, and was undone later';
+  return lacksApiServer(view) ? 'finished, but a Kubernetes API server did not become ready' : 'finished';
 }
 
 type Fact = readonly [name: string, value: string | undefined];
@@ -57,11 +65,12 @@ function progressFacts({ startedAt, stoppedAt, downtimeMs, ...view }: OperationV
 }
 
 function outcomeFacts(view: OperationView, nowMs: number): Fact[] {
-  const { startedAt, endedAt = startedAt, downtimeMs } = view;
+  const { startedAt, endedAt = startedAt, downtimeMs, apiDowntimeMs } = view;
   return [
     ['Ended', formatRoughAge(endedAt, nowMs)],
     ['Took', formatDuration(Math.max(0, Date.parse(endedAt) - Date.parse(startedAt)))],
     ['Downtime', downtimeMs === undefined ? undefined : formatDuration(downtimeMs)],
+    ['API downtime', apiDowntimeMs === undefined ? undefined : formatDuration(apiDowntimeMs)],
     snapshotFact(view),
     ['Lost', view.phase === 'finished' ? lossText(view) : 'nothing'],
   ];

@@ -3,7 +3,12 @@ import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { TAKE_OVER_STORE_COMMAND } from '../../health/assessment/commands.ts';
 import { callAgent } from '../control-client.ts';
-import { exitStatusOfPhase, exitStatusOfWanted, READER_GONE_EXIT_STATUS } from '../exit-status.ts';
+import {
+  exitStatusOfError,
+  exitStatusOfPhase,
+  exitStatusOfWanted,
+  READER_GONE_EXIT_STATUS,
+} from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { commandLines } from '../terminal/command-lines.ts';
@@ -52,6 +57,8 @@ export async function followOperation<M extends FollowMethod>(
     const nowMs = session.surroundings.clock.now();
     const next = [...(await takeOverCommands(session, final)), ...final.next];
     session.print({ ...final, next }, (view, paint) => operationText(view, nowMs, paint));
+    if (final.hosts.some(({ apiServerProblem }) => apiServerProblem !== undefined))
+      return exitStatusOfError('RESTORE_STEP_FAILED');
     return wanted === undefined ? exitStatusOfPhase(final.phase) : exitStatusOfWanted(final.phase, wanted);
   } catch (error) {
     display.clear();

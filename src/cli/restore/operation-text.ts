@@ -13,13 +13,14 @@ export function operationText(view: OperationView, nowMs: number, paint: Paint):
   return [
     ...operationBlock(view, nowMs, paint),
     ...indent(formatFields(outcomeFields(view))),
+    ...apiServerLines(view, paint),
     ...setAside,
     ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(view.next))]),
   ];
 }
 
 function outcomeFields(view: OperationView): Field[] {
-  const { failure, forced, result, downtimeMs } = view;
+  const { failure, forced, result, downtimeMs, apiDowntimeMs } = view;
   return [
     ['cause', failure === undefined ? undefined : messageLines(`${failure.code}: ${failure.message}`)],
     ['hint', hintOf(view)],
@@ -32,6 +33,24 @@ function outcomeFields(view: OperationView): Field[] {
     ['undone by', view.undoneBy],
     ...(view.hooks ?? []).map((hook) => ['command', messageLines(hookText(hook))] as const),
     ['downtime', downtimeMs === undefined ? undefined : formatDuration(downtimeMs)],
+    [
+      'API downtime',
+      apiDowntimeMs === undefined
+        ? undefined
+        : `${formatDuration(apiDowntimeMs)}, until every Kubernetes API server was ready`,
+    ],
+  ];
+}
+
+function apiServerLines({ hosts }: OperationView, paint: Paint): string[] {
+  const problems = hosts.flatMap(({ agent, apiServerProblem }) =>
+    apiServerProblem === undefined ? [] : messageLines(`${agent}: ${apiServerProblem}`, '  '),
+  );
+  if (problems.length === 0) return [];
+  return [
+    '',
+    paint('red', 'etcd works, but the Kubernetes API server did not become ready:'),
+    ...indent([...problems, 'Its log is in /var/log/pods/kube-system_kube-apiserver-*/ on that host.']),
   ];
 }
 

@@ -15,12 +15,13 @@ export async function askNextStarts(
   call: CallAgent,
   decided: OperationDecision,
   signal: AbortSignal,
+  { findsKubernetes = false } = {},
 ): Promise<NextStarts> {
   const hosts = servingHosts(decided);
   const answers = hosts.map(async ({ agent }) => {
     const peerUrls = hosts.filter((other) => other.agent !== agent).flatMap((other) => other.peerUrls);
     const isHolder = !('undoes' in decided) && decided.holders.includes(agent);
-    const request = { peerUrls, ...(isHolder ? { snapshotId: decided.snapshot.id } : {}) };
+    const request = { peerUrls, ...(isHolder ? { snapshotId: decided.snapshot.id, findsKubernetes } : {}) };
     return [agent, await ask(call, agent, request, signal)] as const;
   });
   return new Map(await Promise.all(answers));

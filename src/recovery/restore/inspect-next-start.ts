@@ -7,6 +7,7 @@ import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
 import { readDowngradeOf } from '../../etcd/data-directory/member-builder.ts';
+import { findApiServersOf } from '../../etcd/kubernetes/api-servers.ts';
 import type { EtcdLimits, NextStartFacts, NextStartRequest } from '../../formats/restore-messages.ts';
 import { findCredentialProblems } from '../../host/discovery/credential-problems.ts';
 import type { SettingsCheck } from '../../host/discovery/find-differences.ts';
@@ -19,17 +20,19 @@ interface Inspection {
   readonly catalog: Pick<Catalog, 'pathOf'>;
   readonly threadProgram: ThreadProgram;
   readonly clock: Clock;
+  /** See `SupervisorKind`. */
+  readonly stopsControlPlane: boolean;
 }
 
 /** The mesh method `host.next-start`: what a start of etcd on this host depends on. Read-only. */
 export async function inspectNextStart(
-  { check, connection, etcd, catalog, threadProgram, clock }: Inspection,
-  { peerUrls, snapshotId }: NextStartRequest,
+  { check, connection, etcd, catalog, threadProgram, clock, stopsControlPlane }: Inspection,
+  { peerUrls, snapshotId, findsKubernetes = false }: NextStartRequest,
   signal: AbortSignal,
 ): Promise<NextStartFacts> {
   const next = await findEtcdToStart(check, signal);
   const hasTlsPeers = peerUrls.some((url) => url.startsWith('https:'));
-  const [limits, unresolvedUrls, credentialProblems, downgradeTo] = await Promise.all([
+  const [limits, unresolvedUrls, credentialProblems, downgradeTo, apiServers] = await Promise.all([
     readLimits(next, etcd, signal),
     findUnresolved(peerUrls, signal),
     findCredentialProblems({ agent: connection, etcd: next, hasTlsPeers, nowMs: clock.now() }),
@@ -37,6 +40,9 @@ export async function inspectNextStart(
       ? undefined
       : // The restore verifies the file, and reports its damage.
         readDowngradeOf(threadProgram, catalog.pathOf(snapshotId), signal).catch(() => undefined),
+    snapshotId === undefined || !findsKubernetes || stopsControlPlane
+      ? undefined
+      : findApiServersOf(threadProgram, catalog.pathOf(snapshotId), signal).catch(() => undefined),
   ]);
   signal.throwIfAborted();
   return {
@@ -45,6 +51,8 @@ export async function inspectNextStart(
     ...(next?.contained === false ? {} : { mayUseOtherResolver: true }),
     credentialProblems,
     ...(downgradeTo === undefined ? {} : { downgradeTo }),
+    ...(stopsControlPlane ? { stopsControlPlane } : {}),
+    ...(apiServers === undefined ? {} : { apiServers }),
   };
 }
 

@@ -1,9 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { memberBuilder } from '../../etcd/data-directory/member-builder.ts';
 import { isUndo, type OperationPlan, type PlanHost } from '../../formats/restore-plan.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { CoordinatorOptions } from './coordinator-runner.ts';
 import { generationOf } from './gate/expected-identity.ts';
 import { probeUrls } from './gate/probe-urls.ts';
@@ -74,6 +75,8 @@ function contextFor(options: OperationsOptions, plan: OperationPlan, planned: Pl
     layout: layoutOf(planned, decided),
     supervisor,
     waitForPeersToStop: (signal: AbortSignal) => waitForPeersToStop({ etcd, otherPeerUrls, clock }, signal),
+    isControlPlaneStopped: (agent: string, signal: AbortSignal) =>
+      isControlPlaneStopped(call, { agent, operation: decided.operation }, signal),
     verifier,
     settings,
     clock,
@@ -131,6 +134,23 @@ export function coordinatorOptions(
     log,
     onChange,
   };
+}
+
+const CONTROL_PLANE_TIMEOUT_MS = 10_000;
+
+async function isControlPlaneStopped(
+  call: CallAgent,
+  { agent, operation }: { readonly agent: string; readonly operation: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    const options = { timeoutMs: CONTROL_PLANE_TIMEOUT_MS, signal };
+    return (await call(agent, 'restore.control-plane', { operation }, options)).isStopped;
+  } catch (error) {
+    signal.throwIfAborted();
+    // An agent without this method controls no static pods.
+    return ['PEER_OUTDATED', 'METHOD_UNKNOWN'].includes(asAgentError(error).code);
+  }
 }
 
 interface StoppingMember {

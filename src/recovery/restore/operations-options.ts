@@ -29,10 +29,7 @@ export interface OperationsOptions {
   readonly threadProgram: ThreadProgram;
   readonly history: HistoryStore;
   readonly audit: AuditLog;
-  readonly settings: HostSettings & {
-    readonly gateTimeoutMs: number;
-    readonly peerGraceMs: number;
-  };
+  readonly settings: HostSettings & { readonly peerGraceMs: number };
   /**
    * Returns a test restore of the plan's snapshot, which runs beside the present etcd. Missing if
    * this host cannot run test restores.

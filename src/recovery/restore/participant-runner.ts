@@ -6,7 +6,13 @@ import { completeStep, type OnStepBytes } from '../../base/repeatable-step.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import type { Epoch, JournalEntry } from '../../formats/restore-journal.ts';
-import type { AdvanceRequest, ParticipantReport, PromiseRequest } from '../../formats/restore-messages.ts';
+import type {
+  AdvanceRequest,
+  ApiServerRecord,
+  ParticipantReport,
+  PromiseRequest,
+} from '../../formats/restore-messages.ts';
+import { foldApiServer } from './api-server-record.ts';
 import { compareEpochs } from './epochs.ts';
 import { actionOf } from './expected-cluster.ts';
 import type { HookEntry, HookRecord } from './hooks/hook-record.ts';
@@ -59,6 +65,7 @@ export class ParticipantRunner {
   #version: number;
   #step: Pick<ParticipantReport, 'step' | 'bytes' | 'totalBytes'> = {};
   #stopAskedAtMs: number | undefined;
+  #apiServer: ApiServerRecord;
   #work: Work | undefined;
   /**
    * Handles events one after the other, so that each event sees the synced state of the previous
@@ -75,6 +82,7 @@ export class ParticipantRunner {
     this.#state = state;
     this.#doneSteps = new Set(folded?.doneSteps);
     this.#stopAskedAtMs = folded?.stopAskedAtMs;
+    this.#apiServer = folded?.apiServer ?? {};
     const { journal, pass, onAppended, context } = options;
     const { clock, settings } = context;
     this.journal = new ParticipantJournal(
@@ -163,6 +171,7 @@ export class ParticipantRunner {
       ...(this.#doneSteps.has(STARTED_ON_NEW_DATA) ? { served: true } : {}),
       ...(this.#stopAskedAtMs === undefined ? {} : { stopAskedAtMs: this.#stopAskedAtMs }),
       setAside: setAsidePaths(context, phase),
+      ...(context.supervisor.controlPlane === undefined ? {} : { apiServer: this.#apiServer }),
     };
   }
 
@@ -263,7 +272,11 @@ export class ParticipantRunner {
         if (step.alwaysRecheck !== true && this.#doneSteps.has(stepKey(phase, step.name))) continue;
         this.#progress({ step: step.name });
         const [record, onBytes] = [this.#recordStep(phase), this.#onBytes(step.name)];
-        await completeStep(step, { record, onBytes, failureCode: 'RESTORE_STEP_FAILED' }, signal);
+        try {
+          await completeStep(step, { record, onBytes, failureCode: 'RESTORE_STEP_FAILED' }, signal);
+        } catch (error) {
+          if (step.mayFail !== true) throw error;
+        }
       }
     } catch (error) {
       const { code, message } = asAgentError(error, 'RESTORE_STEP_FAILED');
@@ -298,8 +311,16 @@ export class ParticipantRunner {
       const now = this.context.clock.now();
       if (beginsDowntime(step, outcome)) this.#stopAskedAtMs ??= now;
       if (outcome === 'done') this.#doneSteps.add(stepKey(phase, step));
-      const entry: JournalEntry = { type: 'step', at: new Date(now).toISOString(), step, outcome };
-      await this.append([reason === undefined ? entry : { ...entry, reason }]);
+      const at = new Date(now).toISOString();
+      const entry: JournalEntry = {
+        type: 'step',
+        at,
+        step,
+        outcome,
+        ...(reason === undefined ? {} : { reason }),
+      };
+      this.#apiServer = foldApiServer(this.#apiServer, entry);
+      await this.append([entry]);
       this.context.log.info({ step, outcome, phase, reason }, 'restore step');
     };
   }

@@ -27,6 +27,7 @@ import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import { refuseCorruptUndo } from './plan/alarms.ts';
+import { kubernetesUndoWarnings, kubernetesWarnings, refuseReusedRevisions } from './plan/kubernetes.ts';
 import { refuseFailingStarts, startWarnings } from './plan/next-starts.ts';
 import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
 import { assessSeen, decidePlan } from './plan/plan-restore.ts';
@@ -52,11 +53,16 @@ export async function planOperation(
     signal,
   );
   await requireDeadHosts(planner.call, plan, signal);
-  const starts = await askNextStarts(planner.call, plan.decided, signal);
+  const starts = await askNextStarts(planner.call, plan.decided, signal, { findsKubernetes: true });
+  refuseReusedRevisions(plan.decided, seen.facts, starts);
   refuseFailingStarts(plan.decided, starts);
   await requireReachablePeers(planner.call, plan, seen.facts, signal);
   const proposals = await checkProposals(planner.call, proposalsFor(input, seen, plan), signal);
-  const warnings = [...startWarnings(plan.decided, starts), ...plan.measured.warnings];
+  const warnings = [
+    ...startWarnings(plan.decided, starts),
+    ...kubernetesWarnings(plan.decided, seen.facts, starts),
+    ...plan.measured.warnings,
+  ];
   return { ...plan, measured: { ...plan.measured, warnings, proposals } };
 }
 
@@ -70,9 +76,11 @@ export async function planUndo(planner: Planner, input: UndoInput, signal: Abort
   const plan = await addLostKeys(planner.call, decideUndo(input, { ...seen, setAside }), signal);
   refuseCorruptUndo(plan.decided, setAside);
   await requireDeadHosts(planner.call, plan, signal);
-  refuseFailingStarts(plan.decided, await askNextStarts(planner.call, plan.decided, signal));
+  const starts = await askNextStarts(planner.call, plan.decided, signal);
+  refuseFailingStarts(plan.decided, starts);
   await requireReachablePeers(planner.call, plan, seen.facts, signal);
-  return plan;
+  const warnings = [...plan.measured.warnings, ...kubernetesUndoWarnings(plan.decided, starts)];
+  return { ...plan, measured: { ...plan.measured, warnings } };
 }
 
 async function collectCircumstances(

@@ -50,6 +50,14 @@ export function restoreMethods(
     }),
     'restore.advance': async (peer, request, signal) => await operations.advance(peer, request, signal),
     'restore.outcome': (_peer, { operation }) => Promise.resolve(operations.outcomeOf(operation)),
+    'restore.control-plane': async (_peer, { operation }, signal) => {
+      const { controlPlane } = supervisor;
+      if (controlPlane === undefined) return { isStopped: true };
+      // Without the hold of this operation, a stopped control plane can start again.
+      return {
+        isStopped: (await supervisor.heldBy()) === operation && (await controlPlane.isStopped(signal)),
+      };
+    },
     'restore.gate': async (_peer, request, signal) => {
       const { participant } = operations.get(request.operation);
       participant.requireEpoch(request.epoch);

@@ -7,6 +7,9 @@ import type { JournalEntry, ParticipantPhase } from '../../formats/restore-journ
 export const STEP = {
   /** Runs the `preStop` hook. Its entries are the hook's record. */
   preStop: 'pre-stop',
+  /** Places the hold. See `foldApiServer`, also for `awaitApiServer`. */
+  hold: 'hold',
+  awaitApiServer: 'await-api-server',
   /** Stops etcd. See `beginsDowntime`. */
   stop: 'stop',
   /** Starts etcd. See `STARTED_ON_NEW_DATA`. */

@@ -90,6 +90,9 @@ test('without the raise a watch goes on as if nothing had happened, and misses w
   await using scene = await openHealthyScene({ hosts: 1 });
   const h1 = scene.lab.host(0);
   await using watch = new ResumingWatch(h1.clientUrl, 'colour');
+  const namespace = '{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"default"}}';
+  await scene.lab.ctl(h1, 'put', '/registry/namespaces/default', namespace);
+  await scene.lab.ctl(h1, 'put', '/registry/masterleases/10.0.0.7', '');
   await putColours(scene, h1, 'red');
   await save(scene, h1);
   await putColours(scene, h1, 'green', 'yellow');
@@ -99,6 +102,9 @@ test('without the raise a watch goes on as if nothing had happened, and misses w
   expect((await run(scene, h1, made)).exitCode).toBe(0);
   expect(made.decided.revisions).toEqual({ action: 'keep' });
   expect(made.measured.warnings.join()).toContain('Restart clients with watches and caches');
+  expect(made.measured.warnings.join()).toMatch(
+    /from Kubernetes.*last seen at 10\.0\.0\.7.*your task.*systemctl restart kubelet/,
+  );
 
   await putColours(scene, h1, 'blue', 'black', 'white');
   await expect.poll(() => watch.values, PATIENT).toEqual(['red', 'green', 'yellow', 'white']);

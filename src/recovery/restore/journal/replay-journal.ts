@@ -10,7 +10,9 @@ import type {
   TakeoverOrder,
   Vote,
 } from '../../../formats/restore-journal.ts';
+import type { ApiServerRecord } from '../../../formats/restore-messages.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
+import { foldApiServer } from '../api-server-record.ts';
 import { compareEpochs } from '../epochs.ts';
 import { foldHooks, type HookRecord } from '../hooks/hook-record.ts';
 import { isWorking, isEnding } from '../phases.ts';
@@ -31,6 +33,7 @@ export interface FoldedJournal {
   readonly cause?: Failure;
   /** When the agent first asked etcd to stop, in milliseconds since the epoch. */
   readonly stopAskedAtMs?: number;
+  readonly apiServer: ApiServerRecord;
   /** The hooks that ran for the operation or are due. */
   readonly hooks: readonly HookRecord[];
   /** Present if this host is the coordinator. */
@@ -59,6 +62,7 @@ export function foldJournal(entries: readonly JournalEntry[], graceMs: number): 
     openedAt: at,
     doneSteps: replay.doneSteps,
     hooks: entries.reduce(foldHooks, []),
+    apiServer: entries.reduce(foldApiServer, {}),
     participant: {
       phase: replay.phase,
       epoch: replay.epoch,

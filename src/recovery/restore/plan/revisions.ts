@@ -8,8 +8,11 @@ import { firstRevisionOf } from '../../../health/assessment/loss-of-undo.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** The facts of a host that this decision needs. */
-type Seen = Pick<HostFacts, 'etcd' | 'data' | 'snapshots' | 'generations' | 'startedRevision'>;
-type Recording = Seen & Pick<HostFacts, 'agent' | 'clusterId' | 'knownMembers'>;
+export type SeenRevisions = Pick<
+  HostFacts,
+  'etcd' | 'data' | 'snapshots' | 'generations' | 'startedRevision'
+>;
+type Recording = SeenRevisions & Pick<HostFacts, 'agent' | 'clusterId' | 'knownMembers'>;
 
 /**
  * Decides whether the restore raises the revision above that of the snapshot, and by how much.
@@ -22,7 +25,7 @@ type Recording = Seen & Pick<HostFacts, 'agent' | 'clusterId' | 'knownMembers'>;
  */
 export function decideRevisions(
   { bumpRevision, offsiteRevision = 0 }: Pick<PlanInput, 'bumpRevision' | 'offsiteRevision'>,
-  facts: readonly Seen[],
+  facts: readonly SeenRevisions[],
   snapshotRevision: number,
 ): PlanRevisions {
   if (bumpRevision === false) return { action: 'keep' };
@@ -40,7 +43,7 @@ export function decideRevisions(
 /**
  * Returns the highest revision of all members, snapshots and earlier restores, of any cluster. Clients may have seen it.
  */
-function highestRevision(facts: readonly Seen[]): number {
+export function highestRevision(facts: readonly SeenRevisions[]): number {
   return Math.max(
     0,
     ...facts.flatMap(({ etcd, data, snapshots, generations, startedRevision = 0 }) => [

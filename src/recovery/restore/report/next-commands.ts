@@ -9,6 +9,7 @@ import {
 import type { Successor } from '../../../health/history/successors.ts';
 import { expectedHosts, follows, type CoordinatorState } from '../protocol/coordinator-state.ts';
 import { refusalOf } from '../protocol/operator-requests.ts';
+import { STEP } from '../step-names.ts';
 
 interface OperationStatus {
   readonly phase: OperationPhase;
@@ -94,7 +95,9 @@ function coordinatorCommands(
       releaseCommand(id),
     ];
   const watch = `lifeboat restore watch ${id}`;
-  const isStalled = noProgressMs >= SILENT_MS;
+  // That wait has its own time limit.
+  const awaitsApiServer = Object.values(state.reports).some(({ step }) => step === STEP.awaitApiServer);
+  const isStalled = noProgressMs >= SILENT_MS && !awaitsApiServer;
   if (refusalOf(state, { kind: 'abort', without: [] }) === undefined)
     return withWatch([`lifeboat restore abort ${id}`], watch, isStalled);
   const commands = commandsWithoutHosts(state, id, isStalled);

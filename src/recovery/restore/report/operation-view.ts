@@ -1,10 +1,11 @@
 import type { Failure } from '../../../formats/identifiers.ts';
 import type { OperationView } from '../../../formats/operation-view.ts';
 import type { OperationPhase, ParticipantPhase } from '../../../formats/restore-journal.ts';
-import type { ParticipantReport } from '../../../formats/restore-messages.ts';
+import type { ApiServerRecord, ParticipantReport } from '../../../formats/restore-messages.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
 import { lossOfPlan } from '../../../health/assessment/loss-text.ts';
 import type { Successor } from '../../../health/history/successors.ts';
+import { servingHosts } from '../expected-cluster.ts';
 import type { GateRun } from '../gate/gate-run.ts';
 import type { HookRecord } from '../hooks/hook-record.ts';
 import { isEnding } from '../phases.ts';
@@ -65,6 +66,7 @@ export function viewOf(seen: LocalState): OperationView {
       lossUnknown: plan.measured.lossUnknown,
       lostAuth: lossOfPlan(plan.measured).lostAuth,
       ...downtimeOf(reports, gate?.servingSinceMs),
+      apiDowntimeMs: coordinator && apiDowntimeOf(plan, reports, without),
       result: resultOf(gate),
       hooks: hooksView(seen.hooks),
       undoneBy: undoneBy(seen.place),
@@ -127,7 +129,9 @@ function hostView(
   if (report === undefined)
     return { agent, reachable, ...(refused === undefined ? {} : { failure: refused }) };
   const { phase, step, bytes, totalBytes, failure, setAside } = report;
-  return { agent, phase, reachable, ...withoutAbsent({ step, bytes, totalBytes, failure, setAside }) };
+  const apiServerProblem = phase === 'finished' ? report.apiServer?.problem : undefined;
+  const known = withoutAbsent({ step, bytes, totalBytes, failure, setAside, apiServerProblem });
+  return { agent, phase, reachable, ...known };
 }
 
 function undoneBy(place: Successor): string | undefined {
@@ -161,6 +165,22 @@ function downtimeOf(
     stoppedAt: new Date(firstMs).toISOString(),
     ...(servingSinceMs === undefined ? {} : { downtimeMs: Math.max(0, servingSinceMs - firstMs) }),
   };
+}
+
+/** Returns `undefined` until the API servers of all serving hosts are ready. */
+function apiDowntimeOf(
+  { decided }: OperationPlan,
+  reports: Readonly<Record<string, ParticipantReport>>,
+  without: readonly string[],
+): number | undefined {
+  const records = servingHosts(decided)
+    .filter(({ agent }) => !without.includes(agent))
+    .flatMap<ApiServerRecord>(({ agent }) =>
+      reports[agent] === undefined ? {} : (reports[agent].apiServer ?? []),
+    );
+  const readyMs = Math.max(...records.map(({ readyAtMs = Infinity }) => readyAtMs));
+  const stoppedMs = Math.min(...records.map(({ heldAtMs = Infinity }) => heldAtMs));
+  return Number.isFinite(readyMs - stoppedMs) ? Math.max(0, readyMs - stoppedMs) : undefined;
 }
 
 function resultOf(gate: GateRun | undefined): OperationView['result'] {

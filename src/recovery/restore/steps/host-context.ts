@@ -66,6 +66,8 @@ interface OperatedHost {
   readonly supervisor: Supervisor;
   /** Resolves when this host may stop its etcd. The leader stops last. */
   readonly waitForPeersToStop?: (signal: AbortSignal) => Promise<void>;
+  /** Asks a participant whether this operation has stopped its Kubernetes control plane. No answer is `false`. */
+  readonly isControlPlaneStopped: (agent: string, signal: AbortSignal) => Promise<boolean>;
   readonly verifier: Pick<Verifier, 'readFacts' | 'verifyKeyspace' | 'checkLogin'>;
   readonly settings: HostSettings;
   readonly clock: Clock;
@@ -94,6 +96,8 @@ export function isUndoing(context: HostContext): context is UndoingHost {
 export interface HostSettings {
   /** How the agent logs in to etcd. */
   readonly login: LoginSettings;
+  /** Also the time that a Kubernetes API server gets to become ready. */
+  readonly gateTimeoutMs: number;
   /** The hooks from the configuration. */
   readonly hooks?: Readonly<Partial<Record<HookName, HookCommand>>>;
   /** `user:group` for a new data directory. */

@@ -7,4 +7,6 @@ export interface Step extends RepeatableStep {
    * For states that can change afterwards, such as a stopped etcd.
    */
   readonly alwaysRecheck?: boolean;
+  /** The phase continues after a failure of this step. The journal has the reason. */
+  readonly mayFail?: boolean;
 }

@@ -1,6 +1,7 @@
-import { actionOf } from '../expected-cluster.ts';
+import { actionOf, isServing } from '../expected-cluster.ts';
 import { openStaging, protectedLayout } from '../layout.ts';
 import type { WorkingPhase } from '../phases.ts';
+import { awaitApiServer } from './control-plane.ts';
 import { isUndoing, type HostContext } from './host-context.ts';
 import { verifySteps } from './prepare-undo.ts';
 import { prepareSteps } from './prepare.ts';
@@ -48,7 +49,8 @@ function stepsOf(phase: WorkingPhase, context: HostContext): Step[] {
  * removes the staging directories. The set-aside data stays.
  */
 function finishSteps(context: HostContext): Step[] {
-  return [...acceptSteps(context), ...removeStaging(context)];
+  const apiServer = isServing(context.host) ? awaitApiServer(context) : [];
+  return [...acceptSteps(context), ...removeStaging(context), ...apiServer];
 }
 
 function acceptSteps(context: HostContext): Step[] {

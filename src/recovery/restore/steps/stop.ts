@@ -7,6 +7,7 @@ import { hasProcess } from '../../../host/supervisor/supervisor.ts';
 import { isServing } from '../expected-cluster.ts';
 import { hookEnvironment } from '../hooks/hook-environment.ts';
 import { STEP } from '../step-names.ts';
+import { awaitControlPlanes } from './control-plane.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';
 
@@ -14,7 +15,7 @@ import type { Step } from './step.ts';
  * Places the hold before the stop, so that nothing can start etcd between the stop and the swap.
  */
 export function stopSteps(context: HostContext): Step[] {
-  return [...preStop(context), hold(context), stop(context)];
+  return [...preStop(context), hold(context), ...awaitControlPlanes(context), stop(context)];
 }
 
 /** Runs the preStop hook while etcd still serves. If the hook fails, the operation is aborted. */
@@ -77,7 +78,7 @@ async function requireStaged({ layout, host }: HostContext): Promise<void> {
 export function hold({ supervisor, plan }: HostContext): Step {
   const { operation } = plan.decided;
   return {
-    name: 'hold',
+    name: STEP.hold,
     alwaysRecheck: true,
     isDone: async () => (await supervisor.heldBy()) === operation,
     run: (signal) => supervisor.hold(operation, signal),

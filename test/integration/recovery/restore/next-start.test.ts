@@ -28,6 +28,7 @@ test('a host reports the limits of its stopped etcd, and the peer names that do 
   };
   const inspection = {
     ...{ check, connection: plain, threadProgram: bundledThread, clock: systemClock },
+    stopsControlPlane: false,
     ...{ etcd: { quotaBytes: () => Promise.resolve(undefined) }, catalog: { pathOf: () => '' } },
   };
   // The resolver refuses so long a label without asking a name server.
