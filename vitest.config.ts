@@ -31,9 +31,10 @@ const REPORT = process.env['VITEST_JSON_REPORT'];
  * `unit`: pure code and files. `contract`: one suite for each interface. `scenes`: the main job on real etcd.
  * `integration`: parts with real etcd, sockets and processes. `cluster`: whole agents. `disasters`: random
  * disasters with fixed seeds. `package`: the packages on this host. `hosts`: three hosts with systemd.
+ * `kubernetes`: three hosts with kubeadm.
  *
- * `npm test` runs the first three, `npm run test:all` all but `hosts`. One project runs after the other. Tests
- * wait more than they compute, so a few files run at once, and no test measures time.
+ * `npm test` runs the first three, `npm run test:all` all but the last two. One project runs after the other.
+ * Tests wait more than they compute, so a few files run at once, and no test measures time.
  */
 export default defineConfig({
   test: {
@@ -119,6 +120,16 @@ export default defineConfig({
           // Each file boots machines.
           fileParallelism: false,
           sequence: { groupOrder: 7 },
+        },
+      },
+      {
+        test: {
+          name: 'kubernetes',
+          include: ['test/kubernetes/**/*.test.ts'],
+          ...SHARED,
+          testTimeout: 900_000,
+          hookTimeout: 900_000,
+          sequence: { groupOrder: 8 },
         },
       },
     ],

@@ -19,6 +19,12 @@ export interface LabPlace {
   readonly cgroup: string;
 }
 
+/** The script that makes a lab, and its variables. */
+export interface LabKind {
+  readonly script: string;
+  readonly env: Readonly<Record<string, string>>;
+}
+
 /**
  * Machines with systemd as their first process, on one network. Disposing ends them all and removes every trace, and so does the
  * death of this process.
@@ -26,15 +32,15 @@ export interface LabPlace {
 export class HostLab implements AsyncDisposable {
   readonly hosts: readonly Host[];
   readonly place: LabPlace;
-  readonly #script: ReturnType<typeof startScript>;
+  readonly #owner: ReturnType<typeof startScript> | undefined;
 
-  constructor(script: ReturnType<typeof startScript>, place: LabPlace, count: number) {
-    this.#script = script;
+  /** @param owner - Absent if another process has opened the lab. It then stays open. */
+  constructor(script: string, place: LabPlace, count: number, owner?: ReturnType<typeof startScript>) {
+    this.#owner = owner;
     this.place = place;
     this.hosts = Array.from(
       { length: count },
-      (_, index) =>
-        new Host(place, { script: SCRIPT, name: `host${index + 1}`, address: `10.77.0.${11 + index}` }),
+      (_, index) => new Host(place, { script, name: `host${index + 1}`, address: `10.77.0.${11 + index}` }),
     );
   }
 
@@ -45,29 +51,35 @@ export class HostLab implements AsyncDisposable {
 
   /** Resolves when every trace of the lab is gone. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#script.stdin.end();
-    await this.#script;
+    if (this.#owner === undefined) return;
+    this.#owner.stdin.end();
+    await this.#owner;
     await Promise.all(this.hosts.map((host) => host.off()));
   }
 }
 
 /** A lab of `count` hosts named host1, host2, …, which have no disks yet: see `Host.install`. */
 export async function openHostLab(count: number, etcdDirectory?: string): Promise<HostLab> {
-  const script = startScript(etcdDirectory);
+  const env: LabKind['env'] = etcdDirectory === undefined ? {} : { ETCD_BIN: etcdDirectory };
+  return await openLabOfKind({ script: SCRIPT, env }, count);
+}
+
+export async function openLabOfKind(kind: LabKind, count: number): Promise<HostLab> {
+  const script = startScript(kind);
   const lines = createInterface(script.stdout);
   const ready = once(lines, 'line') as Promise<[string]>;
   const first = await Promise.race([ready, script]);
   if (!Array.isArray(first)) throw new Error(`the lab did not come up: ${first.stderr}`);
   const [, pid = '', scratch = '', cgroup = ''] = first[0].split(' ');
-  return new HostLab(script, { pid: Number(pid), scratch, cgroup }, count);
+  return new HostLab(kind.script, { pid: Number(pid), scratch, cgroup }, count, script);
 }
 
-function startScript(etcdDirectory: string | undefined) {
-  return execa('bash', [SCRIPT, 'run'], {
+function startScript({ script, env }: LabKind) {
+  return execa('bash', [script, 'run'], {
     env: {
       CHECKOUT,
       HIDDEN_PROGRAMS: programsNamedNode().join('\n'),
-      ...(etcdDirectory === undefined ? {} : { ETCD_BIN: etcdDirectory }),
+      ...env,
     },
     stdin: 'pipe',
     reject: false,

@@ -13,7 +13,7 @@ const ASK_TIMEOUT_MS = 60_000;
 /** nspawn's word for "boot me again". */
 const REBOOT_REQUESTED = 133;
 /** What root of this machine could do inside a host and no host may: the clock is the machine's. */
-const WITHOUT_CLOCK = ['--bounding-set=-sys_time,-sys_module,-sys_rawio', '--'];
+const WITHOUT_CLOCK = ['--bounding-set=-sys_time,-sys_module,-sys_rawio,-syslog', '--'];
 const ENVIRONMENT = [
   'env',
   '-i',

@@ -10,6 +10,7 @@
 # kernel ends every process and drops every mount, veth and bridge; what remains, empty directories, `run` removes.
 # Environment of `run`: HIDDEN_PROGRAMS (paths, one a line, that no machine has), CHECKOUT (a directory that no machine
 # sees), ETCD_BIN (a directory whose etcd, etcdctl and etcdutl the machines have, instead of this machine's).
+# test/kubernetes/lab.sh reads this file, and replaces the functions of the last part.
 set -euo pipefail
 
 network=10.77.0
@@ -57,7 +58,7 @@ run_lab() {
   local tree
   while read -r tree; do mkdir "$tree/$(basename "$scratch")"; done < <(cgroup_trees)
   # The clock is the machine's, and root from outside keeps its rights inside: what enters here may not set it.
-  SCRATCH=$scratch setpriv --pdeathsig KILL --bounding-set=-sys_time,-sys_module,-sys_rawio -- \
+  SCRATCH=$scratch become_lab setpriv --pdeathsig KILL --bounding-set=-sys_time,-sys_module,-sys_rawio,-syslog -- \
     unshare --mount --propagation private --net --pid --fork --kill-child -- bash "$0" inside </dev/null &
   child=$!
   cat >/dev/null
@@ -70,6 +71,7 @@ inside() {
   read -r pid _ </proc/self/stat
   mount -t proc proc /proc
   mount -t tmpfs tmpfs /run
+  prepare_lab
   mount -t tmpfs -o size=8g,mode=755 tmpfs "$SCRATCH"
   mkdir "$SCRATCH"/{packages,machines}
   ip link set lo up
@@ -85,8 +87,8 @@ inside() {
   wait
 }
 
-# What all machines have in common, as a layer above this machine's root: a Debian with etcd-server and its friends
-# installed, nothing enabled, and neither Node nor this checkout.
+# What all machines have in common, as a layer above this machine's root: a Debian with nothing enabled, and neither Node
+# nor this checkout.
 make_image() {
   local root=$SCRATCH/image-root
   mkdir "$SCRATCH"/{image,image-work,image-root}
@@ -102,14 +104,8 @@ make_image() {
   rm -f "$root/var/lib/man-db/auto-update"
   # It asks who wants to log in, on a console that is not there.
   ln -sf /dev/null "$root/etc/systemd/system/getty.target"
-  install -d -o etcd -g etcd -m 700 "$root/var/lib/etcd"
   mkdir -p "$root/var/log/journal"
-  if [ -n "${ETCD_BIN:-}" ]; then
-    rm -f "$root"/usr/bin/{etcd,etcdctl,etcdutl} "$root"/usr/local/bin/{etcd,etcdctl,etcdutl}
-    for program in etcd etcdctl etcdutl; do
-      [ ! -e "$ETCD_BIN/$program" ] || install -m 755 "$ETCD_BIN/$program" "$root/usr/bin/$program"
-    done
-  fi
+  add_software "$root"
   umount "$root"
 }
 
@@ -122,7 +118,12 @@ install_machine() {
   echo "$machine" >"$disk/root/etc/hostname"
   rm -f "$disk/root/etc/machine-id"
   systemd-id128 new >"$disk/root/etc/machine-id"
-  ! ip netns list | grep -w "$machine" >/dev/null || return 0
+  ip netns list | grep -w "$machine" >/dev/null || connect_machine "$machine" "$address"
+  prepare_machine "$machine" "$address" "$disk/root"
+}
+
+connect_machine() {
+  local machine=$1 address=$2
   ip netns add "$machine"
   ip link add "v-$machine" type veth peer name eth0 netns "$machine"
   ip link set "v-$machine" master br0 up
@@ -132,24 +133,49 @@ install_machine() {
 }
 
 boot_machine() {
-  local machine=$1 tree group
-  while read -r tree; do
-    group=$tree/$(basename "$SCRATCH")/$machine
-    mkdir -p "$group"
-    echo "$BASHPID" >"$group/cgroup.procs"
-  done < <(cgroup_trees)
-  # --keep-unit: it stays in the group just entered. --register=no: there is no machined here.
-  exec systemd-nspawn --quiet --register=no --keep-unit --boot --console=pipe \
-    --directory="$SCRATCH/machines/$machine/root" --machine="$machine" \
-    --network-namespace-path="/run/netns/$machine" --resolv-conf=off --timezone=off --link-journal=no \
+  # --keep-unit: it stays in the group that it is started in. --register=no: there is no machined here.
+  become_machine "$1" systemd-nspawn --quiet --register=no --keep-unit --boot --console=pipe \
+    --directory="$SCRATCH/machines/$1/root" --machine="$1" \
+    --network-namespace-path="/run/netns/$1" --resolv-conf=off --timezone=off --link-journal=no \
     --tmpfs="$CHECKOUT" --bind-ro="$SCRATCH/packages:/srv/packages" systemd.unit=multi-user.target
 }
 
 # shellcheck disable=SC1091 -- written by `inside`
-case ${1:-} in
-  run) run_lab ;;
-  inside) inside ;;
-  install) . "$SCRATCH/environment" && install_machine "$2" "$3" ;;
-  boot) . "$SCRATCH/environment" && boot_machine "$2" ;;
-  *) sed -n '2,15s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
-esac
+main() {
+  case ${1:-} in
+    run) run_lab ;;
+    inside) inside ;;
+    install) . "$SCRATCH/environment" && install_machine "$2" "$3" ;;
+    boot) . "$SCRATCH/environment" && boot_machine "$2" ;;
+    *) sed -n '2,15s/^# \{0,1\}//p' "$0" >&2 && exit 2 ;;
+  esac
+}
+
+# ---------------------------------------------------------------- what differs between kinds of labs
+
+become_lab() { exec "$@"; }
+prepare_lab() { :; }
+prepare_machine() { :; }
+
+add_software() { # ROOT
+  local root=$1 program
+  install -d -o etcd -g etcd -m 700 "$root/var/lib/etcd"
+  if [ -n "${ETCD_BIN:-}" ]; then
+    rm -f "$root"/usr/bin/{etcd,etcdctl,etcdutl} "$root"/usr/local/bin/{etcd,etcdctl,etcdutl}
+    for program in etcd etcdctl etcdutl; do
+      [ ! -e "$ETCD_BIN/$program" ] || install -m 755 "$ETCD_BIN/$program" "$root/usr/bin/$program"
+    done
+  fi
+}
+
+become_machine() { # MACHINE COMMAND...
+  local tree group
+  while read -r tree; do
+    group=$tree/$(basename "$SCRATCH")/$1
+    mkdir -p "$group"
+    echo "$BASHPID" >"$group/cgroup.procs"
+  done < <(cgroup_trees)
+  exec "${@:2}"
+}
+
+[ "${BASH_SOURCE[0]}" != "$0" ] || main "$@"

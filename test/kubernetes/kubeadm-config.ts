@@ -1,0 +1,114 @@
+import { stringify } from 'yaml';
+import type { Host } from '../hosts/host.ts';
+
+/** In place of a load balancer, this name has the addresses of all nodes. */
+export const API_NAME = 'api.example.org';
+export const PATCHES = '/etc/lab/patches';
+export const ENCRYPTION_FILE = '/etc/kubernetes/encryption/config.yaml';
+export const STATIC_PODS = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] as const;
+
+const API_VERSION = 'kubeadm.k8s.io/v1beta4';
+const TOKEN = 'lablab.0123456789abcdef';
+const CERTIFICATE_KEY = '7'.repeat(64);
+
+export interface Releases {
+  readonly kubernetes: string;
+  readonly etcd: string;
+}
+
+/** For `kubeadm init --config`. Secrets are encrypted at rest. */
+export function initConfig(host: Host, releases: Releases): string {
+  const encryption = ENCRYPTION_FILE.replace(/\/[^/]*$/, '');
+  const documents = [
+    {
+      apiVersion: API_VERSION,
+      kind: 'InitConfiguration',
+      bootstrapTokens: [{ token: TOKEN }],
+      certificateKey: CERTIFICATE_KEY,
+      localAPIEndpoint: { advertiseAddress: host.address },
+      ...nodeSettings(host),
+    },
+    {
+      apiVersion: API_VERSION,
+      kind: 'ClusterConfiguration',
+      kubernetesVersion: releases.kubernetes,
+      imageRepository: 'localhost/lab',
+      controlPlaneEndpoint: `${API_NAME}:6443`,
+      etcd: { local: { imageTag: `${releases.etcd}-0` } },
+      apiServer: {
+        extraArgs: [{ name: 'encryption-provider-config', value: ENCRYPTION_FILE }],
+        extraVolumes: [{ name: 'encryption', hostPath: encryption, mountPath: encryption, readOnly: true }],
+      },
+      dns: { disabled: true },
+      proxy: { disabled: true },
+    },
+    KUBELET,
+  ];
+  return documents.map((document) => stringify(document)).join('---\n');
+}
+
+/** For `kubeadm join --config` of a further control plane node. */
+export function joinConfig(host: Host, first: Host): string {
+  return stringify({
+    apiVersion: API_VERSION,
+    kind: 'JoinConfiguration',
+    discovery: {
+      bootstrapToken: {
+        apiServerEndpoint: `${first.address}:6443`,
+        token: TOKEN,
+        unsafeSkipCAVerification: true,
+      },
+    },
+    controlPlane: { certificateKey: CERTIFICATE_KEY, localAPIEndpoint: { advertiseAddress: host.address } },
+    ...nodeSettings(host),
+  });
+}
+
+/** No image can be pulled, and a busy machine must not fail a probe of liveness. */
+export function patchOf(name: (typeof STATIC_PODS)[number]): string {
+  const container = { name, imagePullPolicy: 'Never', livenessProbe: { failureThreshold: 30 } };
+  return stringify({ spec: { containers: [container] } });
+}
+
+export function encryptionConfig(key: Buffer): string {
+  const providers = [{ aesgcm: { keys: [{ name: 'key1', secret: key.toString('base64') }] } }];
+  return stringify({
+    apiVersion: 'apiserver.config.k8s.io/v1',
+    kind: 'EncryptionConfiguration',
+    resources: [{ resources: ['secrets'], providers }],
+  });
+}
+
+function nodeSettings({ address }: Host): object {
+  return {
+    nodeRegistration: {
+      imagePullPolicy: 'Never',
+      taints: [],
+      ignorePreflightErrors: ['SystemVerification', 'NumCPU', 'Swap'],
+      kubeletExtraArgs: [{ name: 'node-ip', value: address }],
+    },
+    patches: { directory: PATCHES },
+    timeouts: { controlPlaneComponentHealthCheck: '10m', etcdAPICall: '5m', kubernetesAPICall: '5m' },
+  };
+}
+
+/** It writes no setting of the kernel, needs no cgroup controller, and evicts nothing. */
+const KUBELET = {
+  apiVersion: 'kubelet.config.k8s.io/v1beta1',
+  kind: 'KubeletConfiguration',
+  protectKernelDefaults: true,
+  oomScoreAdj: 1,
+  cgroupDriver: 'cgroupfs',
+  cgroupsPerQOS: false,
+  enforceNodeAllocatable: ['none'],
+  localStorageCapacityIsolation: false,
+  failSwapOn: false,
+  makeIPTablesUtilChains: false,
+  imageGCHighThresholdPercent: 100,
+  evictionHard: Object.fromEntries(
+    ['memory.available', 'nodefs.available', 'nodefs.inodesFree', 'imagefs.available'].map((name) => [
+      name,
+      '0%',
+    ]),
+  ),
+};

@@ -1,0 +1,88 @@
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { builtEtcd } from '../../tools/programs/provide-etcd.ts';
+import { provideKubernetes, whyNoKubernetes } from '../../tools/programs/provide-kubernetes.ts';
+import { HostLab, openLabOfKind, type LabPlace } from '../hosts/host-lab.ts';
+import type { Host } from '../hosts/host.ts';
+import type { ThreeHosts } from '../hosts/stories/cluster.ts';
+import { BUCKET_HOST } from '../hosts/stories/lab-bucket.ts';
+import { whyNoHosts } from '../hosts/why-no-hosts.ts';
+import {
+  API_NAME,
+  ENCRYPTION_FILE,
+  encryptionConfig,
+  initConfig,
+  joinConfig,
+  PATCHES,
+  patchOf,
+  STATIC_PODS,
+} from './kubeadm-config.ts';
+
+const SCRIPT = fileURLToPath(new URL('lab.sh', import.meta.url));
+const DEBIAN_FILES = ['/usr/bin/containerd', '/usr/sbin/runc', '/usr/lib/cni/bridge', '/usr/sbin/iptables'];
+export const KUBEADM_CONFIG = '/root/kubeadm.yaml';
+
+/** Why there can be no Kubernetes on this machine, or `undefined` when there can. */
+export function whyNoKubernetesLab(): string | undefined {
+  const missing = DEBIAN_FILES.filter((path) => !existsSync(path));
+  return whyNoHosts() ?? (missing.length > 0 ? `needs ${missing.join(', ')}` : whyNoKubernetes());
+}
+
+/** A lab of three hosts, which have no disks yet: see `installNodes`. */
+export async function openKubernetesLab(): Promise<HostLab> {
+  const etcd = await builtEtcd('3.6');
+  if ('missing' in etcd || etcd.directory === undefined) throw new Error('no etcd 3.6: npm run etcd:build');
+  const env = { KUBERNETES_BIN: await provideKubernetes(), ETCD_BIN: etcd.directory, NODE: process.execPath };
+  return await openLabOfKind({ script: SCRIPT, env }, 3);
+}
+
+/** The lab that `npm run lab:kubernetes` keeps open. Disposing leaves it open. */
+export async function attachKubernetesLab(place: LabPlace): Promise<HostLab> {
+  const lab = new HostLab(SCRIPT, place, 3);
+  await Promise.all(lab.hosts.map((host) => host.untilBooted(0)));
+  return lab;
+}
+
+export function nodesOf({ hosts: [first, second, third] }: HostLab): ThreeHosts {
+  if (first === undefined || second === undefined || third === undefined) throw new Error('too few hosts');
+  return [first, second, third];
+}
+
+/** Gives each host a new disk with the images and kubeadm's configuration, but with no key of a cluster. */
+export async function installNodes(nodes: ThreeHosts): Promise<void> {
+  await Promise.all(nodes.map((node) => installNode(node, nodes)));
+}
+
+async function installNode(node: Host, nodes: ThreeHosts): Promise<void> {
+  await node.install();
+  await node.boot();
+  // A program tries the addresses of a name in their order.
+  const lines = [node, ...nodes.filter((other) => other !== node)].map(
+    ({ address, name }) => `${address} ${name} ${API_NAME}\n`,
+  );
+  await node.write(
+    '/etc/hosts',
+    `127.0.0.1 localhost\n${lines.join('')}${BUCKET_HOST.address} ${BUCKET_HOST.name}\n`,
+  );
+  for (const name of STATIC_PODS) await node.write(`${PATCHES}/${name}.yaml`, patchOf(name));
+  const [kubernetes = '', etcd = ''] = (await node.shell('cat /srv/lab/{kubernetes,etcd}-version')).split(
+    '\n',
+  );
+  const [first] = nodes;
+  await node.write(
+    KUBEADM_CONFIG,
+    node === first ? initConfig(node, { kubernetes, etcd }) : joinConfig(node, first),
+  );
+  await node.shell('for image in /srv/lab/images/*.tar; do ctr -n k8s.io images import "$image"; done');
+}
+
+/** Makes a cluster with a new CA and a new key for its Secrets. */
+export async function foundCluster(nodes: ThreeHosts): Promise<void> {
+  const encryption = encryptionConfig(randomBytes(32));
+  for (const node of nodes) await node.write(ENCRYPTION_FILE, encryption, { mode: 0o600 });
+  const [first, ...others] = nodes;
+  await first.run('kubeadm', 'init', '--config', KUBEADM_CONFIG, '--upload-certs');
+  for (const node of others) await node.run('kubeadm', 'join', '--config', KUBEADM_CONFIG);
+  await first.run('kubectl', 'wait', '--for=condition=Ready', 'nodes', '--all', '--timeout=5m');
+}
