@@ -1,4 +1,5 @@
 import { keepFetchingCopies, newestSnapshots, type PeerCopyOptions } from '../backup/peers/fetch-copies.ts';
+import { serveIncludedFiles } from '../backup/peers/included-transfer.ts';
 import { AgentError } from '../base/agent-error.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
@@ -25,7 +26,11 @@ export function openCopies(
     unlessRestoring: (transfer, signal) => unlessRestoring(operations, transfer, signal),
     ...{ catalog, mesh, clock, log },
   };
-  methods.serve({ 'snapshot.newest': async () => ({ snapshots: await newestSnapshots(options) }) });
+  const usesTls = config.mesh.tls !== undefined;
+  methods.serve({
+    'snapshot.newest': async () => ({ snapshots: await newestSnapshots(options) }),
+    'snapshot.files': (_peer, request) => serveIncludedFiles({ catalog, usesTls }, request),
+  });
   const closing = new AbortController();
   const fetching = keepFetchingCopies(options, closing.signal);
   opened.onClose('copies of snapshots', async () => {

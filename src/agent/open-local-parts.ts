@@ -151,6 +151,7 @@ function backupOf(
       memberName: etcd.memberName,
       dataDir: etcd.dataDir,
       ...(etcd.walDir === undefined ? {} : { walDir: etcd.walDir }),
+      include: snapshots.include,
       stallMs: snapshots.stallSeconds * 1000,
       compareHashUpToBytes: snapshots.compareHashUpToMiB * 1024 * 1024,
     },

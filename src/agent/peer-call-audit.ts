@@ -12,6 +12,7 @@ const RECORDED = new Set<PeerMethod>([
   'member.copy',
   'member.promote',
   'member.remove',
+  'snapshot.files',
 ]);
 
 const REPEAT_MS = 60_000;

@@ -90,3 +90,21 @@ export type DescribedFile = Omit<IncludedFile, 'content'> & { readonly sizeBytes
 export function describeIncludedFiles({ files }: Pick<IncludedFiles, 'files'>): DescribedFile[] {
   return files.map(({ content, ...file }) => ({ ...file, sizeBytes: sizeOfContent({ content }) }));
 }
+
+/** `snapshot.files` sends the document in parts, because a frame of the mesh has at most 1 MiB. */
+export const INCLUDED_PART_BYTES = 256 << 10;
+
+export const includedPartRequest = z.object({
+  id: snapshotId,
+  index: z
+    .int()
+    .min(0)
+    .max(MAX_INCLUDED_DOCUMENT_BYTES / INCLUDED_PART_BYTES),
+});
+
+export const includedPartAnswer = z.object({
+  /** Missing if the host has no files for peers. `content` is in base64. */
+  part: z
+    .object({ content: z.string().max(4 * Math.ceil(INCLUDED_PART_BYTES / 3)), isLast: z.boolean() })
+    .optional(),
+});

@@ -11,6 +11,7 @@ import {
   setAsideFacts,
   setAsideRequest,
 } from './host-facts.ts';
+import { includedPartAnswer, includedPartRequest } from './included-files.ts';
 import { changesRequest, lostKeys } from './lost-keys.ts';
 import { hashAnswer, hashScope } from './member-agreement.ts';
 import {
@@ -86,6 +87,8 @@ export const PEER_METHODS = {
   'restore.promise': { since: 1, params: promiseRequest, result: participantReport },
   'restore.request': { since: 1, params: operatorRequest, result: nothing },
   'signers.exchange': { since: 2, params: signers, result: signers },
+  /** The files of `snapshots.include` that are stored with a snapshot. Only with mutual TLS. */
+  'snapshot.files': { since: 2, params: includedPartRequest, result: includedPartAnswer },
   'snapshot.manifest': { since: 1, params: manifestRequest, result: snapshotManifest },
   /** The newest verified snapshots of the current cluster on the host, newest first. */
   'snapshot.newest': {

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { agentName, failure, revision, sizeBytes, snapshotId } from './identifiers.ts';
+import { includeProblem } from './included-files.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 
 // The results of `lifeboat snapshot …` on the control socket.
@@ -13,6 +14,8 @@ export const saveResult = z.object({
   path: z.string().optional(),
   /** The snapshots that retention removed. */
   removed: z.array(snapshotId),
+  /** How many files of `snapshots.include` the snapshot has, and which it lacks. */
+  included: z.object({ count: z.int(), problems: z.array(includeProblem) }).optional(),
   postSnapshot: z.object({ ok: z.boolean(), failure: failure.optional() }).optional(),
 });
 export type SaveResult = z.infer<typeof saveResult>;

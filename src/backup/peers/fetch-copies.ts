@@ -5,8 +5,9 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import type { Lineage } from '../catalog/ranking.ts';
+import { isReceived, type Lineage } from '../catalog/ranking.ts';
 import { chooseCopy, isWorthCopying, type HostSnapshots, type MissingCopy } from './choose-copy.ts';
+import { fetchIncludedFiles } from './included-transfer.ts';
 
 export interface PeerCopyOptions {
   readonly self: string;
@@ -68,15 +69,50 @@ export async function askForSnapshots(
 export async function keepFetchingCopies(options: PeerCopyOptions, signal: AbortSignal): Promise<void> {
   const { clock, copies, log, peers } = options;
   if (copies === 0 || peers.length === 0) return;
-  for (let look = 0; ; look += 1) {
+  for (let count = 0; ; count += 1) {
     const nextMs = INTERVAL_MS - ((clock.now() - OFFSET_MS) % INTERVAL_MS);
-    await clock.sleep(FIRST_PAUSES_MS[look] ?? nextMs, signal).catch(() => undefined);
+    await clock.sleep(FIRST_PAUSES_MS[count] ?? nextMs, signal).catch(() => undefined);
     if (signal.aborted) return;
     try {
-      await options.unlessRestoring((allowed) => fetchMissingCopy(options, allowed), signal);
+      await options.unlessRestoring((allowed) => look(options, allowed), signal);
     } catch (error) {
       const { code, message } = asAgentError(error);
       if (code !== 'CANCELLED') log.warn({ code, problem: message }, 'cannot copy a snapshot to this host');
+    }
+  }
+}
+
+async function look(options: PeerCopyOptions, signal: AbortSignal): Promise<void> {
+  const others = await askForSnapshots(options, signal);
+  try {
+    await fetchMissingCopy(options, others, signal);
+  } finally {
+    if (!signal.aborted) await completeCopies(options, others, signal);
+  }
+}
+
+/**
+ * Fetches the included files that copies on this host lack: those of a new copy, and those that an earlier
+ * look or an earlier release did not get. A copy is of use without them, so a failure only goes to the log.
+ */
+async function completeCopies(
+  options: PeerCopyOptions,
+  others: readonly HostSnapshots[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { catalog, log } = options;
+  for (const { id } of (await catalog.list()).filter(isReceived)) {
+    if ((await catalog.includedFiles(id).catch(() => undefined)) !== undefined) continue;
+    for (const { agent: peer } of others.filter(({ snapshots }) =>
+      snapshots.some((each) => each.id === id),
+    )) {
+      try {
+        if (await fetchIncludedFiles(options, { id, peer }, signal)) break;
+      } catch (error) {
+        signal.throwIfAborted();
+        const { code, message } = asAgentError(error);
+        log.warn({ id, peer, code, problem: message }, 'cannot copy the included files of a snapshot');
+      }
     }
   }
 }
@@ -89,12 +125,13 @@ export async function keepFetchingCopies(options: PeerCopyOptions, signal: Abort
  * @throws {AgentError} `NO_SPACE`, `CANCELLED`, and the errors of the download and of
  *   `Catalog.adoptFile`. The next call continues an interrupted download.
  */
-async function fetchMissingCopy(options: PeerCopyOptions, signal: AbortSignal): Promise<string | undefined> {
+async function fetchMissingCopy(
+  options: PeerCopyOptions,
+  others: readonly HostSnapshots[],
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const { catalog, self, log } = options;
-  const hosts = [
-    { agent: self, snapshots: await newestSnapshots(options) },
-    ...(await askForSnapshots(options, signal)),
-  ];
+  const hosts = [{ agent: self, snapshots: await newestSnapshots(options) }, ...others];
   const missing = chooseCopy(hosts, self, options);
   if (missing === undefined) return undefined;
   const { id, revision, sizeBytes } = missing.manifest;

@@ -15,6 +15,8 @@ export interface BackupSettings {
   readonly dataDir: string;
   /** etcd's WAL directory, if it is not `member/wal` in the data directory. */
   readonly walDir?: string;
+  /** The files and directories that are stored with each snapshot. Default: none. */
+  readonly include?: readonly string[];
   /** A snapshot fails after this time without progress. Its total time has no limit. */
   readonly stallMs: number;
   /**

@@ -8,6 +8,7 @@ import { isInFuture } from '../catalog/dates.ts';
 import { canBeLatest, isVerified } from '../catalog/grade.ts';
 import { describeFacts } from '../catalog/state-beside-keys.ts';
 import type { BackupContext } from './backup-context.ts';
+import { collectFiles, hasAllFiles } from './collect-files.ts';
 
 /** A snapshot that has everything up to this entry of the member's log. */
 export interface SavedUpTo extends Pick<MemberStatus, 'raftAppliedIndex'> {
@@ -19,8 +20,8 @@ const COMMIT_TIMEOUT_MS = 10_000;
 
 /**
  * Whether the newest verified snapshot of this agent has the state of the member: its keys, and also its
- * users, roles, leases and alarms, which do not raise the revision. Returns false if that is unknown.
- * Ignores imported snapshots, because their cluster is unknown.
+ * users, roles, leases and alarms, which do not raise the revision, and the included files. Returns false
+ * if that is unknown. Ignores imported snapshots, because their cluster is unknown.
  *
  * @param saved - The last snapshot since the start of the agent.
  */
@@ -36,10 +37,30 @@ export async function isUnchanged(
   // A new snapshot replaces a wrong date, and its age is known. The member of a disputed one can be repaired.
   if (newest === undefined || isInFuture(newest, clock.now()) || !canBeLatest(newest)) return false;
   if (newest.revision !== status.revision || newest.clusterId !== status.clusterId) return false;
+  return (
+    (await hasIncludedFiles(context, newest)) &&
+    // Logins and elections are also entries of the log.
+    (isAtIndex(newest, { status, saved }) || (await isStateOfFile(context, newest, signal)))
+  );
+}
+
+function isAtIndex(
+  newest: SnapshotManifest,
+  { status, saved }: { readonly status: MemberStatus; readonly saved: SavedUpTo | undefined },
+): boolean {
   const savedIndex = saved?.id === newest.id ? saved.raftAppliedIndex : undefined;
-  if ([savedIndex, newest.consistentIndex].includes(status.raftAppliedIndex)) return true;
-  // Logins and elections are also entries of the log.
-  return await isStateOfFile(context, newest, signal);
+  return [savedIndex, newest.consistentIndex].includes(status.raftAppliedIndex);
+}
+
+/** A file that is gone needs no new snapshot: the old one has more. */
+async function hasIncludedFiles(
+  { catalog, settings: { include = [] } }: BackupContext,
+  { id }: SnapshotManifest,
+): Promise<boolean> {
+  if (include.length === 0) return true;
+  const stored = await catalog.includedFiles(id).catch(() => undefined);
+  const present = await collectFiles({ include, directory: catalog.directory });
+  return stored !== undefined && hasAllFiles(stored.files, present.files);
 }
 
 async function isStateOfFile(

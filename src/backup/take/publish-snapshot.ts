@@ -1,10 +1,12 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { KeyValueHash, MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { IncludedFiles } from '../../formats/included-files.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
 import { verifiedFacts, type VerifiedFacts } from '../catalog/database-facts.ts';
 import type { BackupContext, SnapshotRequest } from './backup-context.ts';
+import { collectFiles, includeProblemText } from './collect-files.ts';
 import { composeManifest, type TakenSnapshot } from './compose-manifest.ts';
 import type { HashedCopy } from './copy-state.ts';
 import { appendTrailer } from './pinned-copy.ts';
@@ -71,15 +73,32 @@ export async function publishSnapshot(
   );
 }
 
-/** Publishes a draft, with the contradiction of the other members if there is one. */
+/** Publishes a draft with the included files, and with the contradiction of the other members if there is one. */
 export async function publishJudged(
-  { judge }: Pick<BackupContext, 'judge'>,
+  context: BackupContext,
   draft: SnapshotDraft,
   manifest: SnapshotManifest,
 ): Promise<SnapshotManifest> {
-  if (judge !== undefined) return await judge.publish(manifest, (judged) => draft.publish(judged));
-  await draft.publish(manifest);
+  const { judge } = context;
+  const included = await filesToInclude(context, manifest);
+  if (judge !== undefined) return await judge.publish(manifest, (judged) => draft.publish(judged, included));
+  await draft.publish(manifest, included);
   return manifest;
+}
+
+async function filesToInclude(
+  { settings: { include = [], agent }, catalog: { directory }, clock, log }: BackupContext,
+  { id, sha256 }: SnapshotManifest,
+): Promise<IncludedFiles | undefined> {
+  if (include.length === 0) return undefined;
+  const readAt = new Date(clock.now()).toISOString();
+  const { files, problems } = await collectFiles({ include, directory });
+  if (problems.length > 0)
+    log.warn(
+      { id, problems: problems.map(includeProblemText) },
+      'the snapshot lacks files of snapshots.include',
+    );
+  return { version: 1, snapshotId: id, snapshotSha256: sha256, agent, readAt, files, problems };
 }
 
 /** Removes the draft if `work` fails, unless `isKept` returns true. */

@@ -3,6 +3,7 @@ import { changeIn } from '../../base/directory-access.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { type HookCommand, type HookOutcome, runHook } from '../../base/run-hook.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
+import type { IncludeProblem } from '../../formats/included-files.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { BackupContext, OnBackupProgress, OnDurable, SnapshotRequest } from './backup-context.ts';
 import { copyMember } from './copy-member.ts';
@@ -18,6 +19,8 @@ export interface TakenResult {
   readonly manifest: SnapshotManifest;
   /** IDs that retention removed afterwards. */
   readonly removed: readonly string[];
+  /** Absent if the snapshot has no included files. */
+  readonly included?: { readonly count: number; readonly problems: readonly IncludeProblem[] };
   /** Absent if no post-snapshot command is configured. */
   readonly postSnapshot?: HookOutcome;
 }
@@ -184,7 +187,10 @@ async function applyRetentionAndHook(
   if (manifest.trigger === 'restore') return { manifest, removed: [] };
   const { catalog, postSnapshot } = options;
   const removed = await catalog.removeExpired({ justTaken: manifest.id });
-  if (postSnapshot === undefined) return { manifest, removed };
+  // The snapshot is stored, so a file that cannot be read now does not fail it.
+  const stored = await catalog.includedFiles(manifest.id).catch(() => undefined);
+  const included = stored && { included: { count: stored.files.length, problems: stored.problems } };
+  if (postSnapshot === undefined) return { manifest, removed, ...included };
   using _lock = catalog.use(manifest.id);
   // An upload can take hours. A restore or an operator may need a snapshot meanwhile.
   release();
@@ -194,7 +200,7 @@ async function applyRetentionAndHook(
     const judged = await catalog.get(manifest.id).catch(() => manifest);
     const environment = environmentOf(judged, catalog.pathOf(manifest.id));
     const outcome = await runHook(postSnapshot, environment, 'POST_SNAPSHOT_FAILED', signal);
-    return { manifest: judged, removed, postSnapshot: outcome };
+    return { manifest: judged, removed, ...included, postSnapshot: outcome };
   });
 }
 

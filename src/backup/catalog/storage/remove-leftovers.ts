@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { PARTIAL_SUFFIX, removeDurably } from '../../../base/files/durable-file.ts';
 import { isSnapshotId } from '../../../formats/snapshot-manifest.ts';
+import { INCLUDED_FILE } from './included-file.ts';
 
 /** Subdirectory for unfinished downloads from other hosts. */
 export const INCOMING = 'incoming';
@@ -39,7 +40,7 @@ export async function removeLeftovers(directory: string, clock: Clock): Promise<
   return removed;
 }
 
-/** Also removes an unfinished manifest from a complete snapshot. */
+/** Also removes unfinished files from a complete snapshot. */
 async function isLeftover(directory: string, name: string): Promise<boolean> {
   if (name.endsWith(REMOVING_SUFFIX)) return true;
   if (name.endsWith(PARTIAL_SUFFIX)) {
@@ -47,7 +48,9 @@ async function isLeftover(directory: string, name: string): Promise<boolean> {
     return !isDraft || !(await pathExists(join(directory, name, COPY_FILE)));
   }
   if (!isSnapshotId(name)) return false;
-  const unfinishedManifest = join(directory, name, `${MANIFEST_FILE}${PARTIAL_SUFFIX}`);
-  if (await pathExists(unfinishedManifest)) await removeDurably(unfinishedManifest);
+  for (const file of [MANIFEST_FILE, INCLUDED_FILE]) {
+    const unfinished = join(directory, name, file + PARTIAL_SUFFIX);
+    if (await pathExists(unfinished)) await removeDurably(unfinished);
+  }
   return !(await pathExists(join(directory, name, MANIFEST_FILE)));
 }

@@ -11,7 +11,9 @@ import {
 } from '../../../base/files/durable-file.ts';
 import { readStateFile } from '../../../base/files/state-file.ts';
 import { durableCopy, formatDurableCopy, type DurableCopy } from '../../../formats/durable-copy.ts';
+import type { IncludedFiles } from '../../../formats/included-files.ts';
 import { formatManifest, type SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { writeIncluded } from './included-file.ts';
 import { COPY_FILE, MANIFEST_FILE } from './remove-leftovers.ts';
 
 export const SNAPSHOT_FILE = 'snapshot.db';
@@ -74,11 +76,12 @@ export class SnapshotDraft {
   }
 
   /**
-   * Stores the file under `manifest.id`. Manifest and file appear together, durably.
+   * Stores the file under `manifest.id`. Manifest, file and included files appear together, durably.
    *
    * @throws {AgentError} `STORAGE_TAKEN` if the ID is already stored. The draft remains.
    */
-  async publish(manifest: SnapshotManifest): Promise<void> {
+  async publish(manifest: SnapshotManifest, included?: IncludedFiles): Promise<void> {
+    if (included !== undefined) await writeIncluded(this.#draftDirectory, manifest, included);
     await writeTextDurably(join(this.#draftDirectory, MANIFEST_FILE), formatManifest(manifest));
     await this.#renameTo(manifest.id);
     this.#isPublished = true;
