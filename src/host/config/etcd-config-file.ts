@@ -31,15 +31,26 @@ const MAX_PROBLEMS = 10;
  *   column.
  */
 export function parseEtcdConfigFile(text: string, path: string): unknown {
+  return withLowerCaseKeys(parseAsGoDoes(text, path, 'the configuration file of etcd'), 2);
+}
+
+/**
+ * Parses the manifest of a static pod, or the configuration of the kubelet. Kubernetes reads YAML and JSON with the same
+ * library as etcd.
+ *
+ * @throws {AgentError} as `parseEtcdConfigFile`.
+ */
+export function parseKubernetesFile(text: string, path: string): unknown {
+  return parseAsGoDoes(text, path, 'a file of Kubernetes');
+}
+
+function parseAsGoDoes(text: string, path: string, what: string): unknown {
   const { value, syntaxProblems } = readYaml(text, ETCD_YAML);
-  if (syntaxProblems.length === 0) return withLowerCaseKeys(value, 2);
+  if (syntaxProblems.length === 0) return value;
   const problems = syntaxProblems
     .slice(0, MAX_PROBLEMS)
     .map(({ line, col, message }) => `${path}:${line}:${col} ${message}`);
-  throw new AgentError(
-    'FILE_UNREADABLE',
-    `the configuration file of etcd is not valid YAML: ${problems.join('\n')}`,
-  );
+  throw new AgentError('FILE_UNREADABLE', `${what} is not valid YAML: ${problems.join('\n')}`);
 }
 
 function wholeNumberOf(text: string): number {

@@ -13,7 +13,7 @@ import { withConfiguredPaths } from './same-paths.ts';
 export interface NextStart {
   /** For messages: `etcd.service` or `the agent`. */
   readonly source: string;
-  readonly etcd: Pick<FoundEtcd, 'settings' | 'unknown' | 'contained' | 'launch'>;
+  readonly etcd: Pick<FoundEtcd, 'settings' | 'unknown' | 'contained' | 'launch' | 'staticPod'>;
 }
 
 /** The etcd that runs now, or whose data is on this host. */
@@ -51,6 +51,8 @@ export async function findStartProblem(
   const found = compareSettings(configured, { listedPeerUrls, quorum, process });
   if (found.length > 0)
     return `the configuration does not match the command of ${source}, which starts etcd: ${found.join('; ')}`;
+  // Without a copy of the program, the etcd on PATH says nothing about that in the image.
+  if (etcd.staticPod !== undefined && !program.startsWith('/')) return undefined;
   const problem = await programProblem(etcd.launch.argv, version, signal);
   return problem === undefined ? undefined : `${source} cannot start etcd again: ${problem}`;
 }

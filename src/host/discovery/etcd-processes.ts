@@ -32,16 +32,19 @@ export interface EtcdProcess {
 
 /** Returns the process IDs of all programs with the name `etcd`, except gateways and proxies. */
 export async function listEtcds(): Promise<number[]> {
-  const pids: number[] = [];
-  for (const pid of await processIds()) {
-    if (await isEtcd(pid)) pids.push(pid);
-  }
-  return pids.sort((left, right) => left - right);
+  return await listPrograms(
+    ([program = '', first = '']) =>
+      basename(program) === 'etcd' && !['gateway', 'grpc-proxy'].includes(first),
+  );
 }
 
-async function isEtcd(pid: number): Promise<boolean> {
-  const [program = '', first = ''] = await commandLineOf(pid);
-  return basename(program) === 'etcd' && !['gateway', 'grpc-proxy'].includes(first);
+/** Returns the IDs of the processes with such a command line, in ascending order. */
+export async function listPrograms(isWanted: (argv: readonly string[]) => boolean): Promise<number[]> {
+  const pids: number[] = [];
+  for (const pid of await processIds()) {
+    if (isWanted(await commandLineOf(pid))) pids.push(pid);
+  }
+  return pids.sort((left, right) => left - right);
 }
 
 /** Returns `undefined` for an unknown process ID. */

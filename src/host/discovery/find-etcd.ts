@@ -2,16 +2,22 @@ import { availableParallelism, hostname } from 'node:os';
 import { basename } from 'node:path';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
+import { realPathOf } from '../procfs/files-below.ts';
 import { commandLineOf } from '../procfs/open-files.ts';
 import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
-import { settingsOf, type EtcdSettings } from './etcd-settings.ts';
+import { settingsOf } from './etcd-settings.ts';
+import type { FoundEtcd } from './found-etcd.ts';
 import type { EtcdLaunch } from './launch.ts';
+import { etcdOfManifest, etcdOnHost } from './pod-etcd.ts';
+import { podOfProcess } from './pod-process.ts';
 import { programsIn } from './programs-in.ts';
 import { readConfigFile } from './read-config-file.ts';
 import { showUnit } from './show-unit.ts';
 import { expandVariables, parseEnvironmentFile, type UnitLaunch } from './unit-launch.ts';
 import { scriptIndexOf, unwrapLaunch } from './unwrap-launch.ts';
 import { nameOfGroup, nameOfUser } from './user-names.ts';
+
+export type { FoundEtcd };
 
 /** Where systemd looks for a program without a path. */
 const UNIT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -29,26 +35,8 @@ export interface EtcdTarget {
   readonly pid?: number;
   /** With or without `.service`. */
   readonly unit?: string;
-}
-
-/** An etcd of this host and its settings. */
-export interface FoundEtcd {
-  /** `undefined` when etcd is stopped and only its unit was read. */
-  readonly pid: number | undefined;
-  /** The systemd system unit that runs etcd. */
-  readonly unit: string | undefined;
-  readonly program: string | undefined;
-  /** The names of user and group: `user:group`. */
-  readonly owner: string | undefined;
-  /** The process runs in a container, so its paths and ports are those of the container. */
-  readonly contained: boolean;
-  readonly launch: EtcdLaunch;
-  readonly configFile: string | undefined;
-  readonly settings: EtcdSettings;
-  /** What was found, one sentence each. */
-  readonly found: readonly string[];
-  /** What is unknown and why, one sentence each. */
-  readonly unknown: readonly string[];
+  /** The manifest of a static pod. */
+  readonly manifest?: string;
 }
 
 /**
@@ -61,6 +49,7 @@ export interface FoundEtcd {
 export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): Promise<FoundEtcd> {
   if (target.pid !== undefined) return await runningEtcd(target.pid, options);
   if (target.unit !== undefined) return await etcdOfUnit(fullName(target.unit), options);
+  if (target.manifest !== undefined) return await etcdOfPod(target.manifest, options);
   const [only, ...others] = await listEtcds();
   if (only === undefined) return await packagedUnit(options);
   if (others.length > 0) throw await ambiguous([only, ...others]);
@@ -75,6 +64,12 @@ export async function runningEtcd(pid: number, options: DiscoveryOptions): Promi
   const unit = await unitOfProcess(seen, options, unknown);
   if (unit !== undefined) found.push(`process ${pid} belongs to ${unit.name}`);
   const launch = await launchOf(seen, unit?.launch, unknown);
+  const pod = seen.contained ? await podOfProcess(pid) : undefined;
+  if (pod?.isStatic === true) {
+    const onHost = await etcdOnHost(launch, pod, `the pod of process ${pid}`);
+    const ofProcess = { pid, unit: undefined, program: undefined, owner: await ownerOf(seen), found };
+    return { ...onHost, ...ofProcess, unknown: [...unknown, ...onHost.unknown] };
+  }
   if (seen.contained) {
     unknown.push(
       `process ${pid} runs in a container: its paths are paths in the container, and the agent cannot start it`,
@@ -87,6 +82,27 @@ export async function runningEtcd(pid: number, options: DiscoveryOptions): Promi
     { found, unknown },
     options,
   );
+}
+
+/** Returns the running etcd of a static pod, or else the one that its manifest describes. */
+async function etcdOfPod(manifest: string, options: DiscoveryOptions): Promise<FoundEtcd> {
+  const written = await etcdOfManifest(manifest);
+  for (const pid of await listEtcds()) {
+    // Other pods on this host can run an etcd, too.
+    const running = await runningEtcd(pid, options).catch(() => undefined);
+    options.signal.throwIfAborted();
+    if (running === undefined || !(await hasSameData(running, written))) continue;
+    const settings = { ...running.settings, dataDir: written.settings.dataDir };
+    const { staticPod, found } = written;
+    return { ...running, settings, staticPod, program: undefined, found: [...found, ...running.found] };
+  }
+  return written;
+}
+
+async function hasSameData(running: FoundEtcd, written: FoundEtcd): Promise<boolean> {
+  const [one, other] = [running.settings.dataDir, written.settings.dataDir];
+  if (running.contained || one === undefined || other === undefined) return false;
+  return (await realPathOf(one)) === (await realPathOf(other));
 }
 
 async function requireEtcd(pid: number): Promise<EtcdProcess> {

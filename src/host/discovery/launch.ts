@@ -82,3 +82,17 @@ export function configFileOf({
   const named = readFlags(argv).get('config-file') ?? environment[variableOf('config-file')];
   return named === undefined || named === '' ? undefined : named;
 }
+
+/** Parses the flags of a program of Kubernetes: `--name=value` or `--name value`. Returns every occurrence. */
+export function listLongFlags(argv: readonly string[]): (readonly [name: string, value: string])[] {
+  return argv.flatMap((word, index) => {
+    const [, name, inline] = /^--([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+    const next = argv[index + 1] ?? '-';
+    return name === undefined ? [] : [[name, inline ?? (next.startsWith('-') ? 'true' : next)] as const];
+  });
+}
+
+/** Like `listLongFlags`. The last occurrence counts. */
+export function readLongFlags(argv: readonly string[]): Map<string, string> {
+  return new Map(listLongFlags(argv));
+}

@@ -1,0 +1,24 @@
+import type { EtcdSettings } from './etcd-settings.ts';
+import type { EtcdLaunch } from './launch.ts';
+
+/** An etcd of this host and its settings. */
+export interface FoundEtcd {
+  /** `undefined` when etcd is stopped and only its unit was read. */
+  readonly pid: number | undefined;
+  /** The systemd system unit that runs etcd. */
+  readonly unit: string | undefined;
+  /** Set if the kubelet runs etcd from this manifest. */
+  readonly staticPod?: { readonly manifest: string; readonly image: string };
+  readonly program: string | undefined;
+  /** The names of user and group: `user:group`. */
+  readonly owner: string | undefined;
+  /** Its paths and ports are those of a container. False for a static pod whose files and network are those of the host. */
+  readonly contained: boolean;
+  readonly launch: EtcdLaunch;
+  readonly configFile: string | undefined;
+  readonly settings: EtcdSettings;
+  /** What was found, one sentence each. */
+  readonly found: readonly string[];
+  /** What is unknown and why, one sentence each. */
+  readonly unknown: readonly string[];
+}

@@ -1,0 +1,111 @@
+import { stat } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { namesIn } from '../../base/files/directories.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { parseKubernetesFile } from '../config/etcd-config-file.ts';
+import { listPrograms, readEtcdProcess } from './etcd-processes.ts';
+import { readLongFlags } from './launch.ts';
+
+/** The settings of the kubelet on this host. */
+export interface Kubelet {
+  /** `undefined` if it does not run. The settings are then those of kubeadm's usual files. */
+  readonly pid: number | undefined;
+  /** The files with its settings that exist. */
+  readonly configFiles: readonly string[];
+  /** The directory of the static pods. */
+  readonly staticPodPath: string;
+  /** `undefined` if it is switched off. */
+  readonly healthUrl: string | undefined;
+  /** The socket of the container runtime. */
+  readonly runtimeSocket: string;
+}
+
+const KUBEADM_CONFIG = '/var/lib/kubelet/config.yaml';
+const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
+const CONTAINERD_SOCKET = '/run/containerd/containerd.sock';
+
+/** Reads the flags and files of the kubelet. Each setting that is not found has the value that kubeadm gives it. */
+export async function readKubelet(): Promise<Kubelet> {
+  const running = await findProcess();
+  const beside = (name: string): string => join(dirname(KUBEADM_CONFIG), name);
+  const flags = readLongFlags(running?.argv ?? (await writtenFlags(beside('kubeadm-flags.env'))));
+  const configFile = resolve('/', flags.get('config') ?? KUBEADM_CONFIG);
+  const files = await readSettings([configFile, ...(await dropIns(flags.get('config-dir')))]);
+  const setting = (flag: string, key: string): string | undefined =>
+    flags.get(flag) ??
+    files.map(({ settings }) => textOf(settings[key])).findLast((one) => one !== undefined);
+  const podPath = resolve(
+    dirname(configFile),
+    setting('pod-manifest-path', 'staticPodPath') ?? KUBEADM_MANIFESTS,
+  );
+  const endpoint = setting('container-runtime-endpoint', 'containerRuntimeEndpoint') ?? CONTAINERD_SOCKET;
+  return {
+    pid: running?.pid,
+    configFiles: files.map(({ path }) => path),
+    staticPodPath: podPath,
+    healthUrl: healthUrlOf(
+      setting('healthz-bind-address', 'healthzBindAddress') ?? '127.0.0.1',
+      setting('healthz-port', 'healthzPort') ?? '10248',
+    ),
+    runtimeSocket: endpoint.replace(/^unix:\/\//, ''),
+  };
+}
+
+/** A kubelet in a container, as kind runs it, does not belong to this host. */
+async function findProcess(): Promise<
+  { readonly pid: number; readonly argv: readonly string[] } | undefined
+> {
+  for (const pid of await listPrograms(([program = '']) => basename(program) === 'kubelet')) {
+    const seen = await readEtcdProcess(pid);
+    const isTrusted = seen?.uid === 0 || seen?.uid === process.geteuid?.();
+    if (seen !== undefined && isTrusted && !seen.contained && seen.unread.length === 0) return seen;
+  }
+  return undefined;
+}
+
+async function writtenFlags(path: string): Promise<string[]> {
+  return ['kubelet', ...((await readOrEmpty(path)).match(/--[^\s"']+/g) ?? [])];
+}
+
+async function dropIns(directory: string | undefined): Promise<string[]> {
+  if (directory === undefined) return [];
+  const names = await namesIn(directory).catch(() => []);
+  return names.filter((name) => name.endsWith('.conf')).map((name) => join(directory, name));
+}
+
+interface SettingsFile {
+  readonly path: string;
+  readonly settings: Readonly<Record<string, unknown>>;
+}
+
+async function readSettings(paths: readonly string[]): Promise<SettingsFile[]> {
+  const files: SettingsFile[] = [];
+  for (const path of paths) {
+    if ((await stat(path).catch(() => undefined))?.isFile() !== true) continue;
+    files.push({ path, settings: parseOrEmpty(await readOrEmpty(path), path) });
+  }
+  return files;
+}
+
+function parseOrEmpty(text: string, path: string): SettingsFile['settings'] {
+  try {
+    return { ...(parseKubernetesFile(text, path) as object) };
+  } catch {
+    // The kubelet does not start with such a file, and `lifeboat doctor` reports a kubelet that is down.
+    return {};
+  }
+}
+
+async function readOrEmpty(path: string): Promise<string> {
+  return await readInputText(path, MAX_SETTINGS_BYTES).catch(() => '');
+}
+
+function textOf(value: unknown): string | undefined {
+  return (typeof value === 'string' && value !== '') || typeof value === 'number' ? String(value) : undefined;
+}
+
+function healthUrlOf(address: string, port: string): string | undefined {
+  if (port === '0') return undefined;
+  const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[address] ?? address;
+  return `http://${host.includes(':') ? `[${host}]` : host}:${port}/healthz`;
+}
