@@ -260,6 +260,11 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'List the snapshots on this host: `lifeboat snapshot list`.',
   },
+  SNAPSHOT_WITHOUT_FILES: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Choose another snapshot. Only those of a host with `snapshots.include` have files, and off-site only encrypted copies.',
+  },
   KEY_UNKNOWN: {
     retryable: false,
     exitStatus: 1,
