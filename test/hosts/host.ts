@@ -91,6 +91,8 @@ export class Host {
     process.kill(this.#firstPid, 'SIGKILL');
     await this.#machine;
     this.#machine = undefined;
+    // If another process has booted the machine, only its group tells the end.
+    await until(`the end of ${this.name}`, async () => (await this.#readFirstPid()) === 0);
   }
 
   /** Whether it was booted, and has had no power cut since. */
@@ -127,7 +129,8 @@ export class Host {
   async type(command: string, answer: (output: string) => string | undefined): Promise<Outcome> {
     // Wide and long enough that no line of the output is cut.
     const terminal = ['script', '--quiet', '--return', '--flush', '--command'];
-    const line = `stty cols 500 rows 200; ${command}`;
+    // The pages name the package by a path in the working directory.
+    const line = `stty cols 500 rows 200; cd /srv/packages; ${command}`;
     const typing = execa('setpriv', [...this.#enter(), ...terminal, line, '/dev/null'], { reject: false });
     let unanswered = '';
     typing.stdout.on('data', (chunk: Buffer) => {

@@ -41,8 +41,7 @@ export class Operator {
 
   async installPackage(host: Host): Promise<void> {
     const [[command = ''] = []] = await documentedCommands('install.md', 'Three hosts');
-    // The page names a file in the working directory.
-    await this.type(host, `cd /srv/packages && ${command}`);
+    await this.type(host, command);
   }
 
   /** Runs `init` as the page says, with more options. Returns its output. */

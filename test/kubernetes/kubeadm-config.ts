@@ -10,6 +10,10 @@ export const STATIC_PODS = ['etcd', 'kube-apiserver', 'kube-controller-manager',
 const API_VERSION = 'kubeadm.k8s.io/v1beta4';
 const TOKEN = 'lablab.0123456789abcdef';
 const CERTIFICATE_KEY = '7'.repeat(64);
+const UNMET_CHECKS = ['SystemVerification', 'NumCPU', 'Swap'];
+
+/** What `kubeadm join` needs in the lab if it has no `--config`. */
+export const JOIN_OPTIONS = `--patches ${PATCHES} --ignore-preflight-errors ${UNMET_CHECKS.join(',')}`;
 
 export interface Releases {
   readonly kubernetes: string;
@@ -20,14 +24,7 @@ export interface Releases {
 export function initConfig(host: Host, releases: Releases): string {
   const encryption = ENCRYPTION_FILE.replace(/\/[^/]*$/, '');
   const documents = [
-    {
-      apiVersion: API_VERSION,
-      kind: 'InitConfiguration',
-      bootstrapTokens: [{ token: TOKEN }],
-      certificateKey: CERTIFICATE_KEY,
-      localAPIEndpoint: { advertiseAddress: host.address },
-      ...nodeSettings(host),
-    },
+    { ...initSettings(host), bootstrapTokens: [{ token: TOKEN }], certificateKey: CERTIFICATE_KEY },
     {
       apiVersion: API_VERSION,
       kind: 'ClusterConfiguration',
@@ -47,6 +44,12 @@ export function initConfig(host: Host, releases: Releases): string {
   return documents.map((document) => stringify(document)).join('---\n');
 }
 
+/** What `kubeadm init` must know about a node of the lab. */
+export function initSettings(host: Host): object {
+  const localAPIEndpoint = { advertiseAddress: host.address };
+  return { apiVersion: API_VERSION, kind: 'InitConfiguration', localAPIEndpoint, ...nodeSettings(host) };
+}
+
 /** For `kubeadm join --config` of a further control plane node. */
 export function joinConfig(host: Host, first: Host): string {
   return stringify({
@@ -64,9 +67,9 @@ export function joinConfig(host: Host, first: Host): string {
   });
 }
 
-/** No image can be pulled, and a busy machine must not fail a probe of liveness. */
+/** A busy machine must not fail a probe of liveness. */
 export function patchOf(name: (typeof STATIC_PODS)[number]): string {
-  const container = { name, imagePullPolicy: 'Never', livenessProbe: { failureThreshold: 30 } };
+  const container = { name, livenessProbe: { failureThreshold: 30 } };
   return stringify({ spec: { containers: [container] } });
 }
 
@@ -84,7 +87,7 @@ function nodeSettings({ address }: Host): object {
     nodeRegistration: {
       imagePullPolicy: 'Never',
       taints: [],
-      ignorePreflightErrors: ['SystemVerification', 'NumCPU', 'Swap'],
+      ignorePreflightErrors: UNMET_CHECKS,
       kubeletExtraArgs: [{ name: 'node-ip', value: address }],
     },
     patches: { directory: PATCHES },

@@ -8,6 +8,7 @@ import type { Host } from '../hosts/host.ts';
 import type { ThreeHosts } from '../hosts/stories/cluster.ts';
 import { BUCKET_HOST } from '../hosts/stories/lab-bucket.ts';
 import { whyNoHosts } from '../hosts/why-no-hosts.ts';
+import { until } from '../support/until.ts';
 import {
   API_NAME,
   ENCRYPTION_FILE,
@@ -81,8 +82,20 @@ async function installNode(node: Host, nodes: ThreeHosts): Promise<void> {
 export async function foundCluster(nodes: ThreeHosts): Promise<void> {
   const encryption = encryptionConfig(randomBytes(32));
   for (const node of nodes) await node.write(ENCRYPTION_FILE, encryption, { mode: 0o600 });
-  const [first, ...others] = nodes;
+  const [first, second, third] = nodes;
   await first.run('kubeadm', 'init', '--config', KUBEADM_CONFIG, '--upload-certs');
-  for (const node of others) await node.run('kubeadm', 'join', '--config', KUBEADM_CONFIG);
+  // etcd takes one new member at a time. The rest of a join, which takes longer, can overlap with the next.
+  await Promise.all([join(second), untilVotes(second).then(() => join(third))]);
   await first.run('kubectl', 'wait', '--for=condition=Ready', 'nodes', '--all', '--timeout=5m');
+}
+
+async function join(node: Host): Promise<void> {
+  await node.run('kubeadm', 'join', '--config', KUBEADM_CONFIG);
+}
+
+/** A learner fails this probe. */
+async function untilVotes(node: Host): Promise<void> {
+  const probe = `exec 3<>/dev/tcp/127.0.0.1/2381; printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3`;
+  const votes = async (): Promise<boolean> => (await node.shell(`sleep 0.3; ${probe}`)).includes(' 200 OK');
+  await until(`the member on ${node.name} votes`, votes, 300_000);
 }

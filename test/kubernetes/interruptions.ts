@@ -1,0 +1,105 @@
+import { expect } from 'vitest';
+import type { OperationView } from '../../src/formats/operation-view.ts';
+import type { Host } from '../hosts/host.ts';
+import type { KubeadmSite } from './kubeadm-site.ts';
+import { configMapsOn, controlPlaneOn, EVENTUALLY, expectControlPlanes, kubectl } from './kubectl.ts';
+import { KUBEADM_CONFIG } from './kubernetes-lab.ts';
+
+const DROP_IN = '/run/systemd/system/lifeboat.service.d/crash.conf';
+
+/** An agent dies at a crash point of a restore that the first node coordinates. */
+export interface Interruption {
+  /** The index of its node. */
+  readonly victim: 0 | 1 | 2;
+  readonly point: string;
+  /** What happens before the agent starts again. */
+  readonly meanwhile?: (victim: Host, site: KubeadmSite) => Promise<void>;
+  /** What happens after that. */
+  readonly then?: (victim: Host, site: KubeadmSite) => Promise<void>;
+}
+
+/** Takes the working cluster back to a snapshot, and expects that all nodes have either the old data or the new. */
+export async function interruptRestore(site: KubeadmSite, interruption: Interruption): Promise<void> {
+  const { nodes, operator } = site;
+  const [first] = nodes;
+  const victim = nodes[interruption.victim];
+  const { id, older, newer } = await saveBetweenTwoObjects(site);
+  await armCrash(victim, interruption.point);
+  const known = new Set((await operationsOn(first)).map(({ operation }) => operation));
+
+  // The command fails if its own agent dies, and also if the restore aborts.
+  const typing = operator.try(first, `lifeboat restore run --snapshot ${id} --discard-current`);
+  await expect.poll(() => victim.unit('lifeboat', 'Result'), EVENTUALLY).toBe('signal');
+  await victim.shell(`rm ${DROP_IN}; systemctl daemon-reload`);
+  await interruption.meanwhile?.(victim, site);
+  await victim.run('systemctl', 'start', '--no-block', 'lifeboat');
+  await interruption.then?.(victim, site);
+
+  const ends = async (): Promise<string> => {
+    const views = (await Promise.all(nodes.map(operationsOn))).flat();
+    const current = views.filter(({ operation }) => !known.has(operation));
+    return [
+      ...new Set(current.map(({ phase, endedAt }) => (endedAt === undefined ? `still ${phase}` : phase))),
+    ].join();
+  };
+  await expect.poll(ends, { ...EVENTUALLY, timeout: 400_000 }).toMatch(/^(finished|aborted|rolled-back)$/);
+  await typing;
+  const end = await ends();
+  site.transcript.push(`The restore ended on all nodes: ${end}.`);
+  await expectControlPlanes(nodes);
+  for (const node of nodes) {
+    const names = (await configMapsOn(node)).filter((name) => name === older || name === newer);
+    expect(names, node.name).toEqual(end === 'finished' ? [older] : [older, newer]);
+  }
+}
+
+/** Creates a ConfigMap, takes a snapshot, and creates another. */
+export async function saveBetweenTwoObjects({
+  nodes: [first],
+}: KubeadmSite): Promise<{ id: string; older: string; newer: string }> {
+  const [older, newer] = [`mark-${Date.now()}-1`, `mark-${Date.now()}-2`];
+  await kubectl(first, 'create', 'configmap', older);
+  const { id } = await first.json<{ id: string }>('snapshot', 'save');
+  await kubectl(first, 'create', 'configmap', newer);
+  return { id, older, newer };
+}
+
+export async function operationsOn(node: Host): Promise<OperationView[]> {
+  return (await node.ask('restore.status', {})).operations;
+}
+
+async function armCrash(victim: Host, point: string): Promise<void> {
+  await victim.write(DROP_IN, `[Service]\nEnvironment="LIFEBOAT_CRASH_AT=${point}"\nRestart=no\n`);
+  await victim.shell('systemctl daemon-reload; systemctl restart lifeboat');
+  const peers = async (): Promise<string[]> =>
+    (await victim.ask('status', {})).peers.map(({ state }) => state);
+  await expect.poll(peers, EVENTUALLY).toEqual(['connected', 'connected']);
+}
+
+/** The hold alone must keep everything stopped: the agent stays away. */
+export async function rebootUnderHold(victim: Host, { operator }: KubeadmSite): Promise<void> {
+  await victim.run('systemctl', 'disable', 'lifeboat');
+  await victim.reboot();
+  // The kubelet has read the manifests by then.
+  await expect
+    .poll(() => victim.run('journalctl', '--boot', '--unit=kubelet'), EVENTUALLY)
+    .toContain('Starting kubelet main sync loop');
+  const kubeadm = await operator.try(victim, `kubeadm init phase etcd local --config ${KUBEADM_CONFIG}`);
+  expect(kubeadm.stdout).toMatch(/etcd\.yaml.*is a directory/);
+  expect(await controlPlaneOn(victim)).toEqual([]);
+  await victim.run('systemctl', 'enable', 'lifeboat');
+}
+
+export async function stopKubelet(victim: Host): Promise<void> {
+  await victim.run('systemctl', 'stop', 'kubelet');
+}
+
+/** The agent must stop everything without the kubelet. Only the kubelet can start it again. */
+export async function startKubeletWhenAllHasStopped(victim: Host): Promise<void> {
+  await expect.poll(() => controlPlaneOn(victim), EVENTUALLY).toEqual([]);
+  await victim.run('systemctl', 'start', 'kubelet');
+}
+
+export async function abortRestore(_victim: Host, { operator, nodes: [first] }: KubeadmSite): Promise<void> {
+  await operator.type(first, 'lifeboat restore abort');
+}

@@ -1,0 +1,152 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { inBrackets } from '../hosts/why-no-hosts.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
+import { whyNoS3Server } from '../support/stores/s3-server.ts';
+import { expectShopWorks, restoreDeletedShop } from './deleted-namespace.ts';
+import {
+  abortRestore,
+  interruptRestore,
+  operationsOn,
+  rebootUnderHold,
+  saveBetweenTwoObjects,
+  startKubeletWhenAllHasStopped,
+  stopKubelet,
+  type Interruption,
+} from './interruptions.ts';
+import { KubeadmSite } from './kubeadm-site.ts';
+import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './kubectl.ts';
+import { whyNoKubernetesLab } from './kubernetes-lab.ts';
+import { recoverFromBucket, rejoinFirstNode, restoreLostQuorum } from './lost-data.ts';
+import { restoreWithPlainScript } from './plain-restore.ts';
+
+const reason = whyNoKubernetesLab() ?? (RUNS_ALL ? whyNoS3Server() : undefined);
+
+const INTERRUPTIONS: readonly (readonly [string, Interruption])[] = [
+  ['a kill while it prepares', { victim: 1, point: 'before preparing/stage/done' }],
+  ['a kill while it stops', { victim: 2, point: 'before stopping/hold/done' }],
+  ['a kill while it confirms', { victim: 1, point: 'before confirming/see-stopped/done' }],
+  ['a kill between two renames', { victim: 2, point: 'after committing/set-aside-member/done' }],
+  ['a kill of the coordinator while it verifies', { victim: 0, point: 'after operation/verifying' }],
+  ['a kill while it finishes', { victim: 1, point: 'after finishing/release-hold/started' }],
+  ['a kill and an abort', { victim: 2, point: 'after stopping/hold/done', meanwhile: abortRestore }],
+  ['a reboot under the hold', { victim: 0, point: 'after stopping/stop/done', meanwhile: rebootUnderHold }],
+  [
+    'a stopped kubelet',
+    {
+      victim: 2,
+      point: 'after stopping/hold/started',
+      meanwhile: stopKubelet,
+      then: startKubeletWhenAllHasStopped,
+    },
+  ],
+];
+
+/** All tests share one site, because it takes a minute to make. After a failure, the next test gets a new one. */
+let site: KubeadmSite;
+let isOpen = false;
+
+describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inBrackets(reason)}`, () => {
+  beforeEach(async () => {
+    if (isOpen) return;
+    site = new KubeadmSite();
+    isOpen = true;
+    await site.open();
+  });
+  afterEach(async ({ task }) => {
+    const hasFailed = task.result?.state === 'fail';
+    if (hasFailed) process.stderr.write(await site.journals());
+    if (hasFailed || RUNS_ALL) process.stderr.write([`==== ${task.name}`, ...site.transcript, ''].join('\n'));
+    site.transcript.length = 0;
+    if (hasFailed) await closeSite();
+  });
+  afterAll(closeSite);
+
+  test('two commands set up each node, change no manifest and restart no etcd, and the doctor finds nothing', async () => {
+    const look = `sha256sum ${MANIFESTS}/*; pgrep --full '^etcd --'`;
+    const before = await Promise.all(site.nodes.map((node) => node.shell(look)));
+    await site.once(setUp);
+    expect([...site.operator.typed.values()]).toEqual([2, 2, 2]);
+    await site.expectGreen();
+    expect(await Promise.all(site.nodes.map((node) => node.shell(look)))).toEqual(before);
+  });
+
+  test('one restore brings objects, watches and controllers back after two nodes lost their data', async () => {
+    await site.once(setUp);
+    await site.once(restoreLostQuorum);
+    await site.expectGreen();
+  });
+
+  test('one command brings a deleted namespace back, unless its service address was given away', async () => {
+    await site.once(setUp);
+    await site.once(restoreDeletedShop);
+  });
+
+  test('the first node founds no cluster if it loses its data after a restore, and it can rejoin', async () => {
+    await site.once(setUp);
+    await site.once(restoreLostQuorum);
+    await rejoinFirstNode(site);
+    await site.expectGreen();
+  });
+
+  test('the objects of the namespace are still there a minute later', async () => {
+    await site.once(setUp);
+    const { objects, restoredAtMs } = await site.once(restoreDeletedShop);
+    // The test before this one uses most of the minute, or all.
+    await sleep(Math.max(0, restoredAtMs + 60_000 - performance.now()));
+    await expectShopWorks(site.nodes[1], objects);
+  });
+
+  // Each of these takes one more restore. Their features also have tests without Kubernetes, which the gate runs.
+  if (!RUNS_ALL) return;
+
+  test('an undo brings back what a restore discarded', async () => {
+    await site.once(setUp);
+    const { nodes, operator } = site;
+    const [first] = nodes;
+    const { id, newer } = await saveBetweenTwoObjects(site);
+    await operator.type(first, `lifeboat restore run --snapshot ${id} --discard-current`);
+    expect(await configMapsOn(first)).not.toContain(newer);
+    const restore = (await operationsOn(first)).find(({ snapshot }) => snapshot?.id === id);
+    const known = { OPERATION: restore?.operation ?? '' };
+    await site.story('Undo a restore', { page: 'runbook.md', hosts: { any: [first] }, known }).typeBlock(0);
+    for (const node of nodes) {
+      expect(await configMapsOn(node)).toContain(newer);
+      await operator.type(node, 'systemctl restart kubelet');
+    }
+    await expectNewDeploymentRuns(nodes, 'after-undo');
+    await site.expectGreen();
+  });
+
+  test.for(INTERRUPTIONS)('a restore ends all-old or all-new after %s', async ([, interruption]) => {
+    await site.once(setUp);
+    await interruptRestore(site, interruption);
+  });
+
+  test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {
+    await site.once(setUp);
+    await recoverFromBucket(site);
+    await site.expectGreen();
+  });
+
+  test('the agents adopt a cluster that a plain script has restored', async () => {
+    await site.once(setUp);
+    const [agentsMs, scriptMs] = [await site.once(restoreLostQuorum), await restoreWithPlainScript(site)];
+    const [agents, script] = [agentsMs, scriptMs].map((ms) => (ms / 1000).toFixed(1));
+    const ratio = (agentsMs / scriptMs).toFixed(2);
+    site.transcript.push(
+      `To a ready API: etcd-lifeboat ${agents} s, the script ${script} s, ratio ${ratio}.`,
+    );
+    const status = async (): Promise<number> => (await site.nodes[0].lifeboat('status', '--all')).exitCode;
+    await expect.poll(status, EVENTUALLY).toBe(0);
+  });
+});
+
+async function setUp(opened: KubeadmSite): Promise<void> {
+  await opened.setUpAgents(RUNS_ALL);
+}
+
+async function closeSite(): Promise<void> {
+  if (isOpen) await site[Symbol.asyncDispose]();
+  isOpen = false;
+}

@@ -1,0 +1,123 @@
+import { appendFile } from 'node:fs/promises';
+import { expect } from 'vitest';
+import { stringify } from 'yaml';
+import type { Host } from '../hosts/host.ts';
+import { KIT_PATHS } from '../hosts/stories/site.ts';
+import { initSettings, JOIN_OPTIONS } from './kubeadm-config.ts';
+import type { KubeadmSite } from './kubeadm-site.ts';
+import {
+  configMapsOn,
+  EVENTUALLY,
+  expectNewDeploymentRuns,
+  isApiReady,
+  kubectl,
+  loseEtcdData,
+} from './kubectl.ts';
+import { installNodes } from './kubernetes-lab.ts';
+import { Workload } from './workload.ts';
+
+/** The survivor may not have applied what the others acknowledged last. */
+const MAY_BE_LOST_MS = 2000;
+
+/** Two nodes lose etcd's data under a workload. Returns the time from the first command to three ready API servers. */
+export async function restoreLostQuorum(site: KubeadmSite): Promise<number> {
+  const { nodes } = site;
+  const [survivor] = nodes;
+  const kubelets = await kubeletsOf(nodes);
+  await using workload = new Workload(survivor);
+  const lostAtMs = await loseQuorumUnder(workload, site);
+
+  const typedAtMs = performance.now();
+  await site.story('Quorum is lost', { hosts: { survivor: [survivor] } }).type();
+  const tookMs = performance.now() - typedAtMs;
+  expect(await Promise.all(nodes.map(isApiReady))).toEqual([true, true, true]);
+
+  const countAtEnd = workload.acknowledged.size;
+  await expect.poll(() => workload.acknowledged.size, EVENTUALLY).toBeGreaterThan(countAtEnd);
+  await workload.stopWriting();
+  const due = [...workload.acknowledged].filter(
+    ([, atMs]) => atMs < lostAtMs - MAY_BE_LOST_MS || atMs > typedAtMs,
+  );
+  for (const node of nodes)
+    expect(await configMapsOn(node)).toEqual(expect.arrayContaining(due.map(([name]) => name)));
+  const present = new Set(await configMapsOn(survivor));
+  await expect.poll(() => workload.followed, EVENTUALLY).toEqual(present);
+  await expectNewDeploymentRuns(nodes, 'after-restore');
+  expect(await kubeletsOf(nodes)).toEqual(kubelets);
+  const missing = [...workload.acknowledged.keys()].filter((name) => !present.has(name));
+  site.transcript.push(`${missing.length} of ${workload.acknowledged.size} acknowledged objects are lost.`);
+  return tookMs;
+}
+
+/** Returns the time of the loss. */
+export async function loseQuorumUnder(
+  workload: Workload,
+  { nodes: [, ...lost] }: KubeadmSite,
+): Promise<number> {
+  await workload.start();
+  // These take longer than MAY_BE_LOST_MS.
+  await expect.poll(() => workload.acknowledged.size, EVENTUALLY).toBeGreaterThan(40);
+  expect(workload.followed.size).toBeGreaterThan(0);
+  const lostAtMs = performance.now();
+  await Promise.all(lost.map(loseEtcdData));
+  return lostAtMs;
+}
+
+async function kubeletsOf(nodes: readonly Host[]): Promise<string[]> {
+  return await Promise.all(nodes.map((node) => node.unit('kubelet', 'MainPID')));
+}
+
+/** As kubeadm wrote it, the manifest of the first node founds a cluster of one member. */
+export async function rejoinFirstNode(site: KubeadmSite): Promise<void> {
+  const [first, second] = site.nodes;
+  const before = await configMapsOn(second);
+  const newestLog = 'ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | sed -n 1p';
+  const formerLog = await first.shell(newestLog);
+  await loseEtcdData(first);
+  // The kubelet starts etcd again, which gives up.
+  await expect.poll(() => first.shell(newestLog), EVENTUALLY).not.toBe(formerLog);
+  await expect.poll(() => first.shell(`cat $(${newestLog})`), EVENTUALLY).toContain('"level":"fatal"');
+  expect(await first.shell('find /var/lib/etcd -path "/var/lib/etcd/member/*.wal"')).toBe('');
+  const { stdout: status } = await site.operator.try(first, 'lifeboat status');
+  expect(status).toContain('lifeboat member rejoin');
+  expect(status).not.toContain('--discard-current');
+
+  await site.story('One node lost its data', { hosts: { lost: [first] } }).type();
+  await expect.poll(() => configMapsOn(first), EVENTUALLY).toEqual(before);
+}
+
+/** All nodes get new disks. Only the bucket and the kit are left. */
+export async function recoverFromBucket(site: KubeadmSite): Promise<void> {
+  const { nodes } = site;
+  const [first, ...others] = nodes;
+  const word = 'kept-in-the-bucket';
+  await kubectl(first, 'create', 'secret', 'generic', 'login', `--from-literal=word=${word}`);
+  const { id } = await first.json<{ id: string }>('snapshot', 'save');
+  const database = `/var/lib/etcd-lifeboat/snapshots/${id}/snapshot.db`;
+  expect(await first.shell(`grep -aoE '${word}|k8s:enc:aesgcm' ${database} | sort -u`)).toBe(
+    'k8s:enc:aesgcm',
+  );
+  await site.operator.type(first, 'lifeboat snapshot push');
+  const authority = await first.run('cat', '/etc/kubernetes/pki/ca.crt');
+
+  await Promise.all(nodes.map((node) => node.powerCut()));
+  await installNodes(nodes);
+  for (const node of nodes)
+    for (const path of Object.values(KIT_PATHS))
+      await node.write(path, `${site.kit.get(path)}\n`, { mode: 0o600 });
+  const known = { JOIN_COMMAND: '' };
+  const story = site.story('All nodes are lost', { hosts: { each: nodes, first: [first], others }, known });
+  await story.typeBlock(0);
+  await appendFile(
+    first.path('/etc/kubernetes/kubeadm-config.yaml'),
+    `---\n${stringify(initSettings(first))}`,
+  );
+  known.JOIN_COMMAND = `${(await story.typeBlock(1)).trim()} ${JOIN_OPTIONS}`;
+  await story.typeBlock(2);
+
+  for (const node of nodes) {
+    expect(atob(await kubectl(node, 'get', 'secret', 'login', '--output=jsonpath={.data.word}'))).toBe(word);
+    expect(await node.run('cat', '/etc/kubernetes/pki/ca.crt')).toBe(authority);
+  }
+  await expectNewDeploymentRuns(nodes, 'after-recovery');
+}
