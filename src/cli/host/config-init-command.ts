@@ -14,6 +14,7 @@ import { configPathFor } from './config-path.ts';
 interface InitOptions {
   readonly pid?: string;
   readonly unit?: string;
+  readonly manifest?: string;
   readonly name?: string;
   readonly supervisor?: 'systemd' | 'process';
   readonly systemctl?: string;
@@ -29,11 +30,12 @@ export function addConfigInitCommand(config: Command, run: RunInSession): void {
     .description('Create a configuration from the etcd on this host, and print or write it')
     .option('--pid <pid>', 'process ID of the etcd, if several run')
     .option('--unit <unit>', 'systemd unit of the etcd; it may be stopped')
+    .option('--manifest <file>', 'manifest of the static pod of the etcd; it may be stopped')
     .option('--name <name>', 'name of the agent (default: the host name in the peer URL)')
     .addOption(
       new Option(
         '--supervisor <kind>',
-        'what starts and stops etcd (default: systemd, if etcd runs in a unit)',
+        'what starts and stops etcd (default: the unit or the static pod of etcd)',
       ).choices(['systemd', 'process']),
     )
     .option('--systemctl <path>', 'path of the systemctl program')
@@ -43,7 +45,7 @@ export function addConfigInitCommand(config: Command, run: RunInSession): void {
 }
 
 async function init(session: Session, options: InitOptions): Promise<number> {
-  const input = inputOf(options);
+  const input = inputOf(options, session.surroundings.workingDirectory);
   using stop = interruptedBy(['SIGTERM', 'SIGINT'], session.surroundings.signals, () => {
     session.surroundings.endNow(1);
   });
@@ -72,24 +74,30 @@ async function loadAndMake(input: ConfigInitInput, signal: AbortSignal): Promise
   return await makeFirstConfig(input, 'config.yaml', signal);
 }
 
-function inputOf(options: InitOptions): ConfigInitInput {
+function inputOf(options: InitOptions, workingDirectory: string): ConfigInitInput {
   requireConsistent(options);
-  const { pid, unit, name, supervisor, systemctl } = options;
+  const { pid, unit, manifest, name, supervisor, systemctl } = options;
   return {
-    target: { ...(pid === undefined ? {} : { pid: Number(pid) }), ...(unit === undefined ? {} : { unit }) },
+    target: {
+      ...(pid === undefined ? {} : { pid: Number(pid) }),
+      ...(unit === undefined ? {} : { unit }),
+      ...(manifest === undefined ? {} : { manifest: resolve(workingDirectory, manifest) }),
+    },
     ...(name === undefined ? {} : { agentName: name }),
     ...(supervisor === undefined ? {} : { supervisor }),
     ...(systemctl === undefined ? {} : { systemctl }),
   };
 }
 
-function requireConsistent({ pid, unit, force, write }: InitOptions): void {
+function requireConsistent({ pid, unit, manifest, force, write }: InitOptions): void {
   if (pid !== undefined && !/^[1-9]\d{0,9}$/.test(pid)) {
     throw new AgentError('USAGE', `--pid ${pid}: must be a process ID`);
   }
   if (pid !== undefined && unit !== undefined) {
     throw new AgentError('USAGE', 'give either --pid or --unit, not both');
   }
+  if (manifest !== undefined && (pid ?? unit) !== undefined)
+    throw new AgentError('USAGE', 'give --manifest without --pid and --unit');
   if (force === true && write === undefined) throw new AgentError('USAGE', '--force requires --write');
 }
 
@@ -118,6 +126,7 @@ function document({ yaml, found, unknown, draft, problems, etcd }: FirstConfig) 
     unknown,
     ...(etcd.pid === undefined ? {} : { pid: etcd.pid }),
     ...(etcd.unit === undefined ? {} : { unit: etcd.unit }),
+    ...(etcd.staticPod === undefined ? {} : { manifest: etcd.staticPod.manifest }),
     sources: etcd.settings.sources,
   };
 }

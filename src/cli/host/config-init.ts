@@ -7,6 +7,7 @@ import { defaultSnapshotDirectory } from '../../host/config/config-schema.ts';
 import { draftText } from '../../host/config/draft-text.ts';
 import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
+import { readControlPlaneNode } from '../../host/discovery/control-plane-node.ts';
 import {
   draftConfig,
   otherMembers,
@@ -16,6 +17,7 @@ import {
 import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
 import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
+import { readStoredMembers } from '../../host/discovery/stored-members.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 
 export interface ConfigInitInput extends Pick<
@@ -31,6 +33,8 @@ export interface FirstConfig {
   readonly draft: ConfigDraft;
   /** The members on other hosts. */
   readonly others: readonly Member[];
+  /** There can be more members than `others`, because only kubeadm's `--initial-cluster` was left to read. */
+  readonly mayLackMembers: boolean;
   readonly yaml: string;
   readonly found: readonly string[];
   readonly unknown: readonly string[];
@@ -65,24 +69,51 @@ export async function makeFirstConfig(
     ...said,
     hostName: await hostName(signal),
     certificate: await readServerCertificate(etcd.settings),
+    node: await readControlPlaneNode(etcd),
   };
   const [found, unknown] = [[...etcd.found], [...etcd.unknown]];
   const first = draftConfig(etcd, { ...seen, members: undefined });
-  const members = etcd.pid === undefined ? undefined : await askMembers(first, { found, unknown }, signal);
+  const members = await findMembers(etcd, first, { found, unknown }, signal);
   noteOtherUrls(etcd, members, unknown);
   const disk = await readDiskFacts(etcd, defaultSnapshotDirectory(first.agent.stateDir));
   const draft = draftConfig(etcd, { ...seen, members, disk });
   const yaml = draftText(draft);
   const others = otherMembers(etcd, members);
-  return { etcd, draft, others, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
+  const mayLackMembers = members === undefined && etcd.staticPod !== undefined;
+  return { etcd, draft, others, mayLackMembers, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
 }
 
-type Members = Awaited<ReturnType<typeof readMembers>>['members'];
+type Members = readonly Member[];
+
+interface Notes {
+  readonly found: string[];
+  readonly unknown: string[];
+}
+
+/** kubeadm never updates `--initial-cluster`, so for a static pod the database is the better source. */
+async function findMembers(
+  { pid, staticPod, settings: { dataDir } }: FoundEtcd,
+  draft: ConfigDraft,
+  notes: Notes,
+  signal: AbortSignal,
+): Promise<Members | undefined> {
+  const asking = staticPod === undefined ? notes : { found: notes.found, unknown: [] };
+  const asked = pid === undefined ? undefined : await askMembers(draft, asking, signal);
+  if (asked !== undefined || staticPod === undefined || dataDir === undefined) return asked;
+  const stored = readStoredMembers(dataDir);
+  if (stored === undefined)
+    notes.unknown.push(
+      `etcd does not answer, and ${dataDir} has no list of members: the other nodes are unknown`,
+    );
+  else
+    notes.found.push(`${dataDir}: the cluster has ${stored.map(({ name }) => name || '(new)').join(', ')}`);
+  return stored;
+}
 
 /** Reads the current members. They can differ from `--initial-cluster`. */
 async function askMembers(
   { etcd: { endpoint, tls } }: ConfigDraft,
-  notes: { readonly found: string[]; readonly unknown: string[] },
+  notes: Notes,
   signal: AbortSignal,
 ): Promise<Members | undefined> {
   if (endpoint === undefined) return undefined;

@@ -4,6 +4,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
+import type { EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { isRecoveryFile } from '../../host/identity/recovery-file.ts';
 import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/config-init.ts';
@@ -17,6 +18,7 @@ import type { ConfigToWrite } from './offsite-settings.ts';
 /** What the operator said about etcd and the agent. */
 export interface ConfigOptions extends OffsiteOptions {
   readonly unit?: string;
+  readonly manifest?: string;
   readonly name?: string;
   readonly ca?: string;
   readonly cert?: string;
@@ -54,11 +56,12 @@ async function readOrMake(
 ): Promise<PlainConfig> {
   const path = resolve(session.surroundings.workingDirectory, session.configFile);
   const meshTls = certificatesOf(session, options);
+  const target = targetOf(session, options);
   const wanted = { name: options.name, meshTls };
   if (options.unit === undefined && (await pathExists(path))) return await existing(path, wanted);
   const made = await makeFirstConfig(
     {
-      target: options.unit === undefined ? {} : { unit: options.unit },
+      target,
       ...(options.name === undefined ? {} : { agentName: options.name }),
       ...(meshTls === undefined ? {} : { meshTls }),
     },
@@ -67,6 +70,27 @@ async function readOrMake(
   );
   const ownPath = configPathFor(path, made.etcd.unit);
   return (await pathExists(ownPath)) ? await existing(ownPath, wanted) : created(ownPath, made);
+}
+
+function targetOf({ surroundings }: Session, { unit, manifest }: ConfigOptions): EtcdTarget {
+  if (manifest === undefined) return unit === undefined ? {} : { unit };
+  if (unit !== undefined) throw new AgentError('USAGE', 'give either --manifest or --unit, not both');
+  return { manifest: resolve(surroundings.workingDirectory, manifest) };
+}
+
+/** @throws {AgentError} `SETUP_UNSUPPORTED` or `SETUP_REFUSED` if no kind of supervisor that the agent detects fits. */
+function requireSupported({ pid, contained, isOrdinaryPod, staticPod, unknown }: FoundEtcd): void {
+  if (isOrdinaryPod === true) {
+    const message = `etcd in an ordinary pod is not supported, and process ${pid ?? '?'} runs in one. Kubernetes would start it again during a restore`;
+    throw new AgentError('SETUP_UNSUPPORTED', message);
+  }
+  if (staticPod !== undefined && (contained || (pid === undefined && unknown.length > 0)))
+    throw new AgentError('SETUP_UNSUPPORTED', `this static pod is not supported: ${unknown.join('; ')}`);
+  if (!contained) return;
+  throw new AgentError(
+    'SETUP_REFUSED',
+    `etcd in a container is not supported, apart from kubeadm's static pod, and process ${pid ?? '?'} runs in a container. With your own commands to stop and start it, you can use \`supervisor.kind: command\``,
+  );
 }
 
 /** @throws {AgentError} `USAGE` if an option contradicts the file. */
@@ -93,7 +117,8 @@ async function existing(
   return { path, config, newText: undefined, remarks: [] };
 }
 
-function created(path: string, { yaml, draft, problems, unknown }: FirstConfig): PlainConfig {
+function created(path: string, { etcd, yaml, draft, problems, unknown }: FirstConfig): PlainConfig {
+  requireSupported(etcd);
   const remarks = [...unknown, ...draft.open.map(({ key, why }) => `${key}: ${why}`)];
   if (problems.length > 0) {
     const message = `the settings of etcd are not enough for a configuration:\n${[...remarks, ...problems].join('\n')}`;

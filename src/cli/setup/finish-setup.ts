@@ -24,6 +24,9 @@ interface Prepared {
   readonly isFirst: boolean;
 }
 
+const UNKNOWN_NODES =
+  'etcd has no list of its members here. For each further control plane node without an agent, print a line to join.';
+
 /** Does what needs the running agent, and finds the next command. */
 export async function finishSetup(
   session: Session,
@@ -49,12 +52,14 @@ export async function finishSetup(
   };
   if (repair !== undefined) return { ...done, reason: repair.reason, next: [repair.command] };
   if (!isFirst) return done;
-  const { withAgent, withoutAgent } = await askOtherHosts(await session.readConfig(), signal);
+  const { withAgent, withoutAgent, mayLackMembers } = await askOtherHosts(await session.readConfig(), signal);
   if (withAgent.length > 0) return { ...done, otherAgents: withAgent };
-  if (withoutAgent.length === 0) return done;
+  const invite = `${session.commandPrefix} invite`;
+  const found = mayLackMembers ? { ...done, reason: UNKNOWN_NODES, next: [invite, check] } : done;
+  if (withoutAgent.length === 0) return found;
   // Another run issues no new tokens.
-  if (agent === 'kept') return { ...done, next: [`${session.commandPrefix} invite`, check] };
-  return { ...done, joins: await inviteAll(session, withoutAgent, signal) };
+  if (agent === 'kept') return { ...found, next: [invite, check] };
+  return { ...found, joins: await inviteAll(session, withoutAgent, signal) };
 }
 
 /** Whether this host takes the place of the hosts of a recovery file, and has no data yet. */

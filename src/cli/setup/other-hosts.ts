@@ -11,16 +11,25 @@ export interface OtherHosts {
   readonly withAgent: readonly string[];
   /** Also those that are off. */
   readonly withoutAgent: readonly string[];
+  /** The cluster can have further hosts. */
+  readonly mayLackMembers: boolean;
 }
+
+interface FoundMembers extends Pick<OtherHosts, 'mayLackMembers'> {
+  readonly members: readonly Member[];
+}
+
+const NONE: FoundMembers = { members: [], mayLackMembers: false };
 
 /** Returns the hosts of the members of etcd that no known agent belongs to. Empty if etcd is not found on this host. */
 export async function hostsWithoutAgent(config: Config, signal: AbortSignal): Promise<string[]> {
-  return (await membersWithoutAgent(config, signal)).map(hostNameOf);
+  return (await membersWithoutAgent(config, signal)).members.map(hostNameOf);
 }
 
 /** Asks each host whether an agent runs there, at the port of this agent. With `mesh.tls`, asks no host. */
 export async function askOtherHosts(config: Config, signal: AbortSignal): Promise<OtherHosts> {
-  const members = config.mesh.tls?.isPinned === true ? await membersWithoutAgent(config, signal) : [];
+  const { members, mayLackMembers } =
+    config.mesh.tls?.isPinned === true ? await membersWithoutAgent(config, signal) : NONE;
   const ask = async ({ peerUrls }: Member): Promise<boolean> => {
     const url = peerUrls.find((peerUrl) => !isLocal(peerUrl));
     return (
@@ -29,6 +38,7 @@ export async function askOtherHosts(config: Config, signal: AbortSignal): Promis
   };
   const found = await Promise.all(members.map(ask));
   return {
+    mayLackMembers,
     withAgent: members.filter((_, index) => found[index]).map(hostNameOf),
     withoutAgent: members.filter((_, index) => !found[index]).map(hostNameOf),
   };
@@ -43,14 +53,15 @@ export function joinAdvice(hosts: readonly string[]): string {
   return `${found} on ${hosts.join(', ')}. Run \`lifeboat invite\` ${where}, and run the printed command here`;
 }
 
-async function membersWithoutAgent(config: Config, signal: AbortSignal): Promise<Member[]> {
+async function membersWithoutAgent(config: Config, signal: AbortSignal): Promise<FoundMembers> {
   const target = configuredKind(config).etcdTarget;
   try {
-    const { others } = await makeFirstConfig({ target }, 'config.yaml', signal);
-    return others.filter((member) => !config.mesh.peers.some((peer) => isAgentOf(peer, member)));
+    const { others, mayLackMembers } = await makeFirstConfig({ target }, 'config.yaml', signal);
+    const members = others.filter((member) => !config.mesh.peers.some((peer) => isAgentOf(peer, member)));
+    return { members, mayLackMembers };
   } catch (error) {
     signal.throwIfAborted();
-    if (error instanceof AgentError) return [];
+    if (error instanceof AgentError) return NONE;
     throw error;
   }
 }

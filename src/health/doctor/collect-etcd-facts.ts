@@ -3,12 +3,15 @@ import type { EtcdMember } from '../../etcd/client/cluster.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { etcdVersion } from '../../host/discovery/etcd-version.ts';
 import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { keepEtcdProgram } from '../../host/discovery/kept-program.ts';
+import { etcdOfManifest } from '../../host/discovery/pod-etcd.ts';
 import { withConfiguredUrls } from '../../host/discovery/same-urls.ts';
 import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
 import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
 import { readMember, type MemberReading } from '../survey/read-member.ts';
+import type { EtcdProgram } from './checks/binary.ts';
 import type { ExaminedMember } from './checks/member.ts';
 import type { DoctorContext } from './context.ts';
 
@@ -21,12 +24,12 @@ export interface EtcdFacts {
   readonly member: ExaminedMember;
   /** Missing if the member does not respond. */
   readonly reading?: MemberReading;
-  readonly program: { readonly version: string | undefined; readonly problem?: string };
+  readonly program: EtcdProgram;
   readonly process: FoundEtcd | AgentError | undefined;
 }
 
 export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSignal): Promise<EtcdFacts> {
-  const { config, supervisor, searchPath } = subject;
+  const { config, supervisor } = subject;
   // Before `etcd --version` runs, because that is also a process with the name etcd.
   const users = await orError(() => processesUsing(directoriesOf(config.etcd)));
   const [state, asked, program] = await Promise.all([
@@ -34,7 +37,7 @@ export async function collectEtcdFacts(subject: DoctorContext, signal: AbortSign
       ? new AgentError('SUPERVISOR_FAILED', supervisor.unavailable)
       : orError(() => supervisor.state(signal)),
     askMember(subject, signal),
-    programOf({ etcdPath: config.etcd.binary, searchPath }, signal),
+    programOf(subject, signal),
   ]);
   const pid = pidOf(state, users);
   return {
@@ -105,13 +108,19 @@ async function listedMember(
 }
 
 async function programOf(
-  search: { readonly etcdPath: string | undefined; readonly searchPath: string },
+  { config, searchPath }: DoctorContext,
   signal: AbortSignal,
 ): Promise<EtcdFacts['program']> {
+  const { binary, dataDir } = config.etcd;
+  const { manifest } = configuredKind(config).etcdTarget;
+  const isCopy = binary === undefined && manifest !== undefined;
   try {
-    return { version: await etcdVersion(search, signal) };
+    if (!isCopy) return { version: await etcdVersion({ etcdPath: binary, searchPath }, signal) };
+    const { image } = (await etcdOfManifest(manifest)).staticPod;
+    const { version } = await keepEtcdProgram({ stateDir: config.agent.stateDir, dataDir, image }, signal);
+    return { version, isCopy };
   } catch (error) {
-    return { version: undefined, problem: messageOf(error) };
+    return { version: undefined, problem: messageOf(error), isCopy };
   }
 }
 

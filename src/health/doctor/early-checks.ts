@@ -6,6 +6,7 @@ import { checkV2Keys } from './checks/database.ts';
 import { checkSharing } from './checks/snapshots.ts';
 import { checkBoot } from './checks/supervisor.ts';
 import type { CheckGroup } from './context.ts';
+import { earlyPodSteps } from './pod-checks.ts';
 
 interface EarlyCheckHost {
   readonly config: Pick<Config, 'agent' | 'etcd' | 'supervisor' | 'snapshots'>;
@@ -22,6 +23,7 @@ export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost)
   return [
     stepWithEtcd('etcd.v2keys', async (signal) => checkV2Keys(await etcd.holdsV2Keys(signal), config.etcd)),
     { ids: ['supervisor.boot'], run: async (signal) => [await bootCheck(config, signal)] },
+    ...earlyPodSteps(config),
     {
       ids: ['snapshots.shared'],
       run: async () => [

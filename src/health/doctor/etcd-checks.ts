@@ -7,6 +7,7 @@ import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
+import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
@@ -86,7 +87,12 @@ async function settingsCheck(
   const check =
     found === undefined
       ? skipped('etcd.settings', 'etcd is not running')
-      : checkSettings(config.etcd, found, facts);
+      : checkSettings(
+          config.etcd,
+          { ...found, settings: await withConfiguredPaths(config.etcd, found.settings) },
+          facts,
+          process.geteuid?.() === 0,
+        );
   // The agent also compares the command or unit that starts etcd next.
   const problem = check.status === 'fail' ? undefined : await agent?.settingsProblem(signal);
   return problem === undefined ? check : fail('etcd.settings', problem, SETTINGS_HINT);
@@ -116,6 +122,10 @@ async function identityFromWal(
   }
 }
 
+/** The other certificates of the node expire on the same day. */
+const KUBEADM_RENEWAL =
+  'Run `kubeadm certs renew all`, and restart the pods that it names. The agent loads the new file without a restart.';
+
 async function certificateCheck({ config, clock }: DoctorContext): Promise<Check> {
   const { tls } = config.etcd;
   if (tls?.certFile === undefined || tls.keyFile === undefined) {
@@ -127,6 +137,7 @@ async function certificateCheck({ config, clock }: DoctorContext): Promise<Check
     id: 'etcd.certificate',
     uses: ['client'],
     chain: false,
+    ...(tls.certFile.endsWith('/healthcheck-client.crt') ? { renewal: KUBEADM_RENEWAL } : {}),
     nowMs: clock.now(),
   });
 }

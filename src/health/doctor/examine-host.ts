@@ -8,6 +8,7 @@ import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 import { earlySteps } from './early-checks.ts';
 import { etcdSteps } from './etcd-checks.ts';
 import { peerSteps } from './peer-checks.ts';
+import { parkedStep } from './pod-checks.ts';
 import { problemSteps } from './problem-checks.ts';
 
 /** Longer than every timeout inside a step. A step that reaches this limit is reported as failed. */
@@ -23,6 +24,7 @@ export async function examineHost(context: DoctorContext, signal: AbortSignal): 
   const steps = [
     ...agentSteps(context),
     ...etcdSteps(context, etcd),
+    parkedStep(context),
     ...problemSteps(context, etcd),
     ...earlySteps({ ...context, ...agent }),
     ...peerSteps(context),

@@ -23,6 +23,8 @@ export interface ConfigDraft {
   };
   readonly cron: string;
   readonly keep: DraftKeep;
+  /** The files that are stored with each snapshot. */
+  readonly include?: readonly string[];
   readonly testRestore: DraftTestRestore;
   /** The keys that the operator must complete or check. */
   readonly open: readonly OpenKey[];
@@ -59,5 +61,11 @@ interface DraftTls {
 type DraftSupervisor =
   | { readonly kind: 'systemd'; readonly unit: string; readonly systemctl?: string }
   | { readonly kind: 'process'; readonly command: readonly string[] }
+  /** `kubelet` has the keys that differ from their defaults. */
+  | {
+      readonly kind: 'static-pod';
+      readonly manifest: string;
+      readonly kubelet: Readonly<Record<string, string>>;
+    }
   /** It is unknown how etcd is started. The operator must choose. */
   | { readonly kind: 'open'; readonly command: readonly string[] };

@@ -79,6 +79,14 @@ function supervisorLines({ supervisor, open }: ConfigDraft): string[] {
         '  command:',
         ...listLines(supervisor.command),
       ];
+    case 'static-pod':
+      return [
+        ...todo(open, 'supervisor', ''),
+        'supervisor:',
+        '  kind: static-pod',
+        ...entry('manifest', supervisor.manifest),
+        ...Object.entries(supervisor.kubelet).flatMap(([key, value]) => entry(key, value)),
+      ];
     case 'open':
       return [
         ...todo(open, 'supervisor', ''),
@@ -121,7 +129,7 @@ function testRestoreLines({ testRestore: { cron, obstacle } }: ConfigDraft): str
   return [`# No weekly test restore: ${obstacle}.`, ...lines.map((line) => `#${line}`)];
 }
 
-function snapshotLines({ cron, keep: { rules, why } }: ConfigDraft): string[] {
+function snapshotLines({ cron, keep: { rules, why }, include = [] }: ConfigDraft): string[] {
   return [
     'snapshots:',
     ...why.map((line) => `  # ${line}`),
@@ -129,6 +137,10 @@ function snapshotLines({ cron, keep: { rules, why } }: ConfigDraft): string[] {
     ...Object.entries(rules ?? {}).map(([rule, count]) => `    ${rule}: ${count}`),
     '  schedule:',
     ...entry('cron', cron, '    '),
+    ...(include.length === 0
+      ? []
+      : ['  # Stored with each snapshot. New nodes need these files.', '  include:']),
+    ...listLines(include),
   ];
 }
 

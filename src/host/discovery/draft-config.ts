@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import type { ConfigDraft, OpenKey } from '../config/config-draft.ts';
 import { chooseEndpoint, isLoopback } from './choose-endpoint.ts';
 import { commandFor } from './command-for.ts';
+import type { ControlPlaneNode } from './control-plane-node.ts';
 import { draftKeep, type DiskFacts } from './draft-keep.ts';
 import { draftTestRestore } from './draft-test-restore.ts';
 import { draftTls, type ServerCertificate } from './draft-tls.ts';
@@ -18,6 +19,8 @@ export interface DraftContext {
   readonly certificate: ServerCertificate | undefined;
   /** Absent if it is unknown. */
   readonly disk?: DiskFacts | undefined;
+  /** Set if etcd is a static pod. */
+  readonly node?: ControlPlaneNode | undefined;
   /** Set by the operator. Takes precedence over the discovered name. */
   readonly agentName?: string;
   readonly supervisor?: 'systemd' | 'process';
@@ -53,7 +56,12 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
       why: 'set the data directory of etcd. Its path is relative, and the working directory of etcd is unknown.',
     });
   }
-  const tls = draftTls(settings, endpoint, seen.certificate, open);
+  const tls = draftTls(
+    settings,
+    endpoint,
+    { certificate: seen.certificate, client: seen.node?.client },
+    open,
+  );
   const otherNames = otherMembers(etcd, seen.members).map((member) => member.name);
   return {
     agent: { name, ...pathsFor(etcd.unit) },
@@ -71,6 +79,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
     mesh: meshFor(etcd, seen, open),
     cron: EVERY_HALF_HOUR,
     keep: draftKeep(seen.disk, limitsOf(launch).quotaBytes),
+    ...(seen.node === undefined ? {} : { include: seen.node.include }),
     testRestore: draftTestRestore(etcd, otherNames, seen.disk),
     open,
   };
@@ -109,8 +118,9 @@ export function agentNameOf({ name, peerUrls }: Member): string | undefined {
   return [named, name].map((word) => word?.toLowerCase()).find((word) => word !== undefined && isName(word));
 }
 
-function ownName({ settings }: FoundEtcd, { hostName }: DraftContext, open: OpenKey[]): string {
-  const isAlone = settings.initialCluster.length < 2;
+function ownName({ settings }: FoundEtcd, { hostName, node }: DraftContext, open: OpenKey[]): string {
+  // kubeadm lists only the members that existed when the node joined, and names each after its node.
+  const isAlone = node === undefined && settings.initialCluster.length < 2;
   const own = agentNameOf({ name: isAlone ? '' : settings.name, peerUrls: settings.peerUrls });
   const name = own ?? (isName(hostName.toLowerCase()) ? hostName.toLowerCase() : undefined);
   if (name !== undefined) return name;
@@ -123,9 +133,10 @@ function ownName({ settings }: FoundEtcd, { hostName }: DraftContext, open: Open
 
 function supervisorFor(
   etcd: FoundEtcd,
-  { supervisor, systemctl }: DraftContext,
+  { supervisor, systemctl, node }: DraftContext,
   open: OpenKey[],
 ): ConfigDraft['supervisor'] {
+  if (node !== undefined && supervisor === undefined) return staticPodOf(node, open);
   const command = commandFor(etcd);
   if (supervisor === 'process') {
     if (etcd.pid !== undefined) {
@@ -147,9 +158,35 @@ function supervisorFor(
   return { kind: 'open', command };
 }
 
-function meshFor(etcd: FoundEtcd, { members, meshTls }: DraftContext, open: OpenKey[]): ConfigDraft['mesh'] {
+function staticPodOf(node: ControlPlaneNode, open: OpenKey[]): ConfigDraft['supervisor'] {
+  const { manifest, kubelet, otherEtcdManifests } = node;
+  if (otherEtcdManifests.length > 0) {
+    const why = `move ${otherEtcdManifests.join(', ')} out of that directory. The kubelet starts etcd from it, too.`;
+    open.push({ key: 'supervisor', why });
+  }
+  if (kubelet.healthUrl === undefined)
+    open.push({
+      key: 'supervisor',
+      why: "set the kubelet's healthzPort. The agent asks it before it stops etcd.",
+    });
+  const unusual = Object.entries({
+    kubeletHealthUrl: [kubelet.healthUrl, 'http://127.0.0.1:10248/healthz'],
+    kubeletDir: [kubelet.rootDir, '/var/lib/kubelet'],
+    podLogDir: [kubelet.podLogDir, '/var/log/pods'],
+  }).flatMap(([key, [value, usual]]) =>
+    value === undefined || value === usual ? [] : [[key, value] as const],
+  );
+  return { kind: 'static-pod', manifest, kubelet: Object.fromEntries(unusual) };
+}
+
+function meshFor(etcd: FoundEtcd, seen: DraftContext, open: OpenKey[]): ConfigDraft['mesh'] {
+  const { members, meshTls, node } = seen;
   const others = otherMembers(etcd, members);
-  if (others.length === 0) return { listen: `127.0.0.1:${MESH_PORT}`, peers: [] };
+  // Control plane nodes can join at any time, and their etcd can be down or empty now.
+  const expectsOthers = node !== undefined && !etcd.settings.peerUrls.every((url) => isLoopback(hostOf(url)));
+  if (others.length === 0 && !expectsOthers) return { listen: `127.0.0.1:${MESH_PORT}`, peers: [] };
+  if (expectsOthers && members === undefined && meshTls !== undefined)
+    open.push({ key: 'mesh.peers', why: 'add the agents of all other control plane nodes.' });
   if (others.some(({ peerUrls }) => peerUrls.every((url) => isLoopback(hostOf(url))))) {
     const names = others.map(({ name }) => name).join(', ');
     open.push({

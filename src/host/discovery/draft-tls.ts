@@ -47,16 +47,22 @@ async function readCertificate(path: string): Promise<X509Certificate | undefine
   }
 }
 
+interface TlsFiles {
+  readonly certificate: ServerCertificate | undefined;
+  /** A client certificate that was made for this etcd. */
+  readonly client?: { readonly certFile: string; readonly keyFile: string } | undefined;
+}
+
 /** Derives the TLS settings of the agent from those of etcd. */
 export function draftTls(
   settings: EtcdSettings,
   endpoint: ChosenEndpoint | undefined,
-  certificate: ServerCertificate | undefined,
+  { certificate, client: made }: TlsFiles,
   open: OpenKey[],
 ): ConfigDraft['etcd']['tls'] {
   if (endpoint?.secure !== true) return undefined;
   const caFile = caFileFor(settings, certificate, open);
-  const client = clientFilesFor(settings, certificate, open);
+  const client = made ?? clientFilesFor(settings, certificate, open);
   const serverName = serverNameFor(endpoint, certificate, open);
   return {
     ...(caFile === undefined ? {} : { caFile }),

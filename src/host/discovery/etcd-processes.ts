@@ -47,6 +47,12 @@ export async function listPrograms(isWanted: (argv: readonly string[]) => boolea
   return pids.sort((left, right) => left - right);
 }
 
+/** False for a process in a container that has its own process IDs, and for one that this user cannot examine. */
+export async function sharesProcessIds(pid: number): Promise<boolean> {
+  const own = await readlink('/proc/self/ns/pid').catch(() => '');
+  return (await readlink(`/proc/${pid}/ns/pid`).catch(() => undefined)) === own;
+}
+
 /** Returns `undefined` for an unknown process ID. */
 export async function readEtcdProcess(pid: number): Promise<EtcdProcess | undefined> {
   const argv = await commandLineOf(pid);

@@ -2,10 +2,13 @@ import { availableParallelism, hostname } from 'node:os';
 import { basename } from 'node:path';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { realPathOf } from '../procfs/files-below.ts';
 import { commandLineOf } from '../procfs/open-files.ts';
+import { isOfDistribution, refuseDistribution } from './distributions.ts';
 import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
 import { settingsOf } from './etcd-settings.ts';
+import { explainMissingManifest, findEtcdManifest } from './find-manifest.ts';
 import type { FoundEtcd } from './found-etcd.ts';
 import type { EtcdLaunch } from './launch.ts';
 import { etcdOfManifest, etcdOnHost } from './pod-etcd.ts';
@@ -44,16 +47,61 @@ export interface EtcdTarget {
  *
  * @throws {AgentError} `ETCD_NOT_FOUND`; `ETCD_AMBIGUOUS` with a list when several run;
  *   `FILE_UNREADABLE` for the configuration file of etcd; `SUPERVISOR_FAILED` when systemd does not
- *   report on the given unit; `CANCELLED`.
+ *   report on the given unit; `SETUP_UNSUPPORTED` on k3s, RKE2 and Talos; `CANCELLED`.
  */
 export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): Promise<FoundEtcd> {
-  if (target.pid !== undefined) return await runningEtcd(target.pid, options);
+  if (target.pid !== undefined) return await etcdOfProcess(target.pid, options);
   if (target.unit !== undefined) return await etcdOfUnit(fullName(target.unit), options);
   if (target.manifest !== undefined) return await etcdOfPod(target.manifest, options);
-  const [only, ...others] = await listEtcds();
+  const [manifest, pids] = [await findEtcdManifest(), await listEtcds()];
+  const onHost = await withoutContainers(pids);
+  if (manifest !== undefined) return await onlyEtcdOfPod(manifest, onHost, options);
+  const [only, ...others] = pids;
   if (only === undefined) return await packagedUnit(options);
+  if (onHost.length === 0) await refuseDistribution();
   if (others.length > 0) throw await ambiguous([only, ...others]);
   return await runningEtcd(only, options);
+}
+
+/** Returns the processes that can be an etcd of this host itself. */
+async function withoutContainers(pids: readonly number[]): Promise<number[]> {
+  const seen = await Promise.all(pids.map(readEtcdProcess));
+  return seen.flatMap((one) =>
+    one === undefined || one.contained || isOfDistribution(one.argv) ? [] : [one.pid],
+  );
+}
+
+/** The workloads of a cluster can run etcd in containers. An etcd outside of them needs the operator's choice. */
+async function onlyEtcdOfPod(
+  manifest: string,
+  onHost: readonly number[],
+  options: DiscoveryOptions,
+): Promise<FoundEtcd> {
+  const etcd = await etcdOfPod(manifest, options);
+  const others: number[] = [];
+  for (const pid of onHost.filter((one) => one !== etcd.pid)) {
+    // An agent runs etcd for a moment, for example in a test restore.
+    const seen = await readEtcdProcess(pid);
+    if (seen !== undefined && seen.unread.length === 0 && !isAgentUnit(seen.unit?.name ?? ''))
+      others.push(pid);
+  }
+  if (others.length === 0) return etcd;
+  const message = `the kubelet starts etcd from ${manifest}, and process ${others.join(', ')} is another etcd. For the first, add \`--manifest ${shellWord(manifest)}\``;
+  throw new AgentError('ETCD_AMBIGUOUS', message, { details: { pids: others.map(String) } });
+}
+
+/** Adds the manifest if the process is that of the static pod. */
+async function etcdOfProcess(pid: number, options: DiscoveryOptions): Promise<FoundEtcd> {
+  const running = await runningEtcd(pid, options);
+  if ((await podOfProcess(pid))?.isStatic !== true) return running;
+  if (isOfDistribution(running.launch.argv)) await refuseDistribution();
+  const manifest = await findEtcdManifest();
+  const ofPod = manifest === undefined ? undefined : await etcdOfPod(manifest, options);
+  return ofPod?.pid === pid ? ofPod : running;
+}
+
+function isAgentUnit(name: string): boolean {
+  return /^(etcd-)?lifeboat/.test(name);
 }
 
 /** Reads the settings of a running etcd. @throws {AgentError} as `findEtcd`. */
@@ -77,16 +125,23 @@ export async function runningEtcd(pid: number, options: DiscoveryOptions): Promi
   }
   const { contained } = seen;
   const [program, owner] = [programOf(seen, unknown), await ownerOf(seen)];
-  return await complete(
-    { pid, unit: unit?.name, program, owner, contained, launch },
-    { found, unknown },
-    options,
-  );
+  const etcd = { pid, unit: unit?.name, program, owner, contained, launch };
+  if (pod === undefined) return await complete(etcd, { found, unknown }, options);
+  // The file of `--config-file` is one of the pod.
+  return {
+    ...etcd,
+    found,
+    unknown,
+    isOrdinaryPod: true,
+    configFile: undefined,
+    settings: settingsOf(launch),
+  };
 }
 
 /** Returns the running etcd of a static pod, or else the one that its manifest describes. */
 async function etcdOfPod(manifest: string, options: DiscoveryOptions): Promise<FoundEtcd> {
   const written = await etcdOfManifest(manifest);
+  if (isOfDistribution([manifest, ...written.launch.argv])) await refuseDistribution();
   for (const pid of await listEtcds()) {
     // Other pods on this host can run an etcd, too.
     const running = await runningEtcd(pid, options).catch(() => undefined);
@@ -219,7 +274,9 @@ async function packagedUnit(options: DiscoveryOptions): Promise<FoundEtcd> {
   } catch (cause) {
     const { code, message } = asAgentError(cause);
     if (code !== 'ETCD_NOT_FOUND' && code !== 'SUPERVISOR_FAILED') throw cause;
-    throw new AgentError('ETCD_NOT_FOUND', `no etcd process was found, and no etcd.service: ${message}`, {
+    await refuseDistribution();
+    const why = (await explainMissingManifest()) ?? message;
+    throw new AgentError('ETCD_NOT_FOUND', `no etcd process was found, and no etcd.service: ${why}`, {
       cause,
     });
   }
@@ -249,8 +306,7 @@ async function unitOfProcess(
   unknown: string[],
 ): Promise<{ name: string; launch: UnitLaunch } | undefined> {
   if (unit === undefined || contained) return undefined;
-  const isAgent = /^(etcd-)?lifeboat/.test(unit.name);
-  if (isAgent) {
+  if (isAgentUnit(unit.name)) {
     unknown.push(`process ${pid} was started by ${unit.name}, which is a lifeboat agent`);
     return undefined;
   }
@@ -284,7 +340,8 @@ async function environmentFromUnit(
   const unreadable = unread.find((entry) => entry.startsWith('environ'));
   const why = `/proc/${pid}/${unreadable ?? 'environ'} cannot be read by this user`;
   if (unit === undefined) {
-    unknown.push(`${why}, so settings from the environment of etcd are unknown. Run this command as root`);
+    const advice = process.geteuid?.() === 0 ? '' : '. Run this command as root';
+    unknown.push(`${why}, so settings from the environment of etcd are unknown${advice}`);
     return { environment: {}, hasUnreadVariables: true };
   }
   unknown.push(`${why}; using the environment from its unit`);

@@ -14,6 +14,8 @@ export interface FoundEtcd {
   readonly owner: string | undefined;
   /** Its paths and ports are those of a container. False for a static pod whose files and network are those of the host. */
   readonly contained: boolean;
+  /** It runs in a pod that the API server manages. */
+  readonly isOrdinaryPod?: boolean;
   readonly launch: EtcdLaunch;
   readonly configFile: string | undefined;
   readonly settings: EtcdSettings;

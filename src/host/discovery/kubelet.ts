@@ -3,7 +3,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { namesIn } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { parseKubernetesFile } from '../config/etcd-config-file.ts';
-import { listPrograms, readEtcdProcess } from './etcd-processes.ts';
+import { listPrograms, readEtcdProcess, sharesProcessIds } from './etcd-processes.ts';
 import { readLongFlags } from './launch.ts';
 
 /** The settings of the kubelet on this host. */
@@ -16,6 +16,8 @@ export interface Kubelet {
   readonly staticPodPath: string;
   /** `undefined` if it is switched off. */
   readonly healthUrl: string | undefined;
+  readonly rootDir: string;
+  readonly podLogDir: string;
   /** The socket of the container runtime. */
   readonly runtimeSocket: string;
 }
@@ -47,6 +49,8 @@ export async function readKubelet(): Promise<Kubelet> {
       setting('healthz-bind-address', 'healthzBindAddress') ?? '127.0.0.1',
       setting('healthz-port', 'healthzPort') ?? '10248',
     ),
+    rootDir: resolve('/', flags.get('root-dir') ?? dirname(KUBEADM_CONFIG)),
+    podLogDir: resolve('/', setting('pod-logs-dir', 'podLogsDir') ?? '/var/log/pods'),
     runtimeSocket: endpoint.replace(/^unix:\/\//, ''),
   };
 }
@@ -58,7 +62,7 @@ async function findProcess(): Promise<
   for (const pid of await listPrograms(([program = '']) => basename(program) === 'kubelet')) {
     const seen = await readEtcdProcess(pid);
     const isTrusted = seen?.uid === 0 || seen?.uid === process.geteuid?.();
-    if (seen !== undefined && isTrusted && !seen.contained && seen.unread.length === 0) return seen;
+    if (seen !== undefined && isTrusted && (await sharesProcessIds(pid))) return seen;
   }
   return undefined;
 }

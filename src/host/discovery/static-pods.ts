@@ -1,10 +1,11 @@
 import { stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { namesIn } from '../../base/files/directories.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { parseKubernetesFile } from '../config/etcd-config-file.ts';
+import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { etcdContainerOf, podOf, type PodManifest } from './pod-manifest.ts';
 
 /** A static pod and its file. */
@@ -17,10 +18,7 @@ export interface StaticPod extends PodManifest {
 
 const PARKED_NAME = /^\.(.+)\.lifeboat-parked$/;
 
-/** Returns where the agent keeps a manifest while its pod must not run. The kubelet ignores names that start with a dot. */
-export function parkedPathOf(manifest: string): string {
-  return join(dirname(manifest), `.${basename(manifest)}.lifeboat-parked`);
-}
+export { parkedPathOf };
 
 /** Returns the manifests that have a parked file in a directory, each by the path at which the kubelet reads it. */
 export async function parkedManifestsIn(directory: string): Promise<string[]> {
@@ -29,15 +27,15 @@ export async function parkedManifestsIn(directory: string): Promise<string[]> {
 }
 
 /**
- * Reads a manifest. The parked file comes first: it is the one that the agent puts back. Returns `undefined` if neither
+ * Reads a manifest. A file in its place counts before a parked one. Returns `undefined` if neither
  * exists.
  *
  * @throws {AgentError} `FILE_UNREADABLE`, also if the file describes no pod.
  */
 export async function readStaticPod(manifest: string): Promise<StaticPod | undefined> {
   const parked = parkedPathOf(manifest);
-  // The agent can park the file between the first two reads.
-  for (const path of [parked, manifest, parked]) {
+  // The agent can put the file back between the first two reads.
+  for (const path of [manifest, parked, manifest]) {
     const pod = await readPodFile(path);
     if (pod !== undefined) return { ...pod, manifest, isParked: path === parked };
   }

@@ -15,6 +15,8 @@ export interface HostNeeds extends HostAbilities {
   readonly user: string;
   /** The operator runs the agent as root. Otherwise it runs as the user of etcd. */
   readonly isRootByChoice: boolean;
+  /** The kubelet runs etcd. */
+  readonly isStaticPod?: boolean;
   readonly controlSocket: string;
   /** The files that an earlier run wrote. */
   readonly existing: readonly string[];
@@ -26,6 +28,9 @@ export interface HostNeeds extends HostAbilities {
 export type UnitTemplates = ReadonlyMap<string, string>;
 
 const PACKAGED_DATA = '/var/lib/etcd';
+const KUBERNETES = '/etc/kubernetes';
+/** What `ProtectSystem=full` and `ProtectHome=` make read-only. */
+const PROTECTED = /^\/(etc|usr|boot|efi|home|root)(\/|$)/;
 const HEAD = '# Written by `lifeboat init`. Put your own settings into another file.\n';
 
 /**
@@ -66,8 +71,9 @@ function agentDropIn(needs: HostNeeds): TextFile[] {
   const path = agentDropInPath(needs.agentUnit);
   const writable = writableRoots(needs.directories).filter((directory) => directory !== PACKAGED_DATA);
   const settings = [
-    ...userSettings(needs),
-    ...(writable.length === 0 ? [] : [`ReadWritePaths=${writable.map(unitPath).join(' ')}`]),
+    ...(needs.isStaticPod === true
+      ? staticPodSettings(needs)
+      : [...userSettings(needs), ...pathSettings(writable)]),
     ...(needs.hasReliableNotify ? [] : settingsWithoutNotify(needs.controlSocket)),
   ];
   const helped = unitForHelper(needs);
@@ -79,6 +85,33 @@ function agentDropIn(needs: HostNeeds): TextFile[] {
   // An earlier file loses the settings that the host no longer needs.
   if (lines.length === 0 && !needs.existing.includes(path)) return [];
   return [{ path, text: HEAD + lines.map((line) => `${line}\n`).join('') }];
+}
+
+function pathSettings(writable: readonly string[]): string[] {
+  return writable.length === 0 ? [] : [`ReadWritePaths=${writable.map(unitPath).join(' ')}`];
+}
+
+/**
+ * Who can write a manifest can run anything as root, so a tighter unit would protect nothing. It would do harm: a
+ * directory in `ReadWritePaths=` becomes read-only if someone removes it and the kubelet makes it again.
+ *
+ * The unit has no order with kubelet.service. An agent that resumes a restore waits for the kubelet, and parked
+ * manifests need no agent at boot.
+ */
+function staticPodSettings({ directories }: HostNeeds): string[] {
+  const writable = directories
+    .filter((path) => PROTECTED.test(path))
+    .map((path) => (isBelow(path, KUBERNETES) ? KUBERNETES : path));
+  return [
+    'User=root',
+    '# KILL: to end pods while the kubelet is down. SYS_ADMIN and @mount: to copy etcd from its image.',
+    `${CAPABILITIES_OF_ROOT} CAP_KILL CAP_SYS_ADMIN`,
+    'SystemCallFilter=@mount',
+    'ProtectSystem=full',
+    'ProtectHome=read-only',
+    'ReadWritePaths=',
+    ...pathSettings([...new Set(writable)]),
+  ];
 }
 
 function userSettings({ user, isRootByChoice }: HostNeeds): string[] {

@@ -63,12 +63,14 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const agentUnit = agentUnitOf(configFile);
   const isRootByChoice = (await hasSystemd()) && (await runsAsRootByChoice(agentUnit, signal));
   const account = isRootByChoice ? ROOT : etcdAccount;
-  const { etcdUnit, directories: ofSupervisor } = configuredKind(config).agentNeeds;
+  const { agentNeeds, etcdTarget } = configuredKind(config);
+  const { etcdUnit, directories: ofSupervisor } = agentNeeds;
   const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
   if (etcdUnit !== undefined) await requireBus(account);
   const needs = {
     ...{ etcdUnit, agentUnit, user: etcdAccount.user, isRootByChoice, directories },
     ...(await findAbilities(signal)),
+    isStaticPod: etcdTarget.manifest !== undefined,
     controlSocket: config.agent.controlSocket,
     existing: await findFilesOfInit(),
   };

@@ -4,6 +4,9 @@ import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { pathExists, namesIn } from '../../base/files/directories.ts';
 import { removeDurably } from '../../base/files/durable-file.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
+import { readKubelet } from '../discovery/kubelet.ts';
+import { parkedManifestsIn } from '../discovery/static-pods.ts';
+import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { findFilesOfInit } from './files-of-init.ts';
 import { recordPath } from './install-layout.ts';
 import { NPM_COPY_PREFIX, npmPackageOf } from './npm-package.ts';
@@ -78,11 +81,22 @@ async function stopAgents(signal: AbortSignal): Promise<void> {
 /** The uninstallation also removes the drop-in that prevents etcd from starting on incomplete data. */
 async function requireNoHold(): Promise<void> {
   const holds = await findHolds();
-  if (holds.length === 0) return;
+  if (holds.length === 0) return await requireNoParkedManifest();
   throw new AgentError(
     'UNINSTALL_REFUSED',
     `a restore holds etcd on this host (${holds.join(', ')}). Without this program, etcd could start on incomplete data. ` +
       "Move the file away only if you are sure that etcd's data is complete",
+  );
+}
+
+/** Without the agent, nothing would put them back, and the node would have no control plane. */
+async function requireNoParkedManifest(): Promise<void> {
+  const { staticPodPath } = await readKubelet();
+  const manifests = await parkedManifestsIn(staticPodPath).catch(() => []);
+  if (manifests.length === 0) return;
+  throw new AgentError(
+    'UNINSTALL_REFUSED',
+    `manifests of static pods are parked (${manifests.map(parkedPathOf).join(', ')}). Run \`systemctl restart lifeboat.service\`: the agent puts them back`,
   );
 }
 

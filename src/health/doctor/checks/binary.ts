@@ -1,12 +1,22 @@
 import { isUntested } from '../../../host/discovery/etcd-release.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
+export interface EtcdProgram {
+  readonly version: string | undefined;
+  readonly problem?: string;
+  /** It is the agent's copy of the program in the image of a pod. */
+  readonly isCopy?: boolean;
+}
+
 /** Checks that the installed etcd program has the same version as the running etcd, and that its release is tested. */
-export function checkBinary(
-  program: { readonly version: string | undefined; readonly problem?: string },
-  runningVersion: string | undefined,
-): Check {
+export function checkBinary(program: EtcdProgram, runningVersion: string | undefined): Check {
   const id = 'etcd.binary';
+  if (program.problem !== undefined && program.isCopy === true)
+    return fail(
+      id,
+      program.problem,
+      'Test restores, the replay of logs and `member rejoin` need the program.',
+    );
   if (program.problem !== undefined) {
     return fail(
       id,
@@ -22,6 +32,14 @@ export function checkBinary(
     );
   }
   if (runningVersion !== undefined && runningVersion !== program.version) {
+    if (program.isCopy === true) {
+      const found = `etcd ${runningVersion} is running, but its manifest starts etcd ${program.version}`;
+      return warn(
+        id,
+        found,
+        'Wait until the kubelet has restarted etcd. If it does not, see `journalctl -u kubelet`.',
+      );
+    }
     return warn(
       id,
       `etcd ${runningVersion} is running, but etcd ${program.version} is installed`,
@@ -35,5 +53,5 @@ export function checkBinary(
       'Install a newer release of etcd-lifeboat. A restore on this host needs `--allow-untested-etcd`.',
     );
   }
-  return ok(id, `etcd ${program.version}`);
+  return ok(id, `etcd ${program.version}${program.isCopy === true ? ', a copy from its pod' : ''}`);
 }

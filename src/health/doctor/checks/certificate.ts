@@ -32,6 +32,8 @@ interface Requirements {
   /** Whether a CA in the CA file must have signed the certificate. */
   readonly chain: boolean;
   readonly nowMs: number;
+  /** How to renew the certificate, if the tool that made it is known. */
+  readonly renewal?: string;
 }
 
 const WARN_BEFORE_MS = 30 * 86_400_000;
@@ -108,9 +110,10 @@ function usageResults({ uses, certFile }: CertificateFacts, requirements: Requir
   return [fail(requirements.id, found, `Create a certificate with \`extendedKeyUsage=${wanted}\`.`)];
 }
 
-function expiryResults(facts: CertificateFacts, { id, nowMs }: Requirements): Check[] {
+function expiryResults(facts: CertificateFacts, { id, nowMs, renewal }: Requirements): Check[] {
   const { certFile, caFile, validFromMs = nowMs, validToMs = nowMs, caValidToMs } = facts;
-  const results = [expiryResult(id, certFile, validToMs, nowMs)];
+  const own = expiryResult(id, certFile, validToMs, nowMs);
+  const results = [own.hint === undefined || renewal === undefined ? own : { ...own, hint: renewal }];
   if (validFromMs > nowMs) {
     const found = `${certFile} is not valid before ${day(validFromMs)}`;
     results.push(

@@ -16,6 +16,7 @@ export function checkSettings(
   etcd: ConfiguredEtcd,
   found: Pick<FoundEtcd, 'pid' | 'settings' | 'unknown' | 'contained'>,
   facts: Omit<RunningFacts, 'process'> = {},
+  isRoot = false,
 ): Check {
   const id = 'etcd.settings';
   const differences = compareSettings(etcd, { ...facts, process: found });
@@ -27,11 +28,16 @@ export function checkSettings(
       SETTINGS_HINT,
     );
   }
+  // No command shows more of a container. `supervisor.sight` and `etcd.member` check its data and its endpoint.
+  if (found.contained)
+    return ok(id, `memberName and peerUrls match etcd (${process}), which runs in a container`);
   if (found.unknown.length > 0) {
     return warn(
       id,
       `the settings of etcd (${process}) could not be read completely: ${found.unknown.join('; ')}`,
-      'Run `lifeboat doctor` as root.',
+      isRoot
+        ? 'Compare the section `etcd` with the settings of etcd yourself.'
+        : 'Run `lifeboat doctor` as root.',
     );
   }
   return ok(id, `memberName, peerUrls, dataDir, walDir and endpoint match etcd (${process})`);
