@@ -260,6 +260,11 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'List the snapshots on this host: `lifeboat snapshot list`.',
   },
+  SNAPSHOT_WITHOUT_FILES: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Choose another snapshot. Only those of a host with `snapshots.include` have files, and off-site only encrypted copies.',
+  },
   KEY_UNKNOWN: {
     retryable: false,
     exitStatus: 1,
@@ -654,6 +659,11 @@ export const ERROR_CODES = {
     retryable: false,
     exitStatus: 3,
     hint: 'Nothing was changed. On the host named above, correct the configuration of the agent, or the command or unit that starts etcd, and restart what you changed. Then check it there: `lifeboat doctor`. If its data was copied from another host, stop etcd, move `member` out of the data directory, and run `lifeboat member rejoin`.',
+  },
+  GUARD_REVISION: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Plan again without `--no-bump-revision` and `--bump-revision`.',
   },
   GUARD_PEERS_UNREACHABLE: {
     retryable: true,

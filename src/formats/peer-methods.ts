@@ -11,6 +11,7 @@ import {
   setAsideFacts,
   setAsideRequest,
 } from './host-facts.ts';
+import { includedPartAnswer, includedPartRequest } from './included-files.ts';
 import { changesRequest, lostKeys } from './lost-keys.ts';
 import { hashAnswer, hashScope } from './member-agreement.ts';
 import {
@@ -26,6 +27,7 @@ import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
 import {
   advanceRequest,
+  controlPlaneState,
   gateFacts,
   gateRequest,
   nextStartFacts,
@@ -81,11 +83,14 @@ export const PEER_METHODS = {
   /** Which off-site store the cluster of each side owns. */
   'offsite.exchange': { since: 2, params: claimExchange, result: claimExchange },
   'restore.advance': { since: 1, params: advanceRequest, result: participantReport },
+  'restore.control-plane': { since: 2, params: outcomeRequest, result: controlPlaneState },
   'restore.gate': { since: 1, params: gateRequest, result: gateFacts },
   'restore.outcome': { since: 1, params: outcomeRequest, result: outcomeResponse },
   'restore.promise': { since: 1, params: promiseRequest, result: participantReport },
   'restore.request': { since: 1, params: operatorRequest, result: nothing },
   'signers.exchange': { since: 2, params: signers, result: signers },
+  /** The files of `snapshots.include` that are stored with a snapshot. Only with mutual TLS. */
+  'snapshot.files': { since: 2, params: includedPartRequest, result: includedPartAnswer },
   'snapshot.manifest': { since: 1, params: manifestRequest, result: snapshotManifest },
   /** The newest verified snapshots of the current cluster on the host, newest first. */
   'snapshot.newest': {
