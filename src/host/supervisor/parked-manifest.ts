@@ -44,10 +44,9 @@ export class ManifestFile {
     return (await pathExists(this.parkedPath)) || (await this.#isBlocked());
   }
 
-  /** Returns the manifest that counts, in its place or parked. `undefined` if there is none. */
+  /** Returns the text of the manifest, in its place or parked. `undefined` if there is none. */
   async read(): Promise<string | undefined> {
-    const inPlace = (await this.isInPlace()) ? await ifPresent(readFile(this.path, 'utf8')) : undefined;
-    return inPlace ?? (await ifPresent(readFile(this.parkedPath, 'utf8')));
+    return await ifPresent(readFile((await this.isInPlace()) ? this.path : this.parkedPath, 'utf8'));
   }
 
   /** Parks the manifest. If an older one is parked, the newer one counts, and the older one is kept. */

@@ -36,7 +36,10 @@ export function hasProcess({ state, pid }: EtcdState): boolean {
  * hold or a fence exists, and come back when the last of both goes.
  */
 export interface ControlPlane {
-  /** Whether their manifests are parked, and none of their processes is left on this host. */
+  /**
+   * Whether their manifests are parked, and none of their processes is left on this host. Under a hold, it
+   * first ends a process that the kubelet had begun to start.
+   */
   isStopped(signal: AbortSignal): Promise<boolean>;
 
   /**
@@ -49,6 +52,13 @@ export interface ControlPlane {
 /**
  * Starts, stops and watches the etcd of this host. Every implementation passes
  * test/contract/supervisor-contract.ts. Calls on one object run one after the other.
+ *
+ * The kubelet knows no hold: it runs each manifest that is in its place. So with static pods:
+ * - A hold or a fence blocks the starts of a stopped etcd only. The kubelet can restart an etcd that ran,
+ *   after a crash or a reboot. That ends with `stop`, or when `state` has reported that no process exists.
+ * - When the last of hold and fence goes, every manifest returns, and the kubelet starts etcd.
+ * - Without a hold, `stop` lasts until `start`, or until the supervisor is opened again.
+ * - etcd gets `--initial-cluster-state=existing` each time its manifest returns.
  */
 export interface Supervisor {
   /** The value of `supervisor.kind`, for display. Ask `SupervisorKind` for what depends on it. */
@@ -57,7 +67,11 @@ export interface Supervisor {
   /** Present if the hold also stops the control plane of Kubernetes. */
   readonly controlPlane?: ControlPlane;
 
-  /** Returns the state of etcd. Read-only. @throws {AgentError} `SUPERVISOR_FAILED` */
+  /**
+   * Returns the state of etcd. Changes nothing, except that it completes a hold on an etcd that has exited.
+   *
+   * @throws {AgentError} `SUPERVISOR_FAILED`
+   */
   state(signal: AbortSignal): Promise<EtcdState>;
 
   /**
@@ -77,14 +91,16 @@ export interface Supervisor {
    * This call starts etcd also under a hold or a fence. Both stay in force, and the exception for
    * this start ends with the call or with a reboot.
    *
+   * @param options - `mayFoundCluster`: the operator asked for a new cluster.
    * @throws {AgentError} `ETCD_START_FAILED` with the last log lines of etcd. Without a hold, the
    *   restart policy of the supervisor still applies. `ETCD_STILL_RUNNING`, `SUPERVISOR_FAILED`.
    */
-  start(signal: AbortSignal): Promise<void>;
+  start(signal: AbortSignal, options?: { readonly mayFoundCluster: boolean }): Promise<void>;
 
   /**
    * Blocks every start of etcd except `start`, until `release`. The hold survives crashes and
-   * reboots. A running etcd continues. Replaces the hold of an older operation.
+   * reboots. A running etcd continues. Replaces the hold of an older operation. Resolves when
+   * the control plane has stopped, if there is one.
    *
    * @throws {AgentError} `HOLD_UNSUPPORTED` when etcd could start despite the hold. No new hold
    *   remains then, unless an older hold or a fence existed.

@@ -15,19 +15,21 @@ const common = {
     ),
 };
 
+function serviceName(): z.ZodString {
+  return z
+    .string()
+    .regex(
+      /^[A-Za-z0-9:_.@\\-]+\.service$/,
+      'must be the full name of a systemd service, including `.service`',
+    );
+}
+
 const systemd = z
   .strictObject({
     kind: z
       .literal('systemd')
       .describe('systemd runs etcd. Install `systemd/etcd-hold.conf` as a drop-in for the unit.'),
-    unit: z
-      .string()
-      .regex(
-        /^[A-Za-z0-9:_.@\\-]+\.service$/,
-        'must be the full name of a systemd service, including `.service`',
-      )
-      .default('etcd.service')
-      .describe('The systemd unit that runs etcd.'),
+    unit: serviceName().default('etcd.service').describe('The systemd unit that runs etcd.'),
     systemctl: absolutePath()
       .exactOptional()
       .describe('The systemctl program. If unset: `systemctl` on PATH.'),
@@ -124,6 +126,12 @@ const staticPod = z
     kubeletHealthUrl: url(String.raw`http://${HOST}:\d+/\S*[^\s/]`, 'must be http://host:port/path')
       .default('http://127.0.0.1:10248/healthz')
       .describe("The kubelet's health endpoint: its `healthzBindAddress` and `healthzPort`."),
+    kubeletUnit: serviceName()
+      .default('kubelet.service')
+      .describe(
+        'The systemd unit of the kubelet. The agent restarts it only if it ignores that a manifest was removed.',
+      ),
+    kubeletDir: absolutePath().default('/var/lib/kubelet').describe("The kubelet's `--root-dir`."),
     podLogDir: absolutePath()
       .default('/var/log/pods')
       .describe("The kubelet's `podLogsDir`. The agent reads there why etcd did not start."),

@@ -6,7 +6,7 @@ import { ifPresent } from '../../../base/files/if-present.ts';
 import { runCheckedCommand } from '../../../base/run-command.ts';
 import { shellWord } from '../../../base/shell-word.ts';
 import { lookAtUrl } from './http-look.ts';
-import { isLogDirectoryOf, mayHaveUid, uidOfLogDirectory, type PodName } from './pod-names.ts';
+import { isLogDirectoryOf, isStaticUid, uidOfLogDirectory, type PodName } from './pod-names.ts';
 
 export interface KubeletOptions {
   readonly kubeletHealthUrl: string;
@@ -36,7 +36,9 @@ export class Kubelet {
     const { kubeletHealthUrl: url, kubeletUnit } = this.#options;
     try {
       const { status } = await lookAtUrl(url, {}, signal);
-      return status === 200 ? undefined : `the kubelet is not healthy: ${url} has status ${status}. See \`${this.logCommand}\``;
+      return status === 200
+        ? undefined
+        : `the kubelet is not healthy: ${url} has status ${status}. See \`${this.logCommand}\``;
     } catch (error) {
       signal.throwIfAborted();
       return `the kubelet does not answer at ${url} (${messageOf(error)}). Run \`systemctl start ${shellWord(kubeletUnit)}\`, or correct supervisor.kubeletHealthUrl`;
@@ -47,7 +49,10 @@ export class Kubelet {
   async requireDirectory(): Promise<void> {
     const pods = join(this.#options.kubeletDir, 'pods');
     if (await pathExists(pods)) return;
-    throw new AgentError('SUPERVISOR_FAILED', `${pods} does not exist. Set supervisor.kubeletDir to the kubelet's --root-dir`);
+    throw new AgentError(
+      'SUPERVISOR_FAILED',
+      `${pods} does not exist. Set supervisor.kubeletDir to the kubelet's --root-dir`,
+    );
   }
 
   /**
@@ -58,10 +63,13 @@ export class Kubelet {
     const pods = join(this.#options.kubeletDir, 'pods');
     const logs = await namesIn(this.#options.podLogDir);
     const uids: string[] = [];
-    for (const uid of (await namesIn(pods)).filter((name) => mayHaveUid(pod, name))) {
+    for (const uid of (await namesIn(pods)).filter(isStaticUid)) {
       const log = logs.find((name) => uidOfLogDirectory(name) === uid);
       // The directory of the logs comes before the first container, but an operator can remove it.
-      const isOwn = log === undefined ? await pathExists(join(pods, uid, 'containers', pod.container)) : isLogDirectoryOf(pod, log);
+      const isOwn =
+        log === undefined
+          ? await pathExists(join(pods, uid, 'containers', pod.container))
+          : isLogDirectoryOf(pod, log);
       if (isOwn) uids.push(uid);
     }
     return uids;

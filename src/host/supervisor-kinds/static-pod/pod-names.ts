@@ -5,18 +5,13 @@ export interface PodName {
   readonly name: string;
   /** The container that counts. Sidecars are left to the kubelet. */
   readonly container: string;
-  /** Set if the manifest has its own UID. */
-  readonly uid: string | undefined;
   /** The names of the other static pods in this namespace. */
   readonly others: readonly string[];
 }
 
 /** The UID of a static pod is a hash of its manifest. The UIDs from an API server have hyphens. */
-const STATIC_UID = /^[0-9a-f]{32}$/;
-
-/** Whether a pod with this UID can come from the manifest, in its present or an earlier version. */
-export function mayHaveUid(pod: PodName, uid: string): boolean {
-  return uid === pod.uid || STATIC_UID.test(uid);
+export function isStaticUid(uid: string): boolean {
+  return /^[0-9a-f]{32}$/.test(uid);
 }
 
 /** Returns the UID in the name of a log directory, `NAMESPACE_NAME-NODE_UID`. */
@@ -27,7 +22,7 @@ export function uidOfLogDirectory(directory: string): string {
 /** Whether a log directory belongs to the pod. `etcd-events-h1` belongs to `etcd` only if no `etcd-events` exists. */
 export function isLogDirectoryOf(pod: PodName, directory: string): boolean {
   const isOf = (name: string): boolean => directory.startsWith(`${pod.namespace}_${name}-`);
-  if (!isOf(pod.name) || !mayHaveUid(pod, uidOfLogDirectory(directory))) return false;
+  if (!isOf(pod.name) || !isStaticUid(uidOfLogDirectory(directory))) return false;
   return !pod.others.some((other) => other.length > pod.name.length && isOf(other));
 }
 
@@ -35,7 +30,10 @@ export function isLogDirectoryOf(pod: PodName, directory: string): boolean {
  * Returns the pod and the container of a process from the text of /proc/PID/mountinfo. The kubelet
  * mounts `pods/UID/containers/NAME/ID` into each container, for its termination message.
  */
-export function containerIn(mountinfo: string): { readonly uid: string; readonly container: string } | undefined {
-  const [, uid, container] = /^(?:\S+ ){3}\S*\/([^/\s]+)\/containers\/([^/\s]+)\/[0-9a-f]{8} /m.exec(mountinfo) ?? [];
+export function containerIn(
+  mountinfo: string,
+): { readonly uid: string; readonly container: string } | undefined {
+  const [, uid, container] =
+    /^(?:\S+ ){3}\S*\/([^/\s]+)\/containers\/([^/\s]+)\/[0-9a-f]{8} /m.exec(mountinfo) ?? [];
   return uid === undefined || container === undefined ? undefined : { uid, container };
 }

@@ -1,34 +1,114 @@
+import { realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../../base/agent-error.ts';
+import { pathExists } from '../../../base/files/directories.ts';
 import { shellWord } from '../../../base/shell-word.ts';
-import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import type { NextStart } from '../../discovery/check-next-start.ts';
+import { keepEtcdProgram } from '../../discovery/kept-program.ts';
+import { etcdOfManifest, withProgram, type PodEtcd } from '../../discovery/pod-etcd.ts';
+import { findBootCommand } from '../../discovery/start-at-boot.ts';
+import { parkedPathOf } from '../../supervisor/parked-manifest.ts';
+import { commonOptions } from '../common-options.ts';
+import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
 
 /** The kubelet runs etcd as a static pod. */
-export function staticPodKind(section: SectionOf<'static-pod'>, _host: HostSections): SupervisorKind {
-  const { manifest, controlPlane, podLogDir } = section;
-  const missing = (): Promise<never> =>
-    Promise.reject(new AgentError('SUPERVISOR_FAILED', 'the agent cannot control static pods yet'));
+export function staticPodKind(section: SectionOf<'static-pod'>, host: HostSections): SupervisorKind {
+  const { manifest, controlPlane, podLogDir, kubeletUnit } = section;
+  const manifests = [manifest, ...controlPlane];
   return {
     etcdName: 'etcd',
     description: `the static pod ${manifest}`,
-    startCommand: 'systemctl start kubelet',
+    startCommand: 'lifeboat member start',
     logCommand: `tail -n 50 ${shellWord(podLogDir)}/*_etcd-*/*/*.log`,
-    etcdTarget: {},
+    etcdTarget: { manifest },
     systemctl: 'systemctl',
     isChildOfAgent: false,
     stopsControlPlane: true,
     emptyStartPermitDir: undefined,
-    agentNeeds: {
-      etcdUnit: undefined,
-      directories: [...new Set([manifest, ...controlPlane].map((path) => dirname(path)))],
+    get agentNeeds() {
+      return { etcdUnit: undefined, directories: [...new Set(manifests.flatMap(directoriesOfManifest))] };
     },
-    open: missing,
-    reasonNotToOpen: () => Promise.resolve(undefined),
-    nextStart: () => Promise.resolve(undefined),
-    startProgram: () => Promise.resolve(undefined),
+    open: async (context, signal) => {
+      const { openStaticPodSupervisor } = await import('./static-pod-supervisor.ts');
+      const options = {
+        ...section,
+        ...commonOptions(host),
+        stopTimeoutMs: section.stopTimeoutSeconds * 1000,
+        startTimeoutMs: section.startTimeoutSeconds * 1000,
+      };
+      return await openStaticPodSupervisor(options, context, signal);
+    },
+    reasonNotToOpen: () => describeMove(manifests, commonOptions(host).holdFile),
+    nextStart: (signal) => nextStartOf(manifest, host, signal),
+    startProgram: (signal) =>
+      etcdOfManifest(manifest)
+        .then((etcd) => programOf(etcd, host, signal))
+        .catch(unknownUnlessAborted(signal)),
     usesConfiguredData: () => Promise.resolve(false),
-    launchForJoin: missing,
-    bootUnit: () => Promise.resolve(undefined),
+    launchForJoin: (signal) => launchOfPod(manifest, host, signal),
+    bootUnit: async (signal) => ({
+      unit: kubeletUnit,
+      enableCommand: await findBootCommand(kubeletUnit, 'systemctl', signal),
+    }),
     etcdUser: () => Promise.resolve('root'),
+  };
+}
+
+/** The agent changes the file to which a symbolic link leads. */
+function directoriesOfManifest(manifest: string): string[] {
+  try {
+    return [dirname(manifest), dirname(realpathSync(manifest))];
+  } catch {
+    return [dirname(manifest)];
+  }
+}
+
+async function describeMove(manifests: readonly string[], holdFile: string): Promise<string | undefined> {
+  for (const path of [holdFile, ...manifests.map(parkedPathOf)]) {
+    if (await pathExists(path)) return `${path} exists, and opening the supervisor would move manifests`;
+  }
+  return undefined;
+}
+
+async function programOf(
+  etcd: PodEtcd,
+  { agent, etcd: configured }: HostSections,
+  signal: AbortSignal,
+): Promise<string> {
+  const pod = { stateDir: agent.stateDir, dataDir: configured.dataDir, image: etcd.staticPod.image };
+  return configured.binary ?? (await keepEtcdProgram(pod, signal)).path;
+}
+
+/** The settings can be compared also without a copy of the program. */
+async function nextStartOf(manifest: string, host: HostSections, signal: AbortSignal): Promise<NextStart> {
+  const etcd = await etcdOfManifest(manifest).catch((cause: unknown) => {
+    throw new AgentError('SUPERVISOR_FAILED', messageOf(cause), { cause });
+  });
+  const program = await programOf(etcd, host, signal).catch(unknownUnlessAborted(signal));
+  return { source: manifest, etcd: program === undefined ? etcd : withProgram(etcd, program) };
+}
+
+/** The pod uses the files and the network of the host, so the copy of its program can stand in for it. */
+async function launchOfPod(
+  manifest: string,
+  host: HostSections,
+  signal: AbortSignal,
+): Promise<LaunchForJoin> {
+  try {
+    const etcd = await etcdOfManifest(manifest);
+    if (etcd.unknown.length > 0) throw new Error(etcd.unknown.join('; '));
+    return { launch: withProgram(etcd, await programOf(etcd, host, signal)).launch, asUser: [] };
+  } catch (cause) {
+    signal.throwIfAborted();
+    const message = `the agent starts a new member once outside of its pod, and cannot do so: ${messageOf(cause)}`;
+    throw new AgentError('JOIN_UNSUPPORTED', message, { cause });
+  }
+}
+
+/** `check` and `launchForJoin` report the reason. */
+function unknownUnlessAborted(signal: AbortSignal): () => undefined {
+  return () => {
+    signal.throwIfAborted();
+    return undefined;
   };
 }
