@@ -37,6 +37,7 @@ const LIBRARIES = [
   '@bufbuild/protobuf',
   '@clack/prompts',
   '@grpc/grpc-js',
+  '@noble/ciphers',
   '@peculiar/x509',
   '@smithy/node-http-handler',
   'age-encryption',

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { clockAnswer, hostReport } from './doctor-report.ts';
 import { hostFingerprint, hostSummary } from './cluster-status.ts';
+import { hostKeys, keysRequest, snapshotEncryption } from './encryption-keys.ts';
 import { generationExchange } from './generation.ts';
 import {
   hostFacts,
@@ -57,6 +58,8 @@ export const PEER_METHODS = {
   'host.changes': { since: 1, params: changesRequest, result: lostKeys },
   'host.clock': { since: 0, params: nothing, result: clockAnswer },
   'host.doctor': { since: 1, params: nothing, result: hostReport },
+  /** Whether the Kubernetes API server of the host has some encryption keys. */
+  'host.encryption': { since: 2, params: keysRequest, result: hostKeys },
   'host.facts': { since: 1, params: nothing, result: hostFacts },
   'host.fingerprint': { since: 1, params: nothing, result: hostFingerprint },
   'host.next-start': { since: 2, params: nextStartRequest, result: nextStartFacts },
@@ -87,6 +90,8 @@ export const PEER_METHODS = {
   'restore.promise': { since: 1, params: promiseRequest, result: participantReport },
   'restore.request': { since: 1, params: operatorRequest, result: nothing },
   'signers.exchange': { since: 2, params: signers, result: signers },
+  /** The encryption keys of Kubernetes that the values of a snapshot need. */
+  'snapshot.encryption': { since: 2, params: manifestRequest, result: snapshotEncryption },
   /** The files of `snapshots.include` that are stored with a snapshot. Only with mutual TLS. */
   'snapshot.files': { since: 2, params: includedPartRequest, result: includedPartAnswer },
   'snapshot.manifest': { since: 1, params: manifestRequest, result: snapshotManifest },

@@ -8,6 +8,7 @@ import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
+import type { EncryptionNeed } from '../../formats/encryption-keys.ts';
 import type { IncludedFiles } from '../../formats/included-files.ts';
 import { withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
@@ -70,6 +71,7 @@ export class Catalog {
   readonly #unrecordedFailures = new Map<string, SnapshotVerification>();
   /** By snapshot ID. A stored file never changes. */
   readonly #authStates = new Map<string, AuthState>();
+  readonly #encryptionNeeds = new Map<string, EncryptionNeed[]>();
 
   constructor(snapshots: SnapshotDirectory, settings: CatalogSettings) {
     this.#snapshots = snapshots;
@@ -164,6 +166,21 @@ export class Catalog {
     } catch {
       return undefined;
     }
+  }
+
+  /**
+   * Returns the encryption keys of Kubernetes that a stored snapshot needs. The first call reads the file.
+   *
+   * @throws {AgentError} The errors of `get` and `Verifier.findEncryptionNeeds`.
+   */
+  async encryptionNeedsOf(which: string, signal: AbortSignal): Promise<EncryptionNeed[]> {
+    const { id } = await this.get(which);
+    using _lock = this.use(id);
+    const needs =
+      this.#encryptionNeeds.get(id) ??
+      (await this.#settings.verifier.findEncryptionNeeds(this.pathOf(id), signal));
+    this.#encryptionNeeds.set(id, needs);
+    return needs;
   }
 
   /**
@@ -452,6 +469,7 @@ export class Catalog {
     await this.#readLocks.removeUnlessLocked(id, () => this.#snapshots.remove(id));
     this.#unrecordedFailures.delete(id);
     this.#authStates.delete(id);
+    this.#encryptionNeeds.delete(id);
   }
 
   async #entries(): Promise<StoredEntries> {

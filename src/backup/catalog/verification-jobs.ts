@@ -1,6 +1,7 @@
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile, type KeptState, type PageFile } from '../../etcd/bbolt/page-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
+import { findEncryptionNeeds } from '../../etcd/kubernetes/encryption-needs.ts';
 import { countChangedKeys, type ChangesToCount } from '../../etcd/mvcc/changed-keys.ts';
 import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import { readMembership } from '../../etcd/mvcc/membership.ts';
@@ -32,6 +33,11 @@ export const VERIFICATION_JOBS = {
     ),
   'count-changed-keys': ({ path, ...changes }: FileToRead & ChangesToCount) =>
     readLiveFile(path, (file) => countChangedKeys(file, changes)),
+  'find-encryption-needs': async ({ path }: FileToRead) => {
+    using file = openPageFile(path);
+    // The caller cancels by ending the thread.
+    return await findEncryptionNeeds(file, new AbortController().signal);
+  },
   'check-login': async ({ path, login }: FileToRead & LoginToCheck) => {
     using file = openPageFile(path);
     return await checkLogin(file, login);

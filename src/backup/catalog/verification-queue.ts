@@ -10,7 +10,7 @@ interface Waiting {
 /**
  * Limits the number of concurrent verifications, because each uses one or two cores, the disk and
  * tens of MiB of memory. Verifications start in the order of their calls, `urgent` ones first.
- * The other methods read only a few pages and never wait.
+ * The other methods do less work and never wait.
  *
  * A waiting verification reports 0 bytes whenever a running one makes progress, so that the
  * caller's stall detection does not cancel it.
@@ -41,6 +41,7 @@ export class VerificationQueue {
       readFacts: (path, signal) => verifier.readFacts(path, signal),
       readFactsAndMembers: (path, signal) => verifier.readFactsAndMembers(path, signal),
       countChangedKeys: (path, changes, signal) => verifier.countChangedKeys(path, changes, signal),
+      findEncryptionNeeds: (path, signal) => verifier.findEncryptionNeeds(path, signal),
       checkLogin: (path, login, signal) => verifier.checkLogin(path, login, signal),
     };
   }

@@ -8,6 +8,7 @@ import type { ChangesToCount } from '../../etcd/mvcc/changed-keys.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
+import type { EncryptionNeed } from '../../formats/encryption-keys.ts';
 import type { ChangedKeys } from '../../formats/lost-keys.ts';
 import type { LoginCheck } from './check-login.ts';
 import type { TrailerCheck } from './trailer-hash.ts';
@@ -76,6 +77,8 @@ export interface Verifier {
    * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`
    */
   countChangedKeys(path: string, changes: ChangesToCount, signal: AbortSignal): Promise<ChangedKeys>;
+  /** Finds the encryption keys that the Kubernetes objects in the file need. See `findEncryptionNeeds`. */
+  findEncryptionNeeds(path: string, signal: AbortSignal): Promise<EncryptionNeed[]>;
   /**
    * Checks a login against the users in the file, without verifying the file.
    *
@@ -98,6 +101,7 @@ export function openVerifier(program: ThreadProgram): Verifier {
     verifyKeyspace: (path, options) => run('verify-keyspace', path, options),
     readFacts: (path, signal) => run('read-facts', path, { signal }),
     readFactsAndMembers: (path, signal) => run('read-facts-and-members', path, { signal }),
+    findEncryptionNeeds: (path, signal) => run('find-encryption-needs', path, { signal }),
     countChangedKeys: async (path, changes, signal) =>
       (await runInThread(
         program,

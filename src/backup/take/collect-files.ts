@@ -1,6 +1,6 @@
 import type { Stats } from 'node:fs';
 import { lstat, readdir, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { escapeControlCharacters } from '../../base/control-characters.ts';
 import { lookAt } from '../../base/directory-access.ts';
@@ -18,6 +18,7 @@ import {
   type IncludedFiles,
   type IncludeProblem,
 } from '../../formats/included-files.ts';
+import { parkedPathOf } from '../../host/supervisor/parked-manifest.ts';
 
 export type CollectedFiles = Pick<IncludedFiles, 'files' | 'problems'>;
 
@@ -28,9 +29,9 @@ export interface IncludeSettings {
   readonly directory: string;
 }
 
+/** The files of the agent beside a manifest. */
+const OWN_DOTFILE = /^(?:\..+)?\.lifeboat-[a-z\d.-]+$/s;
 const PARKED_NAME = /^\.(.+)\.lifeboat-parked$/s;
-/** The other temporary files of the agent beside a manifest. */
-const OWN_DOTFILE = /^\..+\.lifeboat-[a-z.-]+$/s;
 /** Ends the walk through a wrong directory early. */
 const MAX_VISITS = 4 * MAX_INCLUDED_FILES;
 /** Each path that hangs blocks one of the four threads that Node has for files. */
@@ -174,7 +175,7 @@ interface Found {
  * last try finds a manifest that was parked meanwhile.
  */
 async function readAlsoParked(path: string): Promise<Found> {
-  const parked = join(dirname(path), `.${basename(path)}.lifeboat-parked`);
+  const parked = parkedPathOf(path);
   // The longer name can exceed the limit of the file system.
   const readParked = (): Promise<Found | undefined> => read(parked).catch(() => undefined);
   return (await readParked()) ?? (await ifPresent(read(path))) ?? (await readParked()) ?? (await read(path));

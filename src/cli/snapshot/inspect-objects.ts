@@ -2,12 +2,10 @@ import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { PageFile } from '../../etcd/bbolt/page-file.ts';
 import { countObjects, type ObjectCounts } from '../../etcd/kubernetes/count-objects.ts';
-import { findPrefixes } from '../../etcd/kubernetes/find-prefixes.ts';
+import { findPrefixes, PAGES_SEARCHED } from '../../etcd/kubernetes/find-prefixes.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import { formatTable, type Column } from '../terminal/table.ts';
 
-/** An API server writes its first objects early. So other snapshots need no second complete read. */
-const PAGES_SEARCHED = 4096;
 const ROWS_SHOWN = 50;
 
 export interface ObjectsInput {

@@ -6,6 +6,8 @@ import { valueOfChange, visitChanges } from './visit-changes.ts';
 /** Each Kubernetes has these namespaces. */
 const FIRST_NAMESPACE = /^(.{0,255}\/)namespaces\/(?:default|kube-system)$/s;
 const MAX_PREFIXES = 16;
+/** An API server writes its first objects early. So other snapshots need no second complete read. */
+export const PAGES_SEARCHED = 4096;
 
 /**
  * Finds the prefixes under which API servers keep their objects. Returns only the default prefix if

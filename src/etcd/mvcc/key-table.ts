@@ -26,7 +26,7 @@ export class KeyTable {
     return this.#size;
   }
 
-  /** Sets the revision of a key. Revisions must ascend. */
+  /** Sets the revision of a key, or another number. The last call counts. */
   set(key: KeyBytes, revision: number): void {
     this.#hash(key);
     const slot = this.#find(this.#low, this.#high);

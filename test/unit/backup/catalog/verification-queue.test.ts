@@ -31,6 +31,7 @@ function heldVerifier(): {
       readFacts: () => Promise.reject(REFUSAL),
       readFactsAndMembers: () => Promise.reject(REFUSAL),
       countChangedKeys: () => Promise.reject(REFUSAL),
+      findEncryptionNeeds: () => Promise.reject(REFUSAL),
       checkLogin: () => Promise.reject(REFUSAL),
     },
     started,
