@@ -20,12 +20,11 @@ export async function findNewestMember(
 ): Promise<string> {
   const seen = await collectFacts(planner, planner.agents, signal);
   participantsOf({ without }, { ...seen, agents: planner.agents });
-  const { newest, clusterId } = assessSeen(seen, without);
+  const { newest, clusterId, hosts } = assessSeen(seen, without);
   // A cluster that began again on empty disks can have writes of its own.
   const agent =
     newest?.logEnd?.agent ??
-    seen.facts.find(({ data }) => data !== undefined && data.clusterId === clusterId && !isBlank(data))
-      ?.agent;
+    hosts.find(({ data }) => data !== undefined && data.clusterId === clusterId && !isBlank(data))?.agent;
   if (agent !== undefined) return agent;
   const problems = seen.facts.flatMap((host) =>
     host.dataProblem === undefined ? [] : [`${host.agent}: ${host.dataProblem}`],
