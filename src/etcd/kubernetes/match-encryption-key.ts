@@ -2,13 +2,14 @@ import { createDecipheriv } from 'node:crypto';
 import { xsalsa20 } from '@noble/ciphers/salsa.js';
 import { NO_ENCRYPTION, type EncryptionConfig, type EncryptionNeed } from '../../formats/encryption-keys.ts';
 import { isCalled, resourceName } from './resources.ts';
-import { beginsLikeObject } from './stored-object.ts';
 
 /** `other-secret`: a key has the needed name, but does not decrypt the value. */
 export type KeyMatch = 'yes' | 'no' | 'other-secret';
 
 type Provider = EncryptionConfig['resources'][number]['providers'][number];
 
+/** Protobuf, CBOR or JSON. One in 65,000 wrong secrets gives such a beginning. */
+const PLAIN_BEGINNING = /^(?:6b387300|d9d9f7|7b22)/;
 const BLOCK_BYTES = 16;
 /** The longest header, and a block. */
 const NEEDED_BYTES = 40 + BLOCK_BYTES;
@@ -91,5 +92,7 @@ function decrypts(kind: keyof typeof FIRST_BLOCK, secret: Buffer, data: Buffer):
   // Behind a very long name, only the name can be compared.
   if (data.length < NEEDED_BYTES) return true;
   const lengths = kind === 'secretbox' ? [32] : [16, 24, 32];
-  return lengths.includes(secret.length) && beginsLikeObject(FIRST_BLOCK[kind](secret, data));
+  return (
+    lengths.includes(secret.length) && PLAIN_BEGINNING.test(FIRST_BLOCK[kind](secret, data).toString('hex'))
+  );
 }

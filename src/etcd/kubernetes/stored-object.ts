@@ -58,11 +58,6 @@ export function encryptionKeyOf(value: Buffer): string | undefined {
   return value.toString('latin1', ENCRYPTED_MARK.length, MAX_TEXT_LENGTH).split(':', 3).join(':');
 }
 
-/** Whether bytes can be the beginning of a plain value. One in 65,000 random texts passes. */
-export function beginsLikeObject(value: Buffer): boolean {
-  return [PROTOBUF_MARK, CBOR_MARK, Buffer.from('{"')].some((mark) => beginsWith(value, mark));
-}
-
 /** Reads a value in protobuf, JSON or CBOR. @returns `undefined` if it is encrypted, or no object. */
 export function readObject(value: Buffer): StoredObject | undefined {
   const { type, object } = (value.length > MAX_VALUE_BYTES ? undefined : decode(value)) ?? {};
