@@ -110,6 +110,25 @@ supervisor:
 #  stopTimeoutSeconds: 90
 #  startTimeoutSeconds: 30
 
+# 4. The kubelet runs etcd as a static pod, as with kubeadm. The agent must run as root. While it
+# holds etcd, it parks the manifests as files whose names begin with a dot.
+#supervisor:
+#  kind: static-pod
+#  manifest: /etc/kubernetes/manifests/etcd.yaml
+#  # These pods stop while etcd is held. If unset: these three files beside the manifest of etcd.
+#  controlPlane:
+#    - /etc/kubernetes/manifests/kube-apiserver.yaml
+#    - /etc/kubernetes/manifests/kube-controller-manager.yaml
+#    - /etc/kubernetes/manifests/kube-scheduler.yaml
+#  kubeletHealthUrl: http://127.0.0.1:10248/healthz
+#  # The agent restarts the kubelet only if it ignores that a manifest was removed.
+#  kubeletUnit: kubelet.service
+#  # The kubelet's --root-dir and podLogsDir.
+#  kubeletDir: /var/lib/kubelet
+#  podLogDir: /var/log/pods
+#  stopTimeoutSeconds: 90
+#  startTimeoutSeconds: 180
+
 # The network links between the agents. With TLS, agents authenticate each other with certificates.
 mesh:
   listen: 0.0.0.0:7400

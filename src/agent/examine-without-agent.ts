@@ -77,7 +77,7 @@ async function openReadOnlySupervisor(
     const unavailable = await kind.reasonNotToOpen();
     if (unavailable !== undefined) return { unavailable };
     const refuseStart = (): Promise<undefined> => Promise.resolve(undefined);
-    return await kind.open({ clock: systemClock, log: NO_LOG, refuseStart }, signal);
+    return await kind.open({ clock: systemClock, log: NO_LOG, refuseStart, isReadOnly: true }, signal);
   } catch (error) {
     if (systemCodeOf(error) !== 'EACCES') throw error;
     return { unavailable: `this user cannot read the state directory ${config.agent.stateDir}` };

@@ -5,6 +5,7 @@ import { processesUsing } from '../../src/host/procfs/open-files.ts';
 import type { Supervisor } from '../../src/host/supervisor/supervisor.ts';
 import {
   etcdCommand,
+  killAll,
   NEVER,
   type OpenFixture,
   type SupervisorFixture,
@@ -19,11 +20,22 @@ interface Platform {
   readonly openFixture: OpenFixture;
   /** Whether the supervisor restarts etcd after an exit. */
   readonly restarts: boolean;
+  /**
+   * The kubelet restarts an etcd until the supervisor has seen its exit, and starts etcd after a release. The
+   * tests then run at once, because they mostly wait for it.
+   */
+  readonly isKubelet?: boolean;
 }
 
 /** The tests that every supervisor must pass, with a real etcd. */
-export function describeSupervisor({ kind, skipped, openFixture, restarts }: Platform): void {
-  describe.skipIf(skipped !== undefined)(
+export function describeSupervisor({
+  kind,
+  skipped,
+  openFixture,
+  restarts,
+  isKubelet = false,
+}: Platform): void {
+  (isKubelet ? describe.concurrent : describe).skipIf(skipped !== undefined)(
     `supervisor ${kind}${skipped === undefined ? '' : `: ${skipped}`}`,
     () => {
       test('etcd runs after start, and no process uses its data after stop', async () => {
@@ -66,7 +78,11 @@ export function describeSupervisor({ kind, skipped, openFixture, restarts }: Pla
         expect(await stateOf(supervisor)).toMatch(/^(running|starting)$/);
 
         await killEtcd(fixture);
-        await expect.poll(() => stateOf(supervisor), PATIENT).toMatch(/^(stopped|failed)$/);
+        const look = async (): Promise<string> => {
+          if (isKubelet) await killAll([fixture.dataDir]);
+          return await stateOf(supervisor);
+        };
+        await expect.poll(look, PATIENT).toMatch(/^(stopped|failed)$/);
         await fixture.startByOthers();
 
         expect(await stateOf(supervisor)).toMatch(/^(stopped|failed)$/);
@@ -84,7 +100,7 @@ export function describeSupervisor({ kind, skipped, openFixture, restarts }: Pla
 
         expect(await supervisor.heldBy()).toBeUndefined();
         expect(existsSync(fixture.holdFile)).toBe(false);
-        expect(await stateOf(supervisor)).toBe('stopped');
+        expect(await stateOf(supervisor)).toMatch(isKubelet ? /^(starting|running)$/ : /^stopped$/);
         await supervisor.start(NEVER);
         await expectRunning(supervisor);
       });

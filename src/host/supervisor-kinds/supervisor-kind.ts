@@ -93,6 +93,8 @@ export type SectionOf<Kind extends Config['supervisor']['kind']> = Extract<
 export interface OpenContext extends SupervisorContext {
   /** Returns why etcd must not start on the present data. For a supervisor that starts etcd unasked. */
   readonly refuseStart: () => Promise<string | undefined>;
+  /** The caller only asks questions and does not close the supervisor, so nothing may run in the background. */
+  readonly isReadOnly?: true;
 }
 
 export interface AgentNeeds {

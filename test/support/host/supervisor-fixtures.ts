@@ -39,7 +39,7 @@ export interface SupervisorFixture extends AsyncDisposable {
   etcdPids(): Promise<number[]>;
 }
 
-interface FixtureOptions {
+export interface FixtureOptions {
   /** More flags for etcd. */
   readonly flags?: readonly string[];
   readonly settleMs?: number;

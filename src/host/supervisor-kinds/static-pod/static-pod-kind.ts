@@ -10,6 +10,7 @@ import { findBootCommand } from '../../discovery/start-at-boot.ts';
 import { parkedPathOf } from '../../supervisor/parked-manifest.ts';
 import { commonOptions } from '../common-options.ts';
 import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import { watchImage } from './watch-image.ts';
 
 /** The kubelet runs etcd as a static pod. */
 export function staticPodKind(section: SectionOf<'static-pod'>, host: HostSections): SupervisorKind {
@@ -30,11 +31,14 @@ export function staticPodKind(section: SectionOf<'static-pod'>, host: HostSectio
     },
     open: async (context, signal) => {
       const { openStaticPodSupervisor } = await import('./static-pod-supervisor.ts');
+      const watch = (closing: AbortSignal): Promise<void> =>
+        watchImage(manifest, (etcd) => programOf(etcd, host, closing), context, closing);
       const options = {
         ...section,
         ...commonOptions(host),
         stopTimeoutMs: section.stopTimeoutSeconds * 1000,
         startTimeoutMs: section.startTimeoutSeconds * 1000,
+        ...(context.isReadOnly === true ? {} : { whileOpen: watch }),
       };
       return await openStaticPodSupervisor(options, context, signal);
     },

@@ -30,6 +30,8 @@ export interface StaticPodOptions extends CommonSupervisorOptions, KubeletOption
   /** The agent kills etcd when it does not stop within this time. */
   readonly stopTimeoutMs: number;
   readonly startTimeoutMs: number;
+  /** Runs until its signal aborts, at `close`. It must not reject. */
+  readonly whileOpen?: (closing: AbortSignal) => Promise<void>;
 }
 
 /** These programs have no state, and an API server would need 30 s. */
@@ -58,6 +60,8 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
   readonly #kubelet: Kubelet;
   readonly #etcd: SupervisedPod;
   readonly #others: readonly SupervisedPod[];
+  readonly #closing = new AbortController();
+  #background: Promise<void> | undefined;
   /** etcd's manifest is parked, and the kubelet has finished with it. */
   #isDropped = false;
   #isStarting = false;
@@ -77,6 +81,13 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
   async open(signal: AbortSignal): Promise<void> {
     await this.holdFile.sync();
     await this.#followHoldFile(signal);
+    this.#background = this.#options.whileOpen?.(this.#closing.signal);
+  }
+
+  override async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#background;
+    await super.close();
   }
 
   async state(signal: AbortSignal): Promise<EtcdState> {

@@ -1,0 +1,31 @@
+import { messageOf } from '../../../base/agent-error.ts';
+import { sleepUnlessAborted } from '../../../base/time-limit.ts';
+import { etcdOfManifest, type PodEtcd } from '../../discovery/pod-etcd.ts';
+import type { SupervisorContext } from '../../supervisor/supervisor.ts';
+
+const LOOK_MS = 60_000;
+
+/**
+ * Calls `keepProgram` now and after each change of the image, until `signal` aborts: the copy of etcd must
+ * exist before etcd fails. Repeats a call that failed. Never rejects.
+ */
+export async function watchImage(
+  manifest: string,
+  keepProgram: (etcd: PodEtcd) => Promise<unknown>,
+  { clock, log }: SupervisorContext,
+  signal: AbortSignal,
+): Promise<void> {
+  let keptImage: string | undefined;
+  let lastProblem: string | undefined;
+  do {
+    try {
+      const etcd = await etcdOfManifest(manifest);
+      if (etcd.staticPod.image !== keptImage) await keepProgram(etcd);
+      keptImage = etcd.staticPod.image;
+    } catch (error) {
+      const reason = messageOf(error);
+      if (!signal.aborted && reason !== lastProblem) log.warn({ reason }, 'cannot keep a copy of etcd');
+      lastProblem = reason;
+    }
+  } while (await sleepUnlessAborted(clock, LOOK_MS, signal));
+}

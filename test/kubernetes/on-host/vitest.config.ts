@@ -1,0 +1,6 @@
+import { defineConfig } from 'vitest/config';
+
+/** These tests run as root on a host of the lab, beside its kubelet. LIFEBOAT_ETCD_BIN must have an etcd there. */
+export default defineConfig({
+  test: { include: ['test/kubernetes/on-host/*.on-host.ts'], testTimeout: 120_000, maxConcurrency: 12 },
+});
