@@ -123,6 +123,7 @@ const PURE = {
   'host/temporary-etcd': ['activity', 'etcd-flags'],
   'recovery/test-restore': ['compare-served'],
   'host/supervisor': ['error-lines'],
+  'host/supervisor-kinds': ['static-pod/pod-names'],
   'health/doctor': ['checks/[a-z]+'],
 };
 const pureFiles = Object.entries(PURE)
@@ -157,8 +158,8 @@ export default {
       from: { path: '^src/', pathNot: '^src/(host/config|agent|cli)/|^src/main[.]ts$' },
       to: {
         path: '^src/host/config/',
-        // These two parse the settings of etcd, not those of the agent.
-        pathNot: '^src/host/config/etcd-(command|config-file)[.]ts$',
+        // These read or edit the settings of etcd, not those of the agent.
+        pathNot: '^src/host/config/(etcd-command|etcd-config-file|pod-manifest-edit)[.]ts$',
         dependencyTypesNot: ['type-only'],
       },
     },

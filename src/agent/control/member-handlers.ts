@@ -63,7 +63,7 @@ async function startMember(
   const refusal = await emptyStart.reason();
   if (refusal !== undefined) throw new AgentError('DATA_DIR_MISSING', refusal);
   if (!hasData) await startMarks.permitEmptyStart(true);
-  await supervisor.start(signal);
+  await supervisor.start(signal, { mayFoundCluster: newCluster });
   if (newCluster) await audit.append({ event: 'member', action: 'new-cluster', stage: 'done', requestedBy });
   const { pid } = await supervisor.state(signal);
   return pid === undefined ? {} : { pid };
