@@ -140,6 +140,11 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'Nothing was changed. Write a configuration with `lifeboat config init --write` and complete it. Then run `lifeboat init` again.',
   },
+  SETUP_UNSUPPORTED: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. The agent supports etcd in a systemd unit, as a process, and in the static pod of kubeadm.',
+  },
   AGENTS_EXIST: {
     retryable: false,
     exitStatus: 3,
