@@ -97,6 +97,15 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ],
     ['Restore one key', 'snapshot restore-keys latest /registry/configmaps/default/app'],
   ],
+  'snapshot files': [['Compare the included files with those on this host', 'snapshot files latest']],
+  'snapshot restore-files': [
+    ['Put back the included files that this host lacks', 'snapshot restore-files latest'],
+    ['Write them below another directory, to compare them', 'snapshot restore-files latest --to /root/files'],
+    [
+      'Put them on a new host, from the off-site store',
+      'snapshot restore-files latest --kit recovery-h1.yaml --identity-file backup.key',
+    ],
+  ],
   'restore plan': [
     ['Plan a restore from the newest verified snapshot', 'restore plan'],
     ['Plan a restore from a file', 'restore plan --file /mnt/backup/etcd.db'],

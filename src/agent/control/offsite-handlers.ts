@@ -112,7 +112,7 @@ function requireOffsite({ offsite }: Parts): Offsite {
 type ListedCopy = ControlResult<'snapshot.list-offsite'>['copies'][number];
 
 function listedOf(copy: OffsiteCopy): ListedCopy {
-  const { manifest, signatureProblem, expiredAtMs, pinReason, isFutureDated } = copy;
+  const { manifest, signatureProblem, expiredAtMs, pinReason, isFutureDated, files, filesProblem } = copy;
   const recipients = recipientsOf(copy);
   const { signature: _, ...facts } = manifest;
   return {
@@ -121,6 +121,8 @@ function listedOf(copy: OffsiteCopy): ListedCopy {
     ...(expiredAtMs === undefined ? {} : { expiredAt: new Date(expiredAtMs).toISOString() }),
     ...(pinReason === undefined ? {} : { pinReason }),
     ...(recipients === undefined ? {} : { recipients: [...recipients] }),
+    ...(files === undefined ? {} : { fileCount: files.count }),
+    ...(filesProblem === undefined ? {} : { filesProblem }),
     ...(isFutureDated === undefined ? {} : { isFutureDated }),
   };
 }

@@ -110,6 +110,13 @@ export function chooseCopy(
   throw new AgentError('COPY_UNSIGNED', `the copy of ${which}: ${copy.signatureProblem}`);
 }
 
+/** Returns all that the list knows about the result of `chooseLatest` or `chooseCopy`. */
+export function listedCopy({ copies }: Pick<OffsiteCopies, 'copies'>, chosen: OffsiteCopy['manifest']): OffsiteCopy {
+  const copy = copies.find(({ manifest }) => manifest === chosen);
+  if (copy === undefined) throw new AgentError('INTERNAL', `${chosen.id} is not from this list`);
+  return copy;
+}
+
 /** @throws {AgentError} `SNAPSHOT_DAMAGED` or `FORMAT_TOO_NEW` if the copy with this ID cannot be used. */
 function refuseUnusable(unusable: OffsiteCopies['unusable'], id: string): void {
   const copy = unusable.find((each) => each.id === id);

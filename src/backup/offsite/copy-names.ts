@@ -1,4 +1,5 @@
-import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import type { CopyEncoding, CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import type { StoredFiles } from '../../formats/offsite/upload-record.ts';
 
 /** The cluster that uses the store. See `StoreMarker`. */
 export const MARKER_NAME = 'lifeboat.json';
@@ -40,7 +41,24 @@ export function recordNameOf({ id, stored }: Pick<CopyManifest, 'id' | 'stored'>
  * has other bytes, and two hosts can upload it at the same time.
  */
 export function dataNameOf({ id, stored }: Pick<CopyManifest, 'id' | 'stored'>): string {
-  const [compression, encryption] = stored.encoding;
-  const extension = [EXTENSIONS[compression], ...(encryption === undefined ? [] : [encryption])].join('.');
-  return `${COPIES_PREFIX}${id}/${stored.sha256.slice(0, 16)}.db.${extension}`;
+  return nameIn(id, `${stored.sha256.slice(0, 16)}.db.${extensionOf(stored.encoding)}`);
+}
+
+/** Returns how the names of a copy's included files begin. Earlier releases leave such files alone. */
+export function filesPrefixOf({ id, stored }: Pick<CopyManifest, 'id' | 'stored'>): string {
+  return nameIn(id, `${stored.sha256.slice(0, 16)}.files.`);
+}
+
+/** An upload that continues encrypts the included files again. So the name also has their SHA-256. */
+export function filesNameOf(copy: Pick<CopyManifest, 'id' | 'stored'>, { stored }: StoredFiles): string {
+  return `${filesPrefixOf(copy)}${stored.sha256.slice(0, 16)}.${extensionOf(stored.encoding)}`;
+}
+
+function extensionOf([compression, encryption]: CopyEncoding): string {
+  return [EXTENSIONS[compression], ...(encryption === undefined ? [] : [encryption])].join('.');
+}
+
+/** Whether a name is that of the copy's stored file, of its record or of its included files. */
+export function isOfStoredFile(copy: Pick<CopyManifest, 'id' | 'stored'>, name: string): boolean {
+  return name === dataNameOf(copy) || name === recordNameOf(copy) || name.startsWith(filesPrefixOf(copy));
 }

@@ -8,6 +8,7 @@ import type { RemoteFile } from '../stores/remote-store.ts';
 import type { StoreSession } from '../stores/store-session.ts';
 import { readBootedMark } from './booted-mark.ts';
 import { fileIn, markTimeOf, problemIn, type CopyDirectory } from './copy-directories.ts';
+import { findListedFiles } from './listed-files.ts';
 import {
   BOOTED_NAME,
   dataNameOf,
@@ -52,7 +53,7 @@ export interface ReaderOptions {
 type CheckedManifest =
   Pick<OffsiteCopy, 'manifest' | 'signatureProblem'> | Pick<UnusableSnapshot, 'state' | 'problem'>;
 
-type CheckedRecord = Pick<UploadRecord, 'by' | 'storedSha256' | 'signature'> &
+type CheckedRecord = Pick<UploadRecord, 'by' | 'storedSha256' | 'signature' | 'files'> &
   Required<Pick<OffsiteCopy, 'upload'>>;
 
 /** Reads and checks the small files of copies, for one list of the store. */
@@ -199,9 +200,13 @@ export class CopyReader {
     const file = directory.files.find(({ name }) => name === recordName);
     const record = valueOf(await this.#find(directory, file, (text) => this.#checkRecord(text)), failures);
     const { by, sha256 } = manifest.stored;
-    if (file === undefined || record?.by !== by || record.storedSha256 !== sha256) return {};
-    const distrust = this.#options.trust.findDistrust(by, file.storedAtMs, record.signature);
-    return distrust === undefined ? { upload: record.upload } : {};
+    const isTrusted =
+      file !== undefined &&
+      record?.by === by &&
+      record.storedSha256 === sha256 &&
+      this.#options.trust.findDistrust(by, file.storedAtMs, record.signature) === undefined;
+    if (!isTrusted) return findListedFiles(manifest, undefined, directory.files);
+    return { upload: record.upload, ...findListedFiles(manifest, record, directory.files) };
   }
 
   async #checkManifest(id: string, text: string): Promise<CheckedManifest> {
@@ -222,13 +227,13 @@ export class CopyReader {
     const parsed = parseUploadRecord(text);
     if (!parsed.ok) return undefined;
     const document = parsed.manifest;
-    const { by, at, storedSha256, clusterId, signature } = document;
+    const { by, at, storedSha256, clusterId, files, signature } = document;
     if ((await this.#options.trust.findSignatureProblem({ document, by, at })) !== undefined)
       return undefined;
     const recipients = document.recipients.map((recipient) => this.#shared(recipient));
     if (signature?.method === 'certificate') signature.certificates = this.#shared(signature.certificates);
     const upload = { recipients, ...(clusterId === undefined ? {} : { clusterId }) };
-    return { by, storedSha256, upload, ...(signature === undefined ? {} : { signature }) };
+    return { by, storedSha256, upload, ...(files && { files }), ...(signature === undefined ? {} : { signature }) };
   }
 
   #shared(text: string): string {

@@ -14,6 +14,7 @@ import type { RemoteFile } from '../stores/remote-store.ts';
 import {
   BOOTED_NAME,
   dataNameOf,
+  isOfStoredFile,
   EXPIRED_NAME,
   manifestNameOf,
   MARK_NAMES,
@@ -267,17 +268,18 @@ export function findLeftovers(
 ): string[] {
   const names = new Set(files.map(({ name }) => name));
   const trusted = copies.filter(({ signatureProblem }) => signatureProblem === undefined);
-  const ownNames = new Map(
-    trusted.map(({ manifest }) => [manifest.id, [dataNameOf(manifest), recordNameOf(manifest)]]),
+  const manifests = new Map(
+    trusted.map(({ manifest }) => [manifest.id, manifest]),
   );
   return files
     .filter(({ name, storedAtMs }) => {
       const [, id = '', file = ''] = name.split('/');
       if (storeNowMs - storedAtMs < LEFTOVER_MS) return false;
-      const isOfUpload = /^[0-9a-f]{16}\.(db\.|json$)/.test(file);
+      const isOfUpload = /^[0-9a-f]{16}\.(db\.|files\.|json$)/.test(file);
       // A newer release can have other files. An unreadable manifest can belong to any file.
       if (!names.has(manifestNameOf(id))) return isOfUpload || MARK_NAMES.includes(file);
-      return isOfUpload && ownNames.get(id)?.includes(name) === false;
+      const manifest = manifests.get(id);
+      return isOfUpload && manifest !== undefined && !isOfStoredFile(manifest, name);
     })
     .map(({ name }) => name);
 }

@@ -1,10 +1,11 @@
 import { rm } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
-import { chooseCopy, chooseLatest, fetchCommand, findNewerUnusable, findNewestOfAll } from './choose-copy.ts';
+import { chooseCopy, chooseLatest, fetchCommand, findNewerUnusable, findNewestOfAll, listedCopy } from './choose-copy.ts';
+import { openFiles } from './copy-files.ts';
 import { dataNameOf } from './copy-names.ts';
 import { isForRecipients, recipientsOf, shownRecipient } from './copy-recipients.ts';
 import { isUsable, listCopies, listCopiesForLatest, type OffsiteCopies } from './list-copies.ts';
@@ -23,6 +24,10 @@ export interface FetchedCopy {
   readonly manifest: SnapshotManifest;
   /** This host has the snapshot, and there was no key with which to check the copy. */
   readonly wasNotRead?: true;
+  /** The number of included files that came with the copy. */
+  readonly fileCount?: number;
+  /** Why they did not come. */
+  readonly filesProblem?: string;
   /**
    * For `latest`: the newest data, if the history of this host prefers another cluster with a lower
    * revision. For example, an empty one began after all hosts were lost.
@@ -62,10 +67,35 @@ export async function fetchCopy(
   const copy = isLatest ? chooseLatest(listed, context) : chooseCopy(listed, which);
   options.onProgress({ phase: 'waiting for another download' });
   try {
-    const fetched = await downloads.run(() => download(context, { copy, identities }, options));
+    const fetched = await downloads.run(async () => {
+      const snapshot = await download(context, { copy, identities }, options);
+      if (snapshot.wasNotRead) return snapshot;
+      return { ...snapshot, ...(await fetchFiles(context, listedCopy(listed, copy), identities, options)) };
+    });
     return { ...fetched, ...(isLatest ? notesOnLatest(context, listed, copy) : {}) };
   } catch (error) {
     throw withOtherCopy(error, listed, copy.id);
+  }
+}
+
+/** A restore needs only the snapshot, so a problem with the included files does not fail the fetch. */
+async function fetchFiles(
+  context: OffsiteContext,
+  copy: OffsiteCopy,
+  identities: readonly string[],
+  { signal }: TransferOptions,
+): Promise<Pick<FetchedCopy, 'fileCount' | 'filesProblem'>> {
+  const { catalog } = context;
+  const { id } = copy.manifest;
+  try {
+    const scratchPath = `${catalog.incomingPath(id)}.files`;
+    const included = await openFiles(context, { copy, identities, scratchPath }, signal);
+    if (included === undefined) return {};
+    await catalog.addIncludedFiles(id, included);
+    return { fileCount: included.files.length };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { filesProblem: asAgentError(error).message };
   }
 }
 

@@ -7,9 +7,11 @@ import { undatedKind } from '../catalog/dates.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { hasAllDataOf } from './choose-copy.ts';
+import { filesToStore } from './copy-files.ts';
 import { COPIES_PREFIX } from './copy-names.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isUsable, listCopies, type OffsiteCopies } from './list-copies.ts';
+import { hasOlderFiles } from './listed-files.ts';
 import { lookAtStore } from './look-at-store.ts';
 import { markExpired } from './mark-expired.ts';
 import type { OffsiteContext } from './offsite-context.ts';
@@ -137,9 +139,14 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
   const { latest, listed, everyMs } = turn;
   const { state } = run;
   const usable = listed.copies.filter(isUsable);
-  const newestCopy = usable.find(
-    (copy) => isForRecipients(copy, recipients) && protects(context, copy.manifest, latest),
-  )?.manifest;
+  const included = await filesToStore(context, latest.id);
+  const newest = usable.find(
+    (copy) =>
+      isForRecipients(copy, recipients) &&
+      protects(context, copy.manifest, latest) &&
+      (included === undefined || copy.files !== undefined),
+  );
+  const newestCopy = newest?.manifest;
   if (newestCopy !== undefined) Object.assign(state, stateWith(newestCopy));
   await protectCopies(context, usable, latest, run.signal);
   const nowMs = clock.now();
@@ -147,7 +154,7 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
   const mayThrottle = context.openThrottle !== undefined;
   const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, mayThrottle });
   if (!again && nowMs < dueAtMs) return dueAtMs - nowMs;
-  if (!again && newestCopy !== undefined && hasAllDataOf(newestCopy, latest)) {
+  if (!again && newest !== undefined && hasAllDataOf(newest.manifest, latest) && !hasOlderFiles(newest, included)) {
     state.newestAt = new Date(nowMs).toISOString();
     state.dataAt = dataTimeOf(latest);
     await forgetInterrupted(context);

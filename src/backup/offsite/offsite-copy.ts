@@ -1,5 +1,5 @@
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
-import type { UploadRecord } from '../../formats/offsite/upload-record.ts';
+import type { StoredFiles, UploadRecord } from '../../formats/offsite/upload-record.ts';
 
 /** A copy in a list of the store. */
 export interface OffsiteCopy {
@@ -18,6 +18,10 @@ export interface OffsiteCopy {
   readonly pinReason?: string;
   /** From the `UploadRecord`, if the host that signed the manifest also signed it. 0.1.0 writes none. */
   readonly upload?: Pick<UploadRecord, 'recipients' | 'clusterId'>;
+  /** The included files, if a trusted record names them and the store lists them. */
+  readonly files?: StoredFiles;
+  /** Why the included files cannot be used. This does not affect the snapshot. */
+  readonly filesProblem?: string;
   /** It is dated over an hour after the present time of the store. */
   readonly isFutureDated?: true;
   /** Its stored file is in an archive. Only a list of one ID has such a copy, so that a fetch can try it. */

@@ -5,6 +5,7 @@ import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
 import {
   COPIES_PREFIX,
   dataNameOf,
+  filesPrefixOf,
   manifestNameOf,
   MARK_NAMES,
   nameIn,
@@ -170,7 +171,12 @@ async function removeCopies(
 /** Returns the names of the files that a copy has beside its manifest. */
 function restOf(manifest: CopyFacts, listed: readonly { readonly name: string }[]): string[] {
   const small = [recordNameOf(manifest), ...MARK_NAMES.map((name) => nameIn(manifest.id, name))];
-  return [dataNameOf(manifest), ...small.filter((name) => listed.some((file) => file.name === name))];
+  const names = listed.map(({ name }) => name);
+  return [
+    dataNameOf(manifest),
+    ...names.filter((name) => name.startsWith(filesPrefixOf(manifest))),
+    ...small.filter((name) => names.includes(name)),
+  ];
 }
 
 /** The first batch has one item. So credentials that may remove only some files break one copy, not many. */

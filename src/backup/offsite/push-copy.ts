@@ -1,13 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { AgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { IncludedFiles } from '../../formats/included-files.ts';
 import { formatCopyManifest, textToSign, type CopyManifest } from '../../formats/offsite/copy-manifest.ts';
+import type { StoredFiles } from '../../formats/offsite/upload-record.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canSign, signText } from '../../mesh/agent-signature.ts';
 import { isVerified } from '../catalog/grade.ts';
 import { isSameButForEnding, withOtherEnding } from '../catalog/snapshot-id.ts';
 import { claimStore } from './claim-store.ts';
-import { dataNameOf, manifestNameOf, recordNameOf } from './copy-names.ts';
+import { filesToStore, sealFiles } from './copy-files.ts';
+import { dataNameOf, filesNameOf, manifestNameOf, recordNameOf } from './copy-names.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, listCopies, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
@@ -31,6 +34,11 @@ interface PushOptions extends Omit<TransferOptions, 'throttle'> {
   readonly again?: boolean;
 }
 
+interface WithFiles {
+  /** From `filesToStore`. */
+  readonly included: IncludedFiles | undefined;
+}
+
 /** Two uploads of the same snapshot would write the same file. */
 const uploads = new OneAtATime();
 /** Running and waiting calls with `fullSpeed`. */
@@ -38,11 +46,11 @@ let fullSpeedCalls = 0;
 
 /**
  * Stores a copy of a snapshot off-site: compressed, encrypted, and signed by this host.
- * The copy is listed when it is complete. After a failure or a crash, the same call continues the
+ * The copy is listed when it is complete, with its included files. After a failure or a crash, the same call continues the
  * upload. Waits for other uploads of this process.
  *
- * No host can replace a copy. If the one with the ID of the snapshot is for other keys, expired or of no
- * use, the new copy gets an ID with another ending.
+ * No host can replace a copy. If the one with the ID of the snapshot is for other keys, expired, of no use
+ * or lacks the included files, the new copy gets an ID with another ending.
  *
  * @param which - An ID, or `latest` for the newest verified snapshot.
  * @throws {AgentError} `SNAPSHOT_UNVERIFIED`, `NO_SPACE`, and the errors of `Catalog.get`,
@@ -89,8 +97,9 @@ async function pushNow(
   const wantedId = (await findPreparedId(context, snapshot.id)) ?? snapshot.id;
   // Ask again for this ID. `listed` lacks the marked copies, and those that were stored since.
   const { copies, unusable } = await listCopies(context, signal, wantedId);
+  const included = await filesToStore(context, snapshot.id);
   const present = [...copies, ...listed.copies].find(
-    (copy) => !copy.isArchived && isCopyOf(snapshot, copy, context),
+    (copy) => !copy.isArchived && isCopyOf({ ...snapshot, included }, copy, context),
   );
   if (present !== undefined && !again) return { manifest: present.manifest, isNew: false };
   const isTaken = copies.length + unusable.length > 0;
@@ -98,11 +107,11 @@ async function pushNow(
   // These fields keep a copy for ever. Only the first copy of a snapshot needs them.
   const { pin: _pin, endsHistory: _endsHistory, ...ordinary } = snapshot;
   const manifest = { ...(present === undefined ? snapshot : ordinary), id };
-  return await upload(context, { id: snapshot.id, manifest }, options);
+  return await upload(context, { id: snapshot.id, manifest, included }, options);
 }
 
 /** Whether the copy makes another upload of the snapshot unnecessary. */
-function isCopyOf(snapshot: SnapshotManifest, copy: OffsiteCopy, context: OffsiteContext): boolean {
+function isCopyOf(snapshot: SnapshotManifest & WithFiles, copy: OffsiteCopy, context: OffsiteContext): boolean {
   const { id, sha256, stored } = copy.manifest;
   if (sha256 !== snapshot.sha256 || !isSameButForEnding(id, snapshot.id)) return false;
   // A second copy from this host would not be signed either.
@@ -110,20 +119,23 @@ function isCopyOf(snapshot: SnapshotManifest, copy: OffsiteCopy, context: Offsit
   // If the clock of this host is wrong, a second copy would have a wrong date, too.
   const isCredible = copy.isFutureDated !== true || stored.by === context.identity.self;
   const stays = copy.expiredAtMs === undefined || copy.pinReason !== undefined;
-  return isTrusted(copy) && isCredible && stays && isForRecipients(copy, context.recipients);
+  const isWhole = snapshot.included === undefined || copy.files !== undefined;
+  return isTrusted(copy) && isCredible && stays && isWhole && isForRecipients(copy, context.recipients);
 }
 
 async function upload(
   context: OffsiteContext,
-  snapshot: { readonly id: string; readonly manifest: SnapshotManifest },
+  snapshot: { readonly id: string; readonly manifest: SnapshotManifest } & WithFiles,
   options: TransferOptions,
 ): Promise<PushedCopy> {
   const { store, claim, clock } = context;
   const { path, copy } = await prepareUpload(context, snapshot, options);
+  const sealed = snapshot.included && (await sealFiles(context, snapshot.included, options.signal));
   const files = {
     data: { name: dataNameOf(copy), path, throttle: options.throttle },
+    attachment: sealed && { name: filesNameOf(copy, sealed.files), path: sealed.path },
     texts: [
-      { name: recordNameOf(copy), text: await formatRecord(context, copy) },
+      { name: recordNameOf(copy), text: await formatRecord(context, copy, sealed?.files) },
       { name: manifestNameOf(copy.id), text: formatCopyManifest(copy) },
     ],
   };
@@ -143,9 +155,10 @@ async function upload(
 async function formatRecord(
   { recipients, cluster, identity }: OffsiteContext,
   { stored: { sha256, by, at } }: CopyManifest,
+  files: StoredFiles | undefined,
 ): Promise<string> {
   const { id: clusterId } = cluster();
-  const record = { format: 1, storedSha256: sha256, recipients, ...(clusterId && { clusterId }), by, at };
+  const record = { format: 1, storedSha256: sha256, recipients, ...(clusterId && { clusterId }), ...(files && { files }), by, at };
   const signature = await signText(textToSign(record), identity);
   return `${JSON.stringify({ ...record, signature }, undefined, 2)}\n`;
 }

@@ -12,6 +12,8 @@ export interface StoreJob {
 export interface FilesToPublish extends StoreJob {
   /** Uploaded first. See `RemoteStore.uploadFile`. */
   readonly data?: { readonly name: string; readonly path: string; readonly throttle?: Throttle | undefined };
+  /** Uploaded after `data`. */
+  readonly attachment?: { readonly name: string; readonly path: string } | undefined;
   /** Then stored one after the other. See `RemoteStore.putIfAbsent`. */
   readonly texts: readonly { readonly name: string; readonly text: string }[];
 }

@@ -41,6 +41,8 @@ export const REMOTE_JOBS = {
       takeLowestPriority();
       await store.uploadFile(name, path, { signal, onBytes, throttle });
     }
+    if (job.attachment !== undefined)
+      await store.uploadFile(job.attachment.name, job.attachment.path, { signal, onBytes: () => undefined });
     const stored: boolean[] = [];
     for (const { name, text } of job.texts) {
       stored.push(await store.putIfAbsent(name, Buffer.from(text), signal));

@@ -1,39 +1,13 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { chooseCopy, chooseLatest, findNewerUnusable } from '../../backup/offsite/choose-copy.ts';
-import { dataNameOf } from '../../backup/offsite/copy-names.ts';
+import { chooseCopy, chooseLatest, findNewerUnusable, listedCopy } from '../../backup/offsite/choose-copy.ts';
 import { isTrusted, listCopiesForLatest, type OffsiteCopies } from '../../backup/offsite/list-copies.ts';
-import { readIdentities } from '../../backup/sealing/read-identities.ts';
-import { openSealed } from '../../backup/sealing/sealed-file.ts';
-import { RemoteCalls } from '../../backup/stores/remote-calls.ts';
-import { locationOf } from '../../backup/stores/remote-settings.ts';
 import { formatAge } from '../../base/age.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { Kit } from '../../host/config/parse-kit.ts';
 import type { Session } from '../session.ts';
-import { readSecretFile } from '../snapshot/read-secret-file.ts';
-import { interruptedBy } from '../stop-signals.ts';
 import { formatFields, indent } from '../terminal/table.ts';
-import { unpackKit, type KitFiles } from './unpack-kit.ts';
-import { readKit } from './read-kit.ts';
-
-export interface KitOptions extends KitFiles {
-  readonly identityFile?: string;
-}
-
-interface Checking {
-  readonly kit: Kit;
-  readonly identities: readonly string[];
-  /** Private, and removed afterwards. */
-  readonly scratch: string;
-  readonly signal: AbortSignal;
-}
-
-/** A host without a history finds `latest` in this way. */
-const NEW_HOST = { lineage: () => 'unknown' as const };
+import { downloadFiles, downloadSnapshot, NEW_HOST, withKit, type KitOptions } from './open-kit.ts';
 
 /**
  * Does what a recovery does, up to the restore: lists the store, checks the signatures, downloads the newest copy and
@@ -42,70 +16,34 @@ const NEW_HOST = { lineage: () => 'unknown' as const };
  * @throws {AgentError} The error of the step that failed. Its message names the step.
  */
 export async function checkKit(session: Session, file: string, options: KitOptions): Promise<number> {
-  const { clock, signals, endNow } = session.surroundings;
-  const kit = await readKit(session, file);
-  const { identityFile } = options;
-  if (identityFile === undefined && kit.offsite.encryptTo.length > 0)
-    throw new AgentError(
-      'USAGE',
-      'the copies are encrypted: name the secret key of age with --identity-file',
-    );
-  const identities =
-    identityFile === undefined ? [] : readIdentities(await readSecretFile(session, identityFile));
-  using stop = interruptedBy(['SIGTERM', 'SIGINT', 'SIGHUP'], signals, () => {
-    endNow(1);
-  });
-  const scratch = await mkdtemp(join(tmpdir(), 'lifeboat-kit-'));
-  try {
-    const { location, copy } = await tryKit(
-      session,
-      { kit, identities, scratch, signal: stop.signal },
-      options,
+  return await withKit(session, file, options, async (open) => {
+    const { kit, location, signal } = open;
+    const listed = await step(`the kit does not reach ${location}`, () => listCopiesForLatest(open, signal));
+    const copy = await step(`the kit reaches ${location}, but has no trusted newest copy`, () =>
+      Promise.resolve(requireNewest(listed, kit)),
     );
     const { id, takenAt, revision, stored } = copy;
-    session.print(
-      { file: kit.path, valid: true, location, copy: { id, takenAt, revision, storedBy: stored.by } },
-      () => [
-        `The kit with ${kit.path} works.`,
-        ...indent(
-          formatFields([
-            ['reaches', location],
-            ['trusts', `${id}, stored by ${stored.by} ${formatAge(stored.at, clock.now())}`],
-            ['opens', `this copy, with revision ${formatCount(revision)}`],
-          ]),
-        ),
-      ],
-    );
+    const cannotOpen = `the kit reaches ${location} and trusts ${id}, but cannot open`;
+    await step(`${cannotOpen} this copy`, () => downloadSnapshot(open, copy));
+    const included = await step(`${cannotOpen} its included files`, () => downloadFiles(open, listedCopy(listed, copy)));
+    const { files = [], problems = [] } = included ?? {};
+    const facts = { id, takenAt, revision, storedBy: stored.by, fileCount: files.length, filesLeftOut: problems };
+    session.print({ file: kit.path, valid: true, location, copy: facts }, () => [
+      `The kit with ${kit.path} works.`,
+      ...indent(
+        formatFields([
+          ['reaches', location],
+          ['trusts', `${id}, stored by ${stored.by} ${formatAge(stored.at, session.surroundings.clock.now())}`],
+          ['opens', `this copy, with revision ${formatCount(revision)}`],
+          ['files', [
+            files.length === 0 ? 'the copy includes none' : `opens all that the copy includes: ${files.length}`,
+            ...problems.map(({ path, problem }) => `it lacks ${path}: ${problem}`),
+          ]],
+        ]),
+      ),
+    ]);
     return 0;
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
-}
-
-async function tryKit(
-  session: Session,
-  { kit, identities, scratch, signal }: Checking,
-  files: KitFiles,
-): Promise<{ readonly location: string; readonly copy: CopyManifest }> {
-  const { remoteProgram } = session.surroundings;
-  const { settings, identity } = await unpackKit(session, kit, { ...files, scratch });
-  const [store, location] = [new RemoteCalls(remoteProgram, settings), locationOf(settings)];
-  const listed = await step(`the kit does not reach ${location}`, () =>
-    listCopiesForLatest({ ...NEW_HOST, store, identity, isReader: true }, signal),
-  );
-  const copy = await step(`the kit reaches ${location}, but has no trusted newest copy`, () =>
-    Promise.resolve(requireNewest(listed, kit)),
-  );
-  await step(`the kit reaches ${location} and trusts ${copy.id}, but cannot open this copy`, async () => {
-    const [from, to] = [join(scratch, 'copy'), join(scratch, 'snapshot.db')];
-    await store.downloadFile(
-      { name: dataNameOf(copy), sizeBytes: copy.stored.sizeBytes, to: from },
-      { signal },
-    );
-    const content = { sizeBytes: copy.sizeBytes, sha256: copy.sha256 };
-    await openSealed(remoteProgram, { from, sealed: copy.stored, to, content, identities }, { signal });
   });
-  return { location, copy };
 }
 
 /** Fails if the kit cannot use the newest copy. A recovery would then take an older one, and lose data. */

@@ -6,6 +6,7 @@ import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SaveResult } from '../../formats/snapshot-results.ts';
 import { exitStatusOfError } from '../exit-status.ts';
+import { addFilesCommands } from '../files/commands.ts';
 import type { Session, RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { addDeleteCommand } from './delete.ts';
@@ -29,6 +30,7 @@ export function addSnapshotCommands(program: Command, run: RunInSession): void {
   addReadCommands(snapshot, run);
   addTestRestoreCommand(snapshot, run);
   addRestoreKeysCommand(snapshot, run);
+  addFilesCommands(snapshot, run);
 }
 
 function addTaking(snapshot: Command, run: RunInSession): void {

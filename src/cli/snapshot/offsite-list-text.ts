@@ -52,6 +52,8 @@ export function offsiteListText(
         ? []
         : problemLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
     ),
+    ...copies.flatMap(({ id, filesProblem }) =>
+ filesProblem === undefined ? [] : problemLines(`files lost: ${shownId(id)}`, filesProblem, paint)),
     ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shownId(id)}`, message, paint)),
     ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
     ...(isExpired ? ['Remove expired copies: `lifeboat snapshot prune --offsite`'] : []),
@@ -80,12 +82,13 @@ function legend(
 }
 
 function notesOn(
-  { pinReason, expiredAt, isFutureDated, clusterId }: ListedCopy,
+  { pinReason, expiredAt, isFutureDated, clusterId, fileCount }: ListedCopy,
   namesCluster: boolean,
 ): string[] {
   return [
     ...(pinReason === undefined ? [] : [`pinned: ${pinReason}`]),
     ...(pinReason === undefined && expiredAt !== undefined ? ['expired'] : []),
+    ...(fileCount === undefined ? [] : ['with files']),
     ...(isFutureDated === true ? ['dated in the future'] : []),
     ...(namesCluster && clusterId !== undefined ? [`cluster ${clusterId}`] : []),
   ];

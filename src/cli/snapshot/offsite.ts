@@ -123,6 +123,7 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
         ['size', formatBytes(sizeBytes)],
         ['grade', grade],
         ['disputed', disputeOf(manifest)],
+        ['included files', fetched.fileCount === undefined ? undefined : formatCount(fetched.fileCount)],
         ['path', path],
       ]),
     ),
@@ -132,6 +133,7 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
           `${higherId} has a higher revision, but it is from another cluster than the one on this host.`,
           `If all hosts were lost, fetch that one: \`${fetchCommand(higherId)}\``,
         ]),
+    ...(fetched.filesProblem === undefined ? [] : [`The data is complete, but its included files were not fetched: ${fetched.filesProblem}`]),
     ...(fetched.wasNotRead
       ? ['This host already had the snapshot. To check its copy, add --identity-file.']
       : []),

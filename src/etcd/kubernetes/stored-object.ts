@@ -1,3 +1,4 @@
+import { allBytesIn, type Span } from '../../base/protobuf-message.ts';
 import { cborFields } from './cbor-fields.ts';
 import { jsonFields, MAX_TEXT_LENGTH, protobufFields, type ObjectField, type Fields } from './fields.ts';
 
@@ -6,6 +7,7 @@ import { jsonFields, MAX_TEXT_LENGTH, protobufFields, type ObjectField, type Fie
 const ENVELOPE = { typeMeta: ['', 1], raw: ['', 2] } as const;
 const TYPE = { apiVersion: ['apiVersion', 1], kind: ['kind', 2] } as const;
 const OBJECT = { metadata: ['metadata', 1], spec: ['spec', 2] } as const;
+const CONFIG_MAP = { data: 2, key: 1, value: 2 } as const;
 const UID: ObjectField = ['uid', 5];
 const DELETION_TIMESTAMP: ObjectField = ['deletionTimestamp', 9];
 const OWNER_REFERENCES: ObjectField = ['ownerReferences', 13];
@@ -73,6 +75,23 @@ export function readObject(value: Buffer): StoredObject | undefined {
     owners: metadata.children(OWNER_REFERENCES).slice(0, MAX_OWNERS).map(ownerOf),
     spec: () => object?.child(OBJECT.spec),
   };
+}
+
+/** Returns a whole entry of a ConfigMap's `data`, in protobuf or JSON. `Fields` would cut the text. */
+export function configMapEntry(value: Buffer, name: string): string | undefined {
+  if (readObject(value)?.kind !== 'ConfigMap') return undefined;
+  if (beginsWith(value, JSON_MARK)) {
+    const entry = (JSON.parse(value.toString()) as { data?: Record<string, unknown> | null }).data?.[name];
+    return typeof entry === 'string' ? entry : undefined;
+  }
+  const entry = partsOf(value.subarray(PROTOBUF_MARK.length), ENVELOPE.raw[1])
+    .flatMap((object) => partsOf(object, CONFIG_MAP.data))
+    .find((pair) => partsOf(pair, CONFIG_MAP.key)[0]?.toString() === name);
+  return entry && partsOf(entry, CONFIG_MAP.value)[0]?.toString();
+}
+
+function partsOf(message: Buffer, field: number): Buffer[] {
+  return (allBytesIn(message, field) ?? []).map(({ start, end }: Span) => message.subarray(start, end));
 }
 
 interface Decoded {

@@ -11,8 +11,8 @@ export type Compression = z.infer<typeof compression>;
  * What was done with a snapshot before it left the host, in this order. `age -d` and then `zstd -d`
  * or `gzip -d` return the snapshot.
  */
-const encoding = z.union([z.tuple([compression]), z.tuple([compression, z.literal('age')])]);
-export type CopyEncoding = z.infer<typeof encoding>;
+export const copyEncoding = z.union([z.tuple([compression]), z.tuple([compression, z.literal('age')])]);
+export type CopyEncoding = z.infer<typeof copyEncoding>;
 
 const base64 = z
   .string()
@@ -42,7 +42,7 @@ export const copyManifest = snapshotManifest.extend({
     /** Of the stored file. `sizeBytes` and `sha256` of the manifest are those of the snapshot. */
     sizeBytes,
     sha256: sha256Hex,
-    encoding,
+    encoding: copyEncoding,
     /** The agent that stored the copy and signed this manifest. */
     by: agentName,
     /** The time of the signature. */

@@ -1,8 +1,19 @@
 import * as z from 'zod';
 import { keepAsWritten } from '../as-written.ts';
-import { agentName, isoTime, sha256Hex } from '../identifiers.ts';
+import { agentName, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
+import { MAX_INCLUDED_DOCUMENT_BYTES } from '../included-files.ts';
 import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot-manifest.ts';
-import { agentSignature } from './copy-manifest.ts';
+import { agentSignature, copyEncoding } from './copy-manifest.ts';
+
+/** The included files of a copy: their document, compressed and encrypted like the snapshot. */
+const storedFiles = z.object({
+  content: z.object({ sizeBytes: sizeBytes.max(MAX_INCLUDED_DOCUMENT_BYTES), sha256: sha256Hex }),
+  stored: z.object({ sizeBytes, sha256: sha256Hex, encoding: copyEncoding }),
+  count: z.int().min(0),
+  /** Changes only if a file changes. The document also has the snapshot and the time. */
+  fingerprint: sha256Hex,
+});
+export type StoredFiles = z.infer<typeof storedFiles>;
 
 /**
  * `HASH.json` beside a stored file: for which keys it was encrypted, and which cluster stored it. It is
@@ -16,6 +27,7 @@ const uploadRecord = z.object({
   recipients: z.array(z.string().max(4096)),
   /** The cluster of the host at the time of the upload. The snapshot can be from another one. */
   clusterId: snapshotManifest.shape.clusterId,
+  files: storedFiles.exactOptional(),
   by: agentName,
   at: isoTime,
   /** See `textToSign`. */

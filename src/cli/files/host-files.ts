@@ -1,0 +1,153 @@
+import { randomBytes } from 'node:crypto';
+import { constants } from 'node:fs';
+import { link, lstat, mkdir, open, readdir, readlink, rm, type FileHandle } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { PARTIAL_SUFFIX, syncDirectory } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
+
+export type FileState = 'absent' | 'equal' | 'different';
+
+const DIRECTORY_WITHOUT_LINK = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+/** As in Linux. */
+const MAX_LINKS = 40;
+const PARTIAL_PREFIX = '.lifeboat-';
+
+/**
+ * Compares a file of this host. Anything but a regular file is different.
+ *
+ * @throws {AgentError} As `openDirectory`. Also throws the file system's error.
+ */
+export async function compareFile(path: string, content: Buffer): Promise<FileState> {
+  await using directory = await openDirectory(dirname(path));
+  return directory === undefined ? 'absent' : await compareIn(directory, path, content);
+}
+
+/**
+ * Creates a file and its directories, unless the name is taken, also by another process at the same time. The file
+ * is complete and synced, or absent. New directories have the mode 0755.
+ *
+ * @throws {AgentError} As `openDirectory`. Also throws the file system's error.
+ */
+export async function createFile(path: string, content: Buffer, mode: number): Promise<'written' | Exclude<FileState, 'absent'>> {
+  await using directory = await openDirectory(dirname(path), 0o755);
+  if (directory === undefined) throw removedMeanwhile(dirname(path));
+  const target = within(directory, basename(path));
+  const prefix = `${PARTIAL_PREFIX}${basename(path).slice(0, 50)}-`;
+  const partial = within(directory, `${prefix}${randomBytes(8).toString('hex')}${PARTIAL_SUFFIX}`);
+  try {
+    await using file = await open(partial, 'wx', 0o600);
+    await file.writeFile(content);
+    await file.chmod(mode);
+    await file.sync();
+    // Unlike a rename, this fails if the name exists, even as a symbolic link.
+    await link(partial, target);
+    // Killed commands left these, and they can have a key.
+    for (const name of await readdir(within(directory, '.'))) {
+      const isPartial = name.startsWith(prefix) && name.length === basename(partial).length;
+      if (isPartial && name.endsWith(PARTIAL_SUFFIX)) await rm(within(directory, name), { force: true });
+    }
+    return 'written';
+  } catch (error) {
+    if (!['EEXIST', 'ENOENT'].includes(systemCodeOf(error) ?? '')) throw error;
+    const state = await compareIn(directory, path, content);
+    if (state === 'absent') throw error;
+    return state;
+  } finally {
+    await rm(partial, { force: true });
+    await syncDirectory(within(directory, '.'));
+  }
+}
+
+/** Creates a directory that only this user can read, unless it exists. Throws as `createFile`. */
+export async function createPrivateDirectory(path: string): Promise<void> {
+  await (await openDirectory(path, 0o700))?.close();
+}
+
+async function compareIn(directory: FileHandle, path: string, content: Buffer): Promise<FileState> {
+  const target = within(directory, basename(path));
+  const found = await ifPresent(lstat(target));
+  if (found === undefined) return 'absent';
+  if (found.isSymbolicLink()) await requireOwnLink(directory, path, found.uid);
+  else if (!found.isFile()) return 'different';
+  // Opening a pipe would wait for a writer.
+  await using file = await ifPresent(open(target, constants.O_RDONLY | constants.O_NONBLOCK));
+  const stats = await file?.stat();
+  if (file === undefined || stats?.isFile() !== true || stats.size !== content.length) return 'different';
+  return content.equals(await file.readFile()) ? 'equal' : 'different';
+}
+
+/**
+ * Opens each part of the path within the open one before it, so that nobody can put a symbolic link in between.
+ *
+ * @param newMode - Creates missing directories with it. Without it, returns `undefined` for them.
+ * @throws {AgentError} `PATH_FORBIDDEN` for a symbolic link that another user controls, and for a file in the path.
+ */
+async function openDirectory(path: string, newMode?: number): Promise<FileHandle | undefined> {
+  let [directory, shown] = [await open('/', DIRECTORY_WITHOUT_LINK), '/'];
+  const parts = path.split('/');
+  try {
+    for (let links = 0, part = parts.shift(); part !== undefined; part = parts.shift()) {
+      if (part === '') continue;
+      const [name, partPath] = [part === '/' ? part : within(directory, part), join(part === '/' ? '/' : shown, part)];
+      const isNew = newMode !== undefined && (await makeDirectory(name));
+      const found = await ifPresent(lstat(name));
+      if (found === undefined) {
+        await directory.close();
+        return undefined;
+      }
+      if (found.isSymbolicLink()) {
+        await requireOwnLink(directory, partPath, found.uid);
+        if ((links += 1) > MAX_LINKS) throw forbidden(partPath, 'has too many symbolic links');
+        const linked = await readlink(name);
+        parts.unshift(...(linked.startsWith('/') ? ['/'] : []), ...linked.split('/'));
+        continue;
+      }
+      if (!found.isDirectory()) throw forbidden(partPath, 'is not a directory');
+      const next = await open(name, DIRECTORY_WITHOUT_LINK);
+      await using parent = directory;
+      [directory, shown] = [next, partPath];
+      if (!isNew) continue;
+      // The umask must not decide who reaches a certificate.
+      await directory.chmod(newMode);
+      await syncDirectory(within(parent, '.'));
+    }
+    return directory;
+  } catch (error) {
+    await directory.close();
+    throw error;
+  }
+}
+
+/** Returns false if the name exists. */
+async function makeDirectory(path: string): Promise<boolean> {
+  if ((await ifPresent(lstat(path))) !== undefined) return false;
+  try {
+    await mkdir(path, 0o700);
+    return true;
+  } catch (error) {
+    if (systemCodeOf(error) === 'EEXIST') return false;
+    throw error;
+  }
+}
+
+/** Whoever may write to the directory can replace a link in it, unless the directory is sticky. */
+async function requireOwnLink(directory: FileHandle, path: string, linkUid: number): Promise<void> {
+  const { uid, mode } = await directory.stat();
+  const isOwn = (owner: number): boolean => owner === 0 || owner === process.geteuid?.();
+  const isShared = (mode & 0o022) !== 0 && (mode & 0o1000) === 0;
+  if (isOwn(linkUid) && isOwn(uid) && !isShared) return;
+  throw forbidden(path, 'is a symbolic link that another user can change');
+}
+
+function within(directory: FileHandle, name: string): string {
+  return `/proc/self/fd/${directory.fd}/${name}`;
+}
+
+function forbidden(path: string, found: string): AgentError {
+  return new AgentError('PATH_FORBIDDEN', `${path} ${found}`, { details: { path } });
+}
+
+function removedMeanwhile(path: string): AgentError {
+  return forbidden(path, 'was removed by another process');
+}

@@ -1,0 +1,80 @@
+import { basename, dirname, join } from 'node:path';
+
+export interface StoredFile {
+  readonly path: string;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  readonly content: Buffer;
+  /** It was made from the data of the snapshot, and was no file on the host. */
+  readonly isFromData?: boolean;
+}
+
+export interface PlacedFile extends StoredFile {
+  /** Where the file goes instead of `path`, because it belongs to one host. */
+  readonly asidePath?: string;
+}
+
+/** Neither kubeadm nor the kubelet looks into this directory. */
+const ASIDE = 'from-snapshot';
+const KUBERNETES_DIRECTORY = /^(.*\/etc\/kubernetes)\/(.+)$/;
+const KUBELET_DIRECTORY = /^(.*\/var\/lib\/kubelet)\/(.+)$/;
+const KUBEADM_CONFIG = 'kubeadm-config.yaml';
+
+/**
+ * What kubeadm makes for each node. The kubelet would start a manifest at once. `kubeadm init` and `join` refuse
+ * manifests, `kubelet.conf`, and certificates or kubeconfigs that have expired or name another node.
+ */
+const OF_ONE_NODE = [
+  /^manifests\//,
+  /^(admin|super-admin|kubelet|bootstrap-kubelet|controller-manager|scheduler)\.conf$/,
+  /^pki\/(apiserver|apiserver-etcd-client|apiserver-kubelet-client|front-proxy-client)\.(crt|key)$/,
+  /^pki\/etcd\/(server|peer|healthcheck-client)\.(crt|key)$/,
+];
+/** In YAML or JSON. The kubelet can read static pods from any directory. */
+const POD = /^kind:\s*["']?Pod["']?\s*(#.*)?$|^\s*\{[^{]*"kind"\s*:\s*"Pod"/m;
+const PUBLIC_BLOCK = /-----BEGIN (CERTIFICATE|PUBLIC KEY)-----[A-Za-z0-9+/=\s]+-----END \1-----/g;
+
+/** Returns the path for the configuration of kubeadm, if the files are from a node of Kubernetes. */
+export function kubeadmConfigPath(files: readonly Pick<StoredFile, 'path'>[]): string | undefined {
+  const [directory] = files.flatMap(({ path }) => KUBERNETES_DIRECTORY.exec(path)?.[1] ?? []);
+  return directory && join(directory, KUBEADM_CONFIG);
+}
+
+/** Decides where each file goes. No two go to the same place. */
+export function placeFiles(files: readonly StoredFile[]): PlacedFile[] {
+  const made = files.filter(({ isFromData }) => isFromData).map(({ path }) => path);
+  const placed = files.map((file): PlacedFile => {
+    const asidePath = file.isFromData ? undefined : asidePathOf(file, made.includes(file.path));
+    return asidePath === undefined ? file : { ...file, asidePath };
+  });
+  // A snapshot can include what an earlier recovery put aside.
+  return placed.filter(({ path }) => !placed.some(({ asidePath }) => asidePath === path));
+}
+
+function asidePathOf({ path, content }: StoredFile, isReplaced: boolean): string | undefined {
+  if (path.includes(`/${ASIDE}/`)) return undefined;
+  const [, kubelet, ofKubelet = ''] = KUBELET_DIRECTORY.exec(path) ?? [];
+  if (kubelet !== undefined) return join(kubelet, ASIDE, ofKubelet);
+  const [, kubernetes, name = ''] = KUBERNETES_DIRECTORY.exec(path) ?? [];
+  const isPod = POD.test(content.toString('latin1'));
+  if (kubernetes !== undefined && (isPod || isReplaced || OF_ONE_NODE.some((each) => each.test(name))))
+    return join(kubernetes, ASIDE, name);
+  const directory = dirname(path);
+  return isPod ? join(dirname(directory), ASIDE, basename(directory), basename(path)) : undefined;
+}
+
+/**
+ * Only certificates and public keys stay readable for others. Any other file can be a secret that only its directory
+ * protected, and a snapshot does not record directories.
+ */
+export function modeToWrite({ mode, content }: Pick<StoredFile, 'mode' | 'content'>): number {
+  const text = content.toString('latin1');
+  if (text.replace(PUBLIC_BLOCK, '').trim() === '') return (mode & 0o644) | 0o600;
+  return text.startsWith('#!') ? (mode & 0o700) | 0o600 : 0o600;
+}
+
+/** Whether one of these files or directories is `path`, or contains it. */
+export function isCoveredBy(include: readonly string[], path: string): boolean {
+  return include.some((each) => `${path}/`.startsWith(join(each, '/')));
+}

@@ -1,0 +1,80 @@
+import { dirname, join, resolve } from 'node:path';
+import { pathExists } from '../../base/files/directories.ts';
+import { shellWord } from '../../base/shell-word.ts';
+import type { Session } from '../session.ts';
+import { headingOf, problemOf, rowOf } from './file-rows.ts';
+import { findFiles, type FoundFiles, type SourceOptions } from './find-files.ts';
+import { compareFile, createFile, createPrivateDirectory } from './host-files.ts';
+import { isCoveredBy, modeToWrite, placeFiles, type PlacedFile } from './place-files.ts';
+import { restoredText, type RestoredFile } from './restored-text.ts';
+
+export interface RestoreFilesOptions extends SourceOptions {
+  readonly dryRun?: boolean;
+  readonly to?: string;
+}
+
+interface Restoring {
+  /** Absolute. Stands for `/`. */
+  readonly root: string;
+  readonly dryRun: boolean;
+  /** Set if only these files and directories may be written. */
+  readonly include: readonly string[] | undefined;
+}
+
+/**
+ * Writes the included files that this host lacks. A problem with one file does not stop the others.
+ *
+ * @returns 1 if a file differs or could not be written.
+ * @throws {AgentError} The errors of `findFiles` and `createPrivateDirectory`.
+ */
+export async function restoreFiles(session: Session, which: string, options: RestoreFilesOptions): Promise<number> {
+  const { workingDirectory, clock, userId } = session.surroundings;
+  const { dryRun = false, to, kit } = options;
+  const found = await findFiles(session, which, options);
+  const root = resolve(workingDirectory, to ?? '/');
+  // The agent's user and its peers can write a snapshot on this host. They must not choose what root creates.
+  const include = kit === undefined && root === '/' ? await includedHere(session, found) : undefined;
+  if (!dryRun) await createPrivateDirectory(root);
+  const files: RestoredFile[] = [];
+  for (const file of placeFiles(found.files)) files.push(await restoreFile(file, { root, dryRun, include }));
+  const isComplete =
+    found.kubeadmConfig?.state !== 'unreadable' && !files.some(({ state }) => state === 'different' || state === 'failed');
+  const next = isComplete && !dryRun && root === '/' ? await nextCommands(found) : [];
+  session.print({ ...found, dryRun, complete: isComplete, files, next }, () => [
+    headingOf(found, clock.now()),
+    ...restoredText(found, { files, next, root, userId }),
+  ]);
+  return isComplete ? 0 : 1;
+}
+
+async function includedHere(session: Session, { files, kubeadmConfig }: FoundFiles): Promise<string[]> {
+  const { include } = (await session.readConfig()).snapshots;
+  const isCovered = files.every(({ path, isFromData }) => isFromData === true || isCoveredBy(include, path));
+  return isCovered && kubeadmConfig !== undefined ? [...include, kubeadmConfig.path] : include;
+}
+
+async function restoreFile(file: PlacedFile, { root, dryRun, include }: Restoring): Promise<RestoredFile> {
+  const { path, asidePath, content } = file;
+  const own = join(root, path);
+  const row = { ...rowOf(file), target: join(root, asidePath ?? path), isAside: asidePath !== undefined };
+  try {
+    if (row.isAside && (await compareFile(own, content)) === 'equal')
+      return { ...row, target: own, isAside: false, state: 'equal' };
+    const state = await compareFile(row.target, content);
+    if (state !== 'absent') return { ...row, state };
+    if (include !== undefined && !isCoveredBy(include, path)) {
+      const problem = '`snapshots.include` of this host does not name it. Use `--to DIRECTORY`, and copy it yourself';
+      return { ...row, state: 'failed', problem };
+    }
+    return { ...row, state: dryRun ? state : await createFile(row.target, content, modeToWrite(file)) };
+  } catch (error) {
+    return { ...row, state: 'failed', problem: problemOf(error) };
+  }
+}
+
+/** Only a host that kubeadm has not set up yet needs a next step. */
+async function nextCommands({ kubeadmConfig }: FoundFiles): Promise<string[]> {
+  if (kubeadmConfig?.state !== 'read') return [];
+  const isNode = await pathExists(join(dirname(kubeadmConfig.path), 'kubelet.conf'));
+  return isNode ? [] : [`kubeadm init --config ${shellWord(kubeadmConfig.path)}`];
+}
