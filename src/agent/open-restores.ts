@@ -9,6 +9,7 @@ import { readSwitch } from '../host/discovery/read-switch.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
 import { askForOutcomes } from '../recovery/restore/ask-for-outcome.ts';
+import { encryptionMethods } from '../recovery/restore/encryption/serve-keys.ts';
 import { inspectNextStart } from '../recovery/restore/inspect-next-start.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
 import { Operations } from '../recovery/restore/operations.ts';
@@ -89,7 +90,7 @@ export async function openRestores(
 function planningMethods(
   { config, threadProgram }: AgentOptions,
   { backup, supervisor, etcd, catalog, clock, verifications, applyLog }: LocalParts,
-): Pick<PeerHandlers, 'member.copy' | 'host.next-start' | 'host.replay'> {
+): Partial<PeerHandlers> {
   const settings = {
     check: settingsCheck(config, supervisor),
     connection: etcdOptions(config),
@@ -97,7 +98,9 @@ function planningMethods(
   };
   const source = { files: memberPathsOf(config.etcd), verifier: verifications.urgent, applyLog, catalog };
   const replays = new OneAtATime();
+  const controlPlane = 'controlPlane' in config.supervisor ? config.supervisor.controlPlane : undefined;
   return {
+    ...encryptionMethods({ catalog, controlPlane }),
     'host.replay': async (_peer, _params, signal) => await replays.run(() => replayLog(source, signal)),
     'member.copy': async (_peer, _params, signal) =>
       (await backup.copy({ trigger: 'restore' }, signal)).manifest,

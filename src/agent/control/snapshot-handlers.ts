@@ -103,7 +103,7 @@ async function verifyEach(
       onProgress({ phase: `verifying ${id}`, bytes, totalBytes: sizeBytes });
     };
     try {
-      verified.push(verifiedOf(await catalog.verify(id, signal, onBytes)));
+      verified.push(await withIncludedFiles(catalog, verifiedOf(await catalog.verify(id, signal, onBytes))));
     } catch (error) {
       const { code, message, details } = asAgentError(error);
       if (!FAILED_VERIFICATIONS.includes(code)) throw error;
@@ -119,6 +119,20 @@ async function verifyEach(
     }
   }
   return verified;
+}
+
+/** Damaged included files fail the verification, but leave the grade: a restore does not need them. */
+async function withIncludedFiles(
+  catalog: AgentParts['catalog'],
+  found: Verified[number],
+): Promise<Verified[number]> {
+  try {
+    if (found.ok) await catalog.includedFiles(found.id);
+    return found;
+  } catch (error) {
+    const { code, message } = asAgentError(error);
+    return { ...found, ok: false, failure: { code, message } };
+  }
 }
 
 /** Also returns snapshots whose file is missing, so that their verification fails. */
@@ -189,11 +203,12 @@ export function saveResult(
   taken: TakenResult | SkippedResult,
 ): SaveResult {
   if ('skipped' in taken) return { skipped: taken.skipped, removed: [] };
-  const { manifest, removed, postSnapshot } = taken;
+  const { manifest, removed, included, postSnapshot } = taken;
   return {
     manifest,
     path: catalog.pathOf(manifest.id),
     removed: [...removed],
+    ...(included && { included: { count: included.count, problems: [...included.problems] } }),
     ...(postSnapshot === undefined
       ? {}
       : {

@@ -8,6 +8,7 @@ import type { SaveResult } from '../../formats/snapshot-results.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import type { Session, RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
+import { warningPrinter } from '../terminal/warning.ts';
 import { addDeleteCommand } from './delete.ts';
 import { addExportCommand } from './export.ts';
 import { snapshotListText } from './list-text.ts';
@@ -91,6 +92,9 @@ function addKeeping(snapshot: Command, run: RunInSession): void {
 /** Prints the result. A failed `postSnapshot` command sets the exit status, although the snapshot is stored. */
 function printSaved(session: Session, result: SaveResult, verb: string): number {
   session.print(result, (saved) => saveText(saved, verb));
+  const warn = warningPrinter(session.surroundings.terminal);
+  for (const { path, problem } of result.included?.problems ?? [])
+    warn(`the snapshot lacks ${path}: ${problem}`);
   if (result.postSnapshot?.ok !== false) return 0;
   const message = result.postSnapshot.failure?.message ?? 'unknown reason';
   const error = new AgentError('POST_SNAPSHOT_FAILED', message);
@@ -110,7 +114,11 @@ function saveText(result: SaveResult, verb: string): string[] {
   if (manifest === undefined) {
     return ['no snapshot taken: nothing changed since the newest verified one', ...removals];
   }
-  return [`${verb} ${manifest.id}`, ...indent(formatFields(manifestFields(manifest, path))), ...removals];
+  const fields = [
+    ...manifestFields(manifest, path),
+    ['included files', result.included?.count.toString()] as const,
+  ];
+  return [`${verb} ${manifest.id}`, ...indent(formatFields(fields)), ...removals];
 }
 
 const METHODS = {

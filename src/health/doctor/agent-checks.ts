@@ -1,12 +1,14 @@
 import { mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
+import { collectFiles } from '../../backup/take/collect-files.ts';
 import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { unitOf } from '../../host/discovery/etcd-processes.ts';
 import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
 import { checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
 import { fail, ok, skipped, worstOf, type Check } from './checks/check.ts';
+import { checkIncludedFiles } from './checks/included-files.ts';
 import { checkOffsiteSettings } from './checks/offsite-settings.ts';
 import { checkOffsite } from './checks/offsite.ts';
 import { checkListener, checkSchedule } from './checks/snapshots.ts';
@@ -25,9 +27,18 @@ export function agentSteps(context: DoctorContext): CheckGroup[] {
     },
     { ids: ['agent.socket'], run: async () => [await socketCheck(context, by)] },
     { ids: ['snapshots.schedule'], run: () => Promise.resolve([scheduleCheck(context)]) },
+    { ids: ['snapshots.include'], run: async () => [await includeCheck(context)] },
     { ids: ['snapshots.offsite'], run: async (signal) => [await offsiteCheck(context, signal)] },
     { ids: ['monitoring.listener'], run: () => Promise.resolve([listenerCheck(context)]) },
   ];
+}
+
+async function includeCheck({ config: { snapshots, mesh } }: DoctorContext): Promise<Check> {
+  return checkIncludedFiles({
+    include: snapshots.include,
+    collected: await collectFiles(snapshots),
+    hasPeersWithoutTls: mesh.peers.length > 0 && mesh.tls === undefined,
+  });
 }
 
 function runningCheck({ agent, agentProblem, release, config }: DoctorContext): Check {

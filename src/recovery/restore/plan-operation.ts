@@ -25,6 +25,7 @@ import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
+import { askForKeyWarnings } from './encryption/ask-for-keys.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import { refuseCorruptUndo } from './plan/alarms.ts';
 import { kubernetesUndoWarnings, kubernetesWarnings, refuseReusedRevisions } from './plan/kubernetes.ts';
@@ -53,12 +54,16 @@ export async function planOperation(
     signal,
   );
   await requireDeadHosts(planner.call, plan, signal);
-  const starts = await askNextStarts(planner.call, plan.decided, signal, { findsKubernetes: true });
+  const [starts, lackingKeys] = await Promise.all([
+    askNextStarts(planner.call, plan.decided, signal, { findsKubernetes: true }),
+    askForKeyWarnings(planner.call, plan.decided, signal),
+  ]);
   refuseReusedRevisions(plan.decided, seen.facts, starts);
   refuseFailingStarts(plan.decided, starts);
   await requireReachablePeers(planner.call, plan, seen.facts, signal);
   const proposals = await checkProposals(planner.call, proposalsFor(input, seen, plan), signal);
   const warnings = [
+    ...lackingKeys,
     ...startWarnings(plan.decided, starts),
     ...kubernetesWarnings(plan.decided, seen.facts, starts),
     ...plan.measured.warnings,

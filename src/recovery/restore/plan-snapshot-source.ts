@@ -1,6 +1,7 @@
 import { rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
+import { fetchIncludedFiles } from '../../backup/peers/included-transfer.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
@@ -249,7 +250,10 @@ async function fetchFrom(
       fileId: id,
       expected: { sizeBytes, sha256 },
     });
-    if (isStored) await options.catalog.adoptFile({ manifest, from: peer }, toPath, signal);
+    if (!isStored) return undefined;
+    await options.catalog.adoptFile({ manifest, from: peer }, toPath, signal);
+    // The restore does not need them. The next look for copies tries again, and logs a failure.
+    await fetchIncludedFiles(options, { id, peer }, signal).catch(() => false);
     return undefined;
   } catch (error) {
     signal.throwIfAborted();

@@ -38,6 +38,7 @@ export const CHECK_IDS = [
   'snapshots.method',
   'snapshots.fresh',
   'snapshots.files',
+  'snapshots.include',
   'snapshots.space',
   'snapshots.shared',
   'snapshots.offsite',
