@@ -104,6 +104,9 @@ test(`agents of ${PREVIOUS} and of this release copy each other's snapshots`, as
     hosts: 2,
     program,
     overrides: () => ({ ...KEEP_ETCD, snapshots: { copies: 1 } }),
+    // The earlier release knows neither the key nor the files.
+    configure: (config, { name, configFile }) =>
+      name === 'h1' ? { ...config, snapshots: { ...config['snapshots'], include: [configFile] } } : config,
   });
   const { lab } = scene;
   await untilLinked(lab);
