@@ -23,6 +23,7 @@ import type { FenceController } from '../recovery/fence/fence-controller.ts';
 import type { JoinRunner } from '../recovery/rejoin/join-runner.ts';
 import type { Operations } from '../recovery/restore/operations.ts';
 import type { EmptyStartGuard } from '../recovery/start-guard/empty-start-guard.ts';
+import type { OwnStray } from '../recovery/start-guard/own-stray.ts';
 import type { StartMarks } from '../recovery/start-guard/start-marks.ts';
 import type { TestRestores } from '../recovery/test-restore/test-restores.ts';
 import type { ActivityLog } from './activity-log.ts';
@@ -66,6 +67,7 @@ export interface AgentParts {
   readonly joins: JoinRunner;
   readonly emptyStart: EmptyStartGuard;
   readonly startMarks: StartMarks;
+  readonly stray: OwnStray;
   /** The agents that this host knows by their keys. `undefined` if the configuration names the peers. */
   readonly agentList: AgentList | undefined;
   /** Who may have signed the off-site copies. */

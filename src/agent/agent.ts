@@ -4,6 +4,7 @@ import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
 import { ActivityLog } from './activity-log.ts';
+import { withoutStraySnapshots } from '../recovery/start-guard/own-stray.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
@@ -98,7 +99,8 @@ async function open(
   const testRestores = await openTestRestores(options, local, opened);
   const signerList = await openSignerList(options, local, opened);
   const agentList = await openAgentList(options, { ...local, signerList }, opened);
-  const base = { ...local, testRestores, signerList, agentList };
+  const backup = withoutStraySnapshots(local.backup, local.stray);
+  const base = { ...local, backup, testRestores, signerList, agentList };
   const { operations, methods, mesh } = await openRestores(options, base, opened);
   signal.throwIfAborted();
   openCopies(options, { ...base, operations, methods, mesh }, opened);

@@ -17,7 +17,7 @@ const MOST_MEMBERS = 64;
 /** Reads the facts about this host that decide how it joins. */
 export async function readJoinFacts(
   config: Config,
-  { supervisor, etcd, history, clock, verifier }: LocalParts,
+  { supervisor, etcd, history, clock, verifier, stray }: LocalParts,
   signal: AbortSignal,
 ): Promise<Omit<JoinCircumstances, 'peers'>> {
   await requireConfiguredEtcd(config, { supervisor, etcd, history }, signal);
@@ -25,7 +25,8 @@ export async function readJoinFacts(
   const source = { files: memberPathsOf(config.etcd), verifier };
   const watched = { supervisor, etcd, directories: directoriesOf(config.etcd), clock };
   const wasBlank = unusedOf((await readMemberData(source, signal)).data) === 'blank';
-  const localEtcd = await observeEtcd({ ...watched, isBlank: wasBlank }, signal);
+  const isStray = await stray.isStray(signal);
+  const localEtcd = await observeEtcd({ ...watched, isBlank: wasBlank || isStray }, signal);
   // etcd can have written while it was watched.
   const { data, isWiped } = await readMemberData(source, signal);
   const identity = await localIdentity(config.etcd, signal);
@@ -37,6 +38,8 @@ export async function readJoinFacts(
     committedRevision: localEtcd.runs === 'yes' ? undefined : data?.committedRevision,
     status: identity === undefined ? undefined : historyStatus(identity, generations),
     unused: unusedOf(data),
+    isFoundedAlone: data?.isFoundedAlone === true,
+    isStray,
   };
 }
 

@@ -9,11 +9,13 @@ import type { KnownMember } from '../formats/generation.ts';
 import type { MemberFacts } from '../formats/membership.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';
 import { HistoryExchange } from '../health/history/exchange.ts';
+import { collectFacts } from '../health/survey/collect-facts.ts';
 import { checksReconfiguration } from '../host/discovery/etcd-settings.ts';
 import { findRunningEtcd } from '../host/discovery/next-settings.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { FenceController } from '../recovery/fence/fence-controller.ts';
+import { LostDataFence } from '../recovery/fence/lost-data-fence.ts';
 import { quorumOfRunningEtcd } from '../recovery/fence/running-quorum.ts';
 import { JoinRunner } from '../recovery/rejoin/join-runner.ts';
 import { planJoin } from '../recovery/rejoin/plan-join.ts';
@@ -45,7 +47,7 @@ interface Running {
 }
 
 export interface MembershipParts {
-  readonly fence: FenceController;
+  readonly fence: Pick<FenceController, 'view'>;
   readonly joins: JoinRunner;
 }
 
@@ -79,7 +81,7 @@ export function openMembership(
     ...{ isBound, audit, clock, log },
   });
   const wake = openWake(clock);
-  const member = { agent: config.agent.name, etcd, identity };
+  const member = { agent: config.agent.name, etcd, identity, stray: base.stray };
   methods.serve({
     ...memberMethods(member, () => membersOfPeers(config, history)),
     ...joinMethods(joins, config, supervisor),
@@ -98,7 +100,7 @@ export function openMembership(
   opened.onClose('joins', () => joins.close());
   const settle = (signal: AbortSignal) =>
     settleStart({ ...settledParts(options, base), identity, call: methods.call }, signal);
-  const check = async (signal: AbortSignal): Promise<boolean> => {
+  const check = async (signal: AbortSignal): Promise<number> => {
     if (operations.boundBy !== undefined) await joins.abandon();
     if (operations.views().length > 0 || joins.wasBegun) await markChanged(config.agent.stateDir);
     const isWaiting = !isBound() && (await settle(signal));
@@ -107,11 +109,53 @@ export function openMembership(
     await signers.exchange(links, signal);
     await agents?.exchange(links, signal);
     await fence.reconcile(signal);
-    return isWaiting;
+    return isWaiting ? WAITING_INTERVAL_MS : CHECK_INTERVAL_MS;
   };
   checkRepeatedly({ check, wake, log, stopListening: listen(wake, joins, history, running) }, opened);
+  const view = watchLostData(options, base, { ...running, joins, isBound, fence, wake }, opened);
   joins.resume();
-  return { fence, joins };
+  return { fence: view, joins };
+}
+
+interface Fencing extends Running {
+  readonly joins: JoinRunner;
+  readonly isBound: () => boolean;
+  readonly fence: FenceController;
+  readonly wake: Wake;
+}
+
+/** Has a loop of its own, because it must not wait for silent peers while a kubelet starts etcd. Returns both fences as one. */
+function watchLostData(
+  { config, log }: AgentOptions,
+  base: LocalParts,
+  fencing: Fencing,
+  opened: ShutdownStack,
+): MembershipParts['fence'] {
+  const { supervisor, stray, emptyStart, history, audit, clock } = base;
+  const kind = configuredKind(config);
+  const lost = new LostDataFence({
+    ...{ agent: config.agent.name, hostCount: config.mesh.peers.length + 1, isBound: fencing.isBound },
+    ...{ supervisor, stray, emptyStart, audit, clock, log },
+    survey: async (signal) => {
+      const asking = planner({ ...base, config, call: fencing.methods.call });
+      return (await collectFacts(asking, asking.agents, signal)).facts;
+    },
+    hasManifest: kind.stopsControlPlane
+      ? async (signal) => (await kind.nextStart(signal)) !== undefined
+      : undefined,
+  });
+  const check = async (signal: AbortSignal): Promise<number> => {
+    const waitMs = await lost.reconcile(signal);
+    if ((await supervisor.fencedBy())?.by !== fencing.fence.view.fence?.by) fencing.wake.ring();
+    return waitMs;
+  };
+  const wake = openWake(clock);
+  checkRepeatedly({ check, wake, log, stopListening: listen(wake, fencing.joins, history, fencing) }, opened);
+  return {
+    get view() {
+      return { ...fencing.fence.view, isStray: lost.isStray };
+    },
+  };
 }
 
 function joinMethods(
@@ -210,8 +254,8 @@ function listen(
 }
 
 interface RepeatedCheck {
-  /** Returns whether etcd waits for other agents. */
-  readonly check: (signal: AbortSignal) => Promise<boolean>;
+  /** Returns the time until the next check, in milliseconds. */
+  readonly check: (signal: AbortSignal) => Promise<number>;
   readonly wake: Wake;
   readonly log: Log;
   /** Remove the listeners that wake the check. */
@@ -223,11 +267,11 @@ function checkRepeatedly({ check, wake, log, stopListening }: RepeatedCheck, ope
   const closing = new AbortController();
   const watch = async (): Promise<void> => {
     while (!closing.signal.aborted) {
-      const isWaiting = await check(closing.signal).catch((error: unknown) => {
+      const waitMs = await check(closing.signal).catch((error: unknown) => {
         if (!closing.signal.aborted) log.error({ err: error }, 'membership check failed; retrying');
-        return false;
+        return CHECK_INTERVAL_MS;
       });
-      await wake.next(isWaiting ? WAITING_INTERVAL_MS : CHECK_INTERVAL_MS, closing.signal);
+      await wake.next(waitMs, closing.signal);
     }
   };
   const watching = watch();

@@ -7,6 +7,7 @@ import type { HistoryStore } from '../health/history/history-store.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import { EmptyStartGuard } from '../recovery/start-guard/empty-start-guard.ts';
+import { OwnStray } from '../recovery/start-guard/own-stray.ts';
 import { isChanged, reasonNotToStart } from '../recovery/start-guard/start-guard.ts';
 import { StartMarks } from '../recovery/start-guard/start-marks.ts';
 import type { AgentOptions } from './agent-options.ts';
@@ -14,6 +15,7 @@ import type { AgentOptions } from './agent-options.ts';
 interface StartGuardParts {
   readonly emptyStart: EmptyStartGuard;
   readonly startMarks: StartMarks;
+  readonly stray: OwnStray;
   /** See `ProcessOptions`. */
   readonly refuseStart: () => Promise<string | undefined>;
 }
@@ -46,7 +48,7 @@ export function openStartGuard(
       isHeld: () => pathExists(join(stateDir, 'hold')),
       emptyStart,
     });
-  return { emptyStart, startMarks, refuseStart };
+  return { emptyStart, startMarks, stray: new OwnStray(etcd, history), refuseStart };
 }
 
 /** Returns why this host knows that it had data of etcd before. */

@@ -17,15 +17,18 @@ export async function watchCluster(
     etcd,
     history,
     operations,
+    stray,
     clock,
-  }: Pick<AgentParts, 'config' | 'etcd' | 'history' | 'operations' | 'clock'>,
+  }: Pick<AgentParts, 'config' | 'etcd' | 'history' | 'operations' | 'stray' | 'clock'>,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
     // During an operation the member can belong to the old or the new cluster. The operation records the result.
     const seen =
       operations.active === undefined ? await readMembers(etcd, signal).catch(() => undefined) : undefined;
-    if (seen !== undefined && operations.active === undefined) {
+    // The record of the real cluster is the evidence against a stray.
+    const isReal = seen !== undefined && !(await stray.isStray(signal).catch(() => true));
+    if (isReal && operations.active === undefined) {
       const log = await readLog(walDirOf(config.etcd), signal).catch(() => undefined);
       if (log?.clusterId === seen.clusterId) await history.recordLog(log);
       await history.recordCluster(seen.clusterId, seen.members);

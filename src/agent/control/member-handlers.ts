@@ -1,4 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
+import { strayText } from '../../health/assessment/find-strays.ts';
 import { hasProcess } from '../../host/supervisor/supervisor.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
@@ -7,7 +9,16 @@ type MemberMethod = Extract<keyof ControlHandlers, `member.${string}`>;
 
 type Parts = Pick<
   AgentParts,
-  'joins' | 'supervisor' | 'emptyStart' | 'startMarks' | 'audit' | 'history' | 'clock' | 'fence' | 'agentList'
+  | 'joins'
+  | 'supervisor'
+  | 'emptyStart'
+  | 'startMarks'
+  | 'audit'
+  | 'history'
+  | 'clock'
+  | 'fence'
+  | 'agentList'
+  | 'stray'
 >;
 
 const UNFENCE_TIMEOUT_MS = 60_000;
@@ -47,26 +58,37 @@ export function memberHandlers(parts: Parts): Pick<ControlHandlers, MemberMethod
 }
 
 async function startMember(
-  { supervisor, emptyStart, startMarks, audit }: Parts,
+  parts: Parts,
   { newCluster, requestedBy }: { readonly newCluster: boolean; readonly requestedBy: string },
   signal: AbortSignal,
 ): Promise<{ readonly pid?: number }> {
+  const { supervisor, emptyStart, startMarks, stray, audit } = parts;
   const holder = (await supervisor.heldBy()) ?? (await supervisor.fencedBy())?.by;
-  if (holder !== undefined) throw new AgentError('OPERATION_IN_PROGRESS', `${holder} keeps etcd stopped`);
+  if (holder !== undefined && holder !== LOST_DATA)
+    throw new AgentError('OPERATION_IN_PROGRESS', `${holder} keeps etcd stopped`);
   const hasData = (await emptyStart.assess()) === undefined;
-  if (newCluster) {
-    if (hasData)
-      throw new AgentError('MEMBER_CURRENT', 'this host has data of etcd, so it needs no new cluster');
-    await audit.append({ event: 'member', action: 'new-cluster', stage: 'begun', requestedBy });
-    emptyStart.allowNewCluster();
-  }
-  const refusal = await emptyStart.reason();
+  if (newCluster) await allowNewCluster(parts, { hasData, requestedBy }, signal);
+  const refusal = (await stray.isStray(signal)) ? strayText('this host') : await emptyStart.reason();
   if (refusal !== undefined) throw new AgentError('DATA_DIR_MISSING', refusal);
   if (!hasData) await startMarks.permitEmptyStart(true);
-  await supervisor.start(signal);
+  if (holder === LOST_DATA) await supervisor.liftFence(signal);
+  // The agent's start of a static pod never founds a cluster. The kubelet starts the manifest as it is.
+  if (hasData || supervisor.controlPlane === undefined) await supervisor.start(signal);
   if (newCluster) await audit.append({ event: 'member', action: 'new-cluster', stage: 'done', requestedBy });
   const { pid } = await supervisor.state(signal);
   return pid === undefined ? {} : { pid };
+}
+
+async function allowNewCluster(
+  { emptyStart, stray, audit }: Parts,
+  { hasData, requestedBy }: { readonly hasData: boolean; readonly requestedBy: string },
+  signal: AbortSignal,
+): Promise<void> {
+  if (hasData && !(await stray.isStray(signal)))
+    throw new AgentError('MEMBER_CURRENT', 'this host has data of etcd, so it needs no new cluster');
+  await audit.append({ event: 'member', action: 'new-cluster', stage: 'begun', requestedBy });
+  if (hasData) await stray.keep();
+  else emptyStart.allowNewCluster();
 }
 
 /**
@@ -80,6 +102,8 @@ async function unfenceMember(
 ): Promise<{ readonly operation: string; readonly etcdRuns: boolean }> {
   const isFencing = async (): Promise<boolean> => (await supervisor.fencedBy())?.by === operation;
   const { status } = fence.view;
+  if (operation === LOST_DATA)
+    throw new AgentError('DATA_DIR_MISSING', 'no restore fences this host: it has lost its data');
   const isReported = status?.kind === 'superseded' && status.by.operation === operation;
   if (!isReported && !(await isFencing()))
     throw new AgentError('OPERATION_UNKNOWN', `${operation} neither fences nor supersedes this member`);

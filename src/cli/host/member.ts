@@ -84,7 +84,7 @@ async function startMember(session: Session, { newCluster = false, yes }: StartO
     const { etcd } = await session.call('status', {});
     if (etcd.problem !== undefined) session.print(etcd.problem, (problem) => [problem]);
     const consequences = {
-      action: 'Start etcd without data',
+      action: 'Start etcd without data, or keep the new cluster that it has founded',
       hosts: await session.thisHost(),
       lost: 'if this host had data: all data, when an empty cluster replaces it',
     };

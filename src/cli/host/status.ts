@@ -6,6 +6,7 @@ import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
+import { isAboutLostData } from '../../health/assessment/describe-fence.ts';
 import {
   SNAPSHOT_AHEAD_COMMAND,
   snapshotAheadText,
@@ -201,13 +202,19 @@ function fenceFields(fence: AgentStatus['fence'], nowMs: number, paint: Paint): 
     reported: `REPORTED: restore ${which} superseded this member, but no majority of the hosts confirms it`,
   };
   return [
-    ['state', paint('red', states[state])],
+    ['state', paint('red', isAboutLostData(fence) ? lostDataState(state) : states[state])],
     ['since', since === undefined ? undefined : formatAge(since, nowMs)],
     ['data', member],
     ['new cluster', newClusterId],
     ['problem', problem],
     ['next', commandLines(next)],
   ];
+}
+
+function lostDataState(state: string): string {
+  return state === 'rival'
+    ? 'DATA LOST: etcd on this host serves a cluster without your data'
+    : 'FENCED: etcd stays stopped because this host has lost its data';
 }
 
 function warningLines(warnings: NonNullable<AgentStatus['warnings']>, paint: Paint): string[] {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { LogSummary, type LogFollower } from './log-summary.ts';
-import type { RaftEntry } from './record-data.ts';
+import type { RaftEntry, SnapshotMark } from './record-data.ts';
 import { RecordReader } from './record-reader.ts';
 import { openSegment } from './segment-file.ts';
 import { listSegments } from './segments.ts';
@@ -30,27 +30,39 @@ export async function readLogBeginning(directory: string, signal: AbortSignal): 
   const [oldest] = await listSegments(directory);
   const firstIndex = oldest?.firstIndex ?? 0;
   if (oldest?.sequence !== 0) return { firstIndex };
-  const file = await openSegment(oldest.path, signal);
+  const { origin } = await readFirstRequest(oldest.path, signal);
+  return origin === undefined ? { firstIndex } : { firstIndex, origin };
+}
+
+/**
+ * Whether the log still has its beginning, and began without data. A restore writes a snapshot before the first request.
+ *
+ * @throws {AgentError} As `readLogBeginning`.
+ */
+export async function beginsOnEmptyDisk(directory: string, signal: AbortSignal): Promise<boolean> {
+  const [oldest] = await listSegments(directory);
+  return oldest?.sequence === 0 && !(await readFirstRequest(oldest.path, signal)).followsSnapshot;
+}
+
+async function readFirstRequest(segment: string, signal: AbortSignal): Promise<FirstRequest> {
+  const file = await openSegment(segment, signal);
   try {
-    const origin = await readOrigin(new RecordReader(file, { sum: undefined }));
-    return origin === undefined ? { firstIndex } : { firstIndex, origin };
+    const reader = new RecordReader(file, { sum: undefined });
+    const first = new FirstRequest();
+    const summary = new LogSummary(0, first);
+    for (let count = 0; count < MAX_RECORDS && !first.isDecided; count += 1) {
+      const found = reader.nextInMemory() ?? (await reader.next());
+      if (found.kind !== 'record' || summary.add(found.record) !== undefined) break;
+    }
+    return first;
   } finally {
     await file.close();
   }
 }
 
-async function readOrigin(reader: RecordReader): Promise<string | undefined> {
-  const first = new FirstRequest();
-  const summary = new LogSummary(0, first);
-  for (let count = 0; count < MAX_RECORDS && !first.isDecided; count += 1) {
-    const found = reader.nextInMemory() ?? (await reader.next());
-    if (found.kind !== 'record' || summary.add(found.record) !== undefined) break;
-  }
-  return first.origin;
-}
-
 class FirstRequest implements LogFollower {
   isDecided = false;
+  followsSnapshot = false;
   origin: string | undefined;
   #request: { readonly index: number; readonly hash: string } | undefined;
   #lastIndex = 0;
@@ -74,7 +86,8 @@ class FirstRequest implements LogFollower {
     this.origin = this.#request.hash;
   }
 
-  snapshot(): void {
-    // The next entry shows whether the snapshot skipped any.
+  snapshot({ index }: SnapshotMark): void {
+    // Each log begins with a mark at index 0. The next entry shows whether a snapshot skipped any.
+    this.followsSnapshot ||= index > 0;
   }
 }

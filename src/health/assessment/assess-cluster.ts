@@ -6,6 +6,7 @@ import { assessQuorum } from './assess-quorum.ts';
 import { findClusters, type ClustersOnHosts } from './current-cluster.ts';
 import type { Answer, ClusterEvidence, HostEvidence } from './evidence.ts';
 import { findContradictions } from './find-contradictions.ts';
+import { lossOfStray, withStraysWiped } from './find-strays.ts';
 import { findLostAuth } from './lost-auth.ts';
 import { findNewestData, type NewestData } from './newest-data.ts';
 import { findOtherData, type OtherData } from './other-data.ts';
@@ -25,7 +26,8 @@ export interface ClusterAssessment extends ClustersOnHosts {
 }
 
 /** Assesses the cluster from the facts of all hosts. Pure. */
-export function assessCluster(evidence: ClusterEvidence): ClusterAssessment {
+export function assessCluster(collected: ClusterEvidence): ClusterAssessment {
+  const evidence = withStraysWiped(collected);
   const { hosts } = evidence;
   const generations = generationsOf(hosts);
   const { clusterId, others } = findClusters(hosts, generations);
@@ -50,14 +52,18 @@ export function lossOf(assessment: ClusterAssessment, snapshot: SnapshotPosition
   const loss = assessLoss({ snapshot, clusterId, newest, generations });
   const auth = findLostAuth({ snapshot, clusterId, newest, hosts });
   const ofCurrent = auth === undefined ? loss : { ...loss, auth };
-  if (otherData.length === 0) return ofCurrent;
+  const ofStrays = hosts.flatMap((host) => lossOfStray(host) ?? []);
+  if (otherData.length + ofStrays.length === 0) return ofCurrent;
   const counts = [loss, ...otherData.map((other) => assessLoss({ ...other, snapshot, generations }))].flatMap(
     ({ known }) => known ?? [],
   );
-  const reasons = otherData.map(
-    ({ clusterId: id, newest: { source, revision } }) =>
-      `${source} has revision ${revision} of cluster ${id}, whose writes the restore discards too`,
-  );
+  const reasons = [
+    ...otherData.map(
+      ({ clusterId: id, newest: { source, revision } }) =>
+        `${source} has revision ${revision} of cluster ${id}, whose writes the restore discards too`,
+    ),
+    ...ofStrays.map((lost) => `the restore also discards ${lost}`),
+  ];
   return {
     ...ofCurrent,
     ...(counts.length === 0 ? {} : { known: Math.max(...counts) }),

@@ -14,6 +14,9 @@ export const STATUS_COMMAND = 'lifeboat status --all';
 /** Starts the local member on its data. */
 export const START_COMMAND = 'lifeboat member start';
 
+/** Lets etcd start without data, or keeps the cluster that it founded so. */
+export const NEW_CLUSTER_COMMAND = `${START_COMMAND} --new-cluster`;
+
 /** Takes a snapshot of the local member. Works without quorum. */
 export const SAVE_COMMAND = 'lifeboat snapshot save';
 

@@ -5,7 +5,22 @@ import type { JoinRecord } from '../../formats/membership.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import type { HistoryStatus } from '../history/history-status.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand, unfenceCommand } from './commands.ts';
+import {
+  NEW_CLUSTER_COMMAND,
+  PLAN_COMMAND,
+  REJOIN_COMMAND,
+  STATUS_COMMAND,
+  undoCommand,
+  unfenceCommand,
+} from './commands.ts';
+import { strayText } from './find-strays.ts';
+
+/** Stands in the place of an operation, for a host that lost its data. */
+export const LOST_DATA = 'lost-data';
+
+export function isAboutLostData({ operations }: { readonly operations: readonly string[] }): boolean {
+  return operations.includes(LOST_DATA);
+}
 
 /** The state of this host at the last check of its data against the restore history. */
 export interface FenceView {
@@ -18,6 +33,8 @@ export interface FenceView {
   readonly quorum?: Exclude<MemberQuorum, 'no'>;
   /** Set if the member would be superseded, but no majority of the hosts confirms the restore. */
   readonly isOnlyReported?: true;
+  /** See `find-strays.ts`. */
+  readonly isStray?: boolean;
 }
 
 /** Whether enough hosts confirm a restore to fence a member. One host alone must not stop etcd elsewhere. */
@@ -29,6 +46,7 @@ export function isRestoreConfirmed(confirmations: number, peerCount: number): bo
 export function fenceStatusOf(view: FenceView, join?: JoinRecord): FenceStatus | undefined {
   const { identity, status, fence, problem, quorum } = view;
   if (join !== undefined) return joiningStatus(join, identity);
+  if (hasLostData(view)) return lostDataStatus(view);
   if (status?.kind === 'fork') {
     const operations = status.generations.map(({ operation }) => operation);
     const next = ['lifeboat status  # on every host, to choose the right restore'];
@@ -36,6 +54,24 @@ export function fenceStatusOf(view: FenceView, join?: JoinRecord): FenceStatus |
   }
   if (status?.kind === 'superseded' && quorum !== undefined) return rivalStatus(view, status, quorum);
   return fence === undefined && problem === undefined ? unfencedStatus(view) : fencedStatus(view);
+}
+
+function hasLostData({ fence, isStray = false }: FenceView): boolean {
+  return fence === undefined ? isStray : fence.by === LOST_DATA;
+}
+
+/** Only the other hosts can tell whether a rejoin or a restore is the next step. */
+function lostDataStatus({ identity, fence, isStray = false }: FenceView): FenceStatus {
+  return {
+    ...(fence === undefined ? { state: 'rival' } : { state: 'superseded', since: fence.since }),
+    ...identity,
+    operations: [LOST_DATA],
+    ...(isStray ? { problem: strayText('this host') } : {}),
+    next: [
+      `${STATUS_COMMAND}  # asks the other hosts, and shows how to get the data back`,
+      `${NEW_CLUSTER_COMMAND}  # only if you set up a new cluster here on purpose`,
+    ],
+  };
 }
 
 function fencedStatus(view: FenceView): FenceStatus {
@@ -121,6 +157,7 @@ export function fenceText({
   newClusterId,
 }: FenceStatus): string {
   const which = operations.join(' and ');
+  if (isAboutLostData({ operations })) return `this host has lost its data. Next: ${STATUS_COMMAND}`;
   if (state === 'fork')
     return `restores ${which} started from the same cluster. Choose the right one and restore all hosts from its snapshot: ${PLAN_COMMAND}`;
   if (state === 'rejoining') return `the member is rejoining its cluster (${which})`;

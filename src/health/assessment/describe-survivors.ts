@@ -5,6 +5,7 @@ import type { Proposal } from '../../formats/restore-plan.ts';
 import { SAVE_COMMAND } from './commands.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
 import { hasDataOf, isWipedHost, type ClusterEvidence, type HostEvidence } from './evidence.ts';
+import { strayText } from './find-strays.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
@@ -40,6 +41,7 @@ function sentenceAbout(names: readonly string[], ofOne: string, ofSeveral: strin
 
 function stateText(host: HostEvidence): string {
   const { agent, etcd, found } = host;
+  if (host.stray !== undefined) return `${strayText(agent)}.`;
   if (isWipedHost(host)) return `${agent} is wiped.`;
   const revision = etcd?.revision ?? host.data?.revision;
   const at = revision === undefined ? '' : ` at revision ${formatCount(revision)}`;

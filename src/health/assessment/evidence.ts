@@ -28,7 +28,10 @@ export type HostEvidence = Pick<
   | 'generations'
   | 'snapshots'
   | 'snapshotAuth'
->;
+> & {
+  /** The cluster that etcd founded after the host lost its data. Only `withStraysWiped` sets it. */
+  readonly stray?: { readonly revision: number; readonly hasWrites: boolean };
+};
 
 /** All facts about a cluster, as collected by one agent. */
 export interface ClusterEvidence {

@@ -1,7 +1,8 @@
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import type { EtcdState } from '../../host/supervisor/supervisor.ts';
 import { emptyStartText, type EmptyStart } from './assess-empty-start.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
+import { NEW_CLUSTER_COMMAND, PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
+import { LOST_DATA } from './describe-fence.ts';
 
 /** What is known about an etcd that is not running. */
 export interface StoppedEtcdFacts {
@@ -42,15 +43,22 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
   if (heldBy !== undefined) {
     return { cause: `etcd is stopped: operation ${heldBy} holds it`, command: 'lifeboat restore status' };
   }
-  if (fence !== undefined) {
-    const cause = `etcd is stopped: operation ${fence.by} fenced this member`;
-    return { cause, command: REJOIN_COMMAND };
-  }
+  if (fence !== undefined) return fenced(fence);
   if (missingPath !== undefined && state.pid === undefined) {
     const found = missingData(missingPath, facts.emptyStart, hasPeers);
     if (found !== undefined) return found;
   }
   return state.state === 'stopped' ? { cause: 'etcd is stopped', command: startCommand } : failure(facts);
+}
+
+function fenced({ by }: Fence): StoppedEtcd {
+  if (by !== LOST_DATA)
+    return { cause: `etcd is stopped: operation ${by} fenced this member`, command: REJOIN_COMMAND };
+  return {
+    cause: 'etcd is stopped: this host has lost its data',
+    command: STATUS_COMMAND,
+    otherwise: { when: 'for a new cluster', command: NEW_CLUSTER_COMMAND },
+  };
 }
 
 function failure({ state, isWiped, missingPath, logCommand }: StoppedEtcdFacts): StoppedEtcd {
@@ -70,7 +78,7 @@ function missingData(
     return {
       cause: `etcd waits: ${found ?? ''}`,
       command: 'lifeboat doctor --all',
-      otherwise: { when: 'for a new cluster', command: 'lifeboat member start --new-cluster' },
+      otherwise: { when: 'for a new cluster', command: NEW_CLUSTER_COMMAND },
     };
   }
   const cause = `etcd is stopped: ${found ?? `${path} is missing`}`;

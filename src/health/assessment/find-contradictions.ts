@@ -2,13 +2,17 @@ import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import { clusterOfHost, memberIdOf, type HostEvidence } from './evidence.ts';
+import { strayText } from './find-strays.ts';
 
 /** Returns one sentence for each fact that contradicts another one, or that a restore would hide. */
 export function findContradictions(
   hosts: readonly HostEvidence[],
   others: readonly OtherCluster[],
 ): string[] {
-  return [...others.map(otherClusterText), ...copiedMembers(hosts), ...differentSnapshots(hosts)];
+  const strays = hosts
+    .filter(({ stray }) => stray !== undefined)
+    .map(({ agent }) => `${strayText(agent)}. The restore stops that cluster, and sets its data aside.`);
+  return [...strays, ...others.map(otherClusterText), ...copiedMembers(hosts), ...differentSnapshots(hosts)];
 }
 
 function otherClusterText({ clusterId, agents, replacedBy }: OtherCluster): string {

@@ -1,8 +1,10 @@
 import { shellWord } from '../../base/shell-word.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import { PROBLEM_IDS, type RepairStep } from '../../formats/problem.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
+import { isAboutLostData } from './describe-fence.ts';
+import { strayText } from './find-strays.ts';
 import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
 import { spaceProblems, unknownQuotas } from './space-problems.ts';
@@ -19,6 +21,7 @@ export function findProblems(facts: ProblemFacts): KnownProblem[] {
     ...unknownQuotas(facts),
     ...fork(facts),
     ...twoClusters(facts),
+    ...servingStrays(facts),
     ...facts.hosts.flatMap(auditProblems),
     ...offsiteProblems(facts.hosts),
   ]);
@@ -59,7 +62,7 @@ function fork({ hosts }: ProblemFacts): KnownProblem[] {
 }
 
 function twoClusters({ hosts }: ProblemFacts): KnownProblem[] {
-  const rivals = hosts.filter(({ conflict }) => conflict?.state === 'rival');
+  const rivals = hosts.filter(({ conflict }) => conflict?.state === 'rival' && !isAboutLostData(conflict));
   if (rivals.length === 0) return [];
   const what =
     'To keep the restored cluster, rejoin this host. `lifeboat status` there shows how to keep the old one instead';
@@ -71,6 +74,23 @@ function twoClusters({ hosts }: ProblemFacts): KnownProblem[] {
       steps: rivals.map(({ agent }) => ({ what, host: agent, command: REJOIN_COMMAND })),
     },
   ];
+}
+
+function servingStrays({ hosts }: ProblemFacts): KnownProblem[] {
+  return hosts
+    .filter(({ conflict }) => conflict?.state === 'rival' && isAboutLostData(conflict))
+    .map(({ agent }) => ({
+      ...{
+        id: 'two-clusters',
+        severity: 'critical',
+        title: `etcd on ${agent} serves a cluster without your data`,
+      },
+      found: `${strayText(agent)}. The agent stops it as soon as a majority of the hosts confirms this`,
+      hosts: [agent],
+      steps: [
+        { what: 'Keep clients away from this host, and follow the next step', command: STATUS_COMMAND },
+      ],
+    }));
 }
 
 function operationsOf(hosts: readonly ReportingHost[]): string {

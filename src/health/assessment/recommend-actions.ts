@@ -15,6 +15,7 @@ import {
   type SilentHost,
 } from './evidence.ts';
 import { findReplacements, type Replacement } from './find-replacements.ts';
+import { lossOfStray, strayText, withStraysWiped } from './find-strays.ts';
 import { isBlank } from './member-logs.ts';
 import { quorumOfMember } from './member-quorum.ts';
 import { addMissingAgents, recoverHosts } from './missing-agents.ts';
@@ -29,10 +30,11 @@ import { restoreLostData } from './restore-lost-data.ts';
  * @param plan - The restore that can be run now, if any.
  */
 export function recommendActions(
-  evidence: ClusterEvidence,
+  collected: ClusterEvidence,
   assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
 ): Proposal[] {
+  const evidence = withStraysWiped(collected);
   const { quorum, others } = assessment;
   const outdated = evidence.silent.filter(({ isOutdated }) => isOutdated);
   if (outdated.length > 0) return [upgradeHosts(outdated)];
@@ -112,6 +114,7 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
 
 function repairMember(host: HostEvidence, assessment: ClusterAssessment): Proposal {
   const { agent, found } = host;
+  if (host.stray !== undefined && host.problems.length === 0) return rejoinStray(host);
   if (isStartedEmpty(host, assessment))
     return rejoin(host, 'the host is wiped, and etcd was started there without data');
   if (hasDoubt(host)) return checkHost(host);
@@ -221,6 +224,11 @@ function rejoin(host: HostEvidence, why: string): Proposal {
     what: `${why}: add ${agent} to the running cluster with an empty data directory${present}. Run this on ${agent}`,
     command: `${REJOIN_COMMAND}${stopOption(host)}`,
   };
+}
+
+function rejoinStray(host: HostEvidence): Proposal {
+  const proposal = rejoin(host, strayText(host.agent));
+  return { ...proposal, loss: lossOfStray(host) ?? proposal.loss };
 }
 
 function replace({ host, member }: Replacement): Proposal {

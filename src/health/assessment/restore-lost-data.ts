@@ -12,7 +12,7 @@ export function restoreLostData(
   serving: readonly HostEvidence[],
   { hosts, silent }: Pick<ClusterEvidence, 'hosts' | 'silent'>,
 ): Proposal | undefined {
-  const [{ etcd, data } = {}] = serving.toSorted((a, b) => (b.etcd?.revision ?? 0) - (a.etcd?.revision ?? 0));
+  const [{ etcd } = {}] = serving.toSorted((a, b) => (b.etcd?.revision ?? 0) - (a.etcd?.revision ?? 0));
   if (etcd === undefined) return undefined;
   const proposal: Omit<Proposal, 'what'> = {
     action: 'restore',
@@ -20,7 +20,15 @@ export function restoreLostData(
     loss: 'the writes since the cluster lost its data',
   };
   const plan = `${planCommandWithout(silent.map(({ agent }) => agent))} --discard-current`;
-  const rival = hosts.find((host) => host.data?.clusterId === etcd.clusterId && isRival(host.data, data));
+  // A member that founded the cluster anew and then caught up has another origin than the members beside which it serves.
+  const origins = serving.map(({ data }) => data).filter((log) => log?.origin !== undefined);
+  const rival = hosts.find(
+    ({ data }) =>
+      data?.clusterId === etcd.clusterId &&
+      data.isNewLog !== true &&
+      origins.length > 0 &&
+      origins.every((log) => isRival(data, log)),
+  );
   const keep = (agent: string): string =>
     `${plan} --from-member ${agent} --skip-hash-check --reason 'lost data'`;
   const snapshots = hosts.flatMap((host) => host.snapshots);

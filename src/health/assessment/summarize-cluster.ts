@@ -8,6 +8,7 @@ import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
 import { isOver } from './current-operation.ts';
 import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
 import { clusterOfHost, isWipedHost, servingHosts, type ClusterEvidence } from './evidence.ts';
+import { withStraysWiped } from './find-strays.ts';
 import { recommendActions } from './recommend-actions.ts';
 import { mergeTimeline } from './timeline.ts';
 
@@ -17,11 +18,12 @@ import { mergeTimeline } from './timeline.ts';
  * @param silentSinceMs - When the last of the silent hosts fell silent.
  */
 export function summarizeCluster(
-  evidence: ClusterEvidence,
+  collected: ClusterEvidence,
   summaries: readonly HostSummary[],
   nowMs: number,
   silentSinceMs = nowMs,
 ): ClusterStatus {
+  const evidence = withStraysWiped(collected);
   const assessment = assessCluster(evidence);
   const { quorum } = assessment;
   const generations = evidence.hosts.flatMap((host) => host.generations);

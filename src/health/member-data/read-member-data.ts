@@ -13,6 +13,7 @@ import { followWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
 import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
+import { isFoundedAlone } from './founded-alone.ts';
 import { lastMembers } from './last-members.ts';
 import { readLiveFacts } from './read-live-facts.ts';
 
@@ -41,9 +42,13 @@ export async function readMemberData(
   signal: AbortSignal,
 ): Promise<Pick<HostFacts, 'data' | 'dataProblem' | 'isLogMissing' | 'isWiped'>> {
   try {
-    if (running !== undefined) return { data: await readRunning({ files, verifier }, running, signal) };
-    if (!(await pathExists(files.member))) return {};
-    return { data: dataOfStoppedMember(await readStoppedMember(files, verifier, signal)) };
+    if (running === undefined && !(await pathExists(files.member))) return {};
+    const data =
+      running === undefined
+        ? dataOfStoppedMember(await readStoppedMember(files, verifier, signal))
+        : await readRunning({ files, verifier }, running, signal);
+    const isAlone = data.members.length === 1 && (await isFoundedAlone(files, signal));
+    return { data: isAlone ? { ...data, isFoundedAlone: true } : data };
   } catch (error) {
     signal.throwIfAborted();
     if (await isWiped(files)) return { dataProblem: wipedText(files), isLogMissing: true, isWiped: true };

@@ -4,7 +4,7 @@ import type { Log } from '../../base/log/log.ts';
 import type { Generation, MemberIdentity } from '../../formats/generation.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
 import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
-import { isRestoreConfirmed, type FenceView } from '../../health/assessment/describe-fence.ts';
+import { isRestoreConfirmed, LOST_DATA, type FenceView } from '../../health/assessment/describe-fence.ts';
 import {
   clustersSince,
   historyStatus,
@@ -62,6 +62,7 @@ export class FenceController {
   async reconcile(signal: AbortSignal): Promise<void> {
     const known = this.#options.generations();
     const standing = await this.#updateView(known, signal);
+    if (this.#view.fence?.by === LOST_DATA) return;
     // In a fork, an existing fence stays. To lift it would choose one of the two clusters.
     if (standing === undefined || standing.kind === 'fork' || this.#options.isBound()) return;
     if (standing.kind === 'superseded') await this.#fenceMember(standing.by, known, signal);

@@ -3,6 +3,7 @@ import { majorityOf } from '../../base/majority.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
 import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
+import { listsAmongOthers } from '../../health/assessment/find-strays.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { requireQuorumWithout } from '../../health/assessment/remaining-quorum.ts';
 import type { HistoryStatus } from '../../health/history/history-status.ts';
@@ -33,6 +34,10 @@ export interface JoinCircumstances extends KnownHosts {
   readonly localEtcd: EtcdRun;
   /** Set if etcd created the data on an empty disk. `blank`: it never had a leader. `empty`: it has no writes. */
   readonly unused?: 'blank' | 'empty' | undefined;
+  /** See `isFoundedAlone`. */
+  readonly isFoundedAlone?: boolean;
+  /** Whether the agent already knows that this host is a stray. */
+  readonly isStray?: boolean;
 }
 
 type Member = NonNullable<MemberFacts['etcd']>['members'][number];
@@ -45,7 +50,8 @@ type Serving = MemberFacts & { readonly etcd: NonNullable<MemberFacts['etcd']> }
  * @throws {AgentError} `MEMBER_CURRENT`, `MEMBER_ALIVE`, `MEMBER_UNKNOWN`, `MEMBER_NO_QUORUM`,
  *   `MEMBER_NO_ROOM`, `MEMBER_FORK`, `MEMBER_AHEAD`.
  */
-export function decideJoin(input: JoinInput, found: JoinCircumstances): JoinDecision {
+export function decideJoin(input: JoinInput, circumstances: JoinCircumstances): JoinDecision {
+  const found = withStrayWiped(circumstances);
   const serving = servingPeers(input, found);
   const [first] = serving;
   const { clusterId, members } = first.etcd;
@@ -76,6 +82,15 @@ export function decideJoin(input: JoinInput, found: JoinCircumstances): JoinDeci
     ...(stopsEtcd ? { stopsEtcd } : {}),
     ...agentsToForget(remove, seen),
   };
+}
+
+/** A stray joins like a host without data, although its etcd can run and have a quorum of its own. */
+function withStrayWiped(found: JoinCircumstances): JoinCircumstances {
+  const { isFoundedAlone = false, isStray = false, memberName, peerUrls, peers } = found;
+  const own = { memberName, peerUrls: [...peerUrls] };
+  const isListed = peers.some(({ etcd }) => listsAmongOthers(etcd?.members ?? [], own));
+  if (!isStray && !(isFoundedAlone && isListed)) return found;
+  return { ...withFailedEtcd(found), identity: undefined, hasData: false, unused: undefined };
 }
 
 /** Counts etcd as failed if the join may stop it: with the consent of the operator, or if it has only waited for peers. */

@@ -55,9 +55,8 @@ export async function planJoin(
   if (isUnaskedEnlargement(input, decided, seen)) await refuseBesideDead(looking.call, decided, seen, signal);
   await requireRoom(looking.call, decided, peers, signal);
   const planned = { decided, localEtcd: own.localEtcd };
-  const urls = urlsOf(decided, peers).filter(
-    (url) => own.unused === undefined || !own.peerUrls.includes(url),
-  );
+  const mayRun = own.unused !== undefined || own.isFoundedAlone === true;
+  const urls = urlsOf(decided, peers).filter((url) => !mayRun || !own.peerUrls.includes(url));
   // The URLs of this host are probed once its etcd is stopped.
   if (input.kind === 'rejoin' || decided.etcdIs !== undefined || urls.length === 0) return planned;
   await Promise.all(

@@ -5,6 +5,7 @@ import type { MemberFacts } from '../../formats/membership.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { readListedMember } from '../../health/survey/read-member.ts';
+import type { OwnStray } from '../start-guard/own-stray.ts';
 
 interface ServedMember {
   readonly agent: string;
@@ -13,6 +14,7 @@ interface ServedMember {
     'status' | 'members' | 'range' | 'addMember' | 'removeMember' | 'promoteMember'
   >;
   readonly identity: (signal: AbortSignal) => Promise<MemberIdentity | undefined>;
+  readonly stray: Pick<OwnStray, 'isStray'>;
 }
 
 /** The mesh methods that a peer calls on this host to join the cluster. */
@@ -51,9 +53,11 @@ export function memberMethods(
  * read.
  */
 export async function factsOfMember(
-  { agent, etcd, identity }: ServedMember,
+  { agent, etcd, identity, stray }: ServedMember,
   signal: AbortSignal,
 ): Promise<MemberFacts> {
+  // Another wiped host must not join the cluster of a stray.
+  if (await stray.isStray(signal)) return { agent };
   const own = await identity(signal);
   const { member } = await readListedMember(etcd, signal);
   return {

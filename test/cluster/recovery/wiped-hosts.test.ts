@@ -94,8 +94,10 @@ test('a new cluster starts by itself only when all agents answer, or on request 
   await expect.poll(async () => (await lab.ask(h3, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
   const { id, revision } = saved;
   expect((await lab.ask(h3, 'status', {})).etcd.snapshotAhead).toEqual({ id, revision });
-  const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*--discard-current`, 's');
-  expect((await lab.cli(h3, 'status')).stdout).toMatch(lost);
+  const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*lifeboat status --all`, 's');
+  const { stdout } = await lab.cli(h3, 'status');
+  expect(stdout).toMatch(lost);
+  expect(stdout).toContain('lifeboat restore plan --discard-current');
   expect((await lab.cli(h3, 'doctor')).stdout).toMatch(lost);
   expect((await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {})).toBe(1);
   expect((await lab.ask(h1, 'status', {})).etcd.snapshotAhead).toBeUndefined();

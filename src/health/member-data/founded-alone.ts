@@ -1,0 +1,35 @@
+import { join } from 'node:path';
+import { pathExists } from '../../base/files/directories.ts';
+import { writeTextDurably } from '../../base/files/durable-file.ts';
+import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
+import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
+import { readMembership } from '../../etcd/mvcc/membership.ts';
+import { beginsOnEmptyDisk } from '../../etcd/wal/read-beginning.ts';
+import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+
+/**
+ * Whether etcd created this data on an empty disk, as a cluster that never had another member. A restore with etcd's
+ * tool, `--force-new-cluster` and the removal of members all leave other data. False if the files cannot be read, and
+ * after `keepFoundedCluster`.
+ */
+export async function isFoundedAlone(files: MemberPaths, signal: AbortSignal): Promise<boolean> {
+  try {
+    const { members, removedMemberIds } = readLiveFile(databaseIn(files.member), readMembership);
+    if (members.length !== 1 || removedMemberIds.length > 0) return false;
+    // A new member that replays the log of its cluster also passes through a list of one.
+    if (members[0]?.id !== (await readLogIdentity(files.wal, signal)).memberId) return false;
+    return !(await pathExists(markOf(files))) && (await beginsOnEmptyDisk(files.wal, signal));
+  } catch {
+    signal.throwIfAborted();
+    return false;
+  }
+}
+
+/** Records that the operator wants this cluster. The mark is among the data, so that it ends with it. */
+export async function keepFoundedCluster(files: MemberPaths): Promise<void> {
+  await writeTextDurably(markOf(files), '');
+}
+
+function markOf({ member }: MemberPaths): string {
+  return join(member, 'lifeboat-new-cluster');
+}

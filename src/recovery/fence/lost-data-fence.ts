@@ -1,0 +1,135 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log/log.ts';
+import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
+import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
+import type { HostEvidence } from '../../health/assessment/evidence.ts';
+import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessment/find-strays.ts';
+import type { AuditLog } from '../../host/audit/audit-log.ts';
+import type { Fence } from '../../host/supervisor/hold-file.ts';
+import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
+import type { EmptyStartGuard } from '../start-guard/empty-start-guard.ts';
+import type { OwnStray } from '../start-guard/own-stray.ts';
+
+interface LostDataOptions {
+  readonly agent: string;
+  /** The number of configured hosts, this one included. */
+  readonly hostCount: number;
+  readonly supervisor: Pick<Supervisor, 'fence' | 'liftFence' | 'fencedBy' | 'state' | 'stop' | 'start'>;
+  readonly stray: Pick<OwnStray, 'isFoundedAlone' | 'isStray' | 'confirm'>;
+  readonly emptyStart: Pick<EmptyStartGuard, 'assess'>;
+  /** Returns the facts of all hosts that answer. */
+  readonly survey: (signal: AbortSignal) => Promise<readonly HostEvidence[]>;
+  /**
+   * Whether the manifest of etcd exists, in its place or parked. Only for a kubelet, which starts etcd without asking the
+   * start guard.
+   */
+  readonly hasManifest?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
+  /** Whether a restore or a rejoin is running on this host. */
+  readonly isBound: () => boolean;
+  readonly audit: Pick<AuditLog, 'append'>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** A kubelet starts etcd again about a second after its exit. */
+const RACE_MS = 200;
+const KUBELET_MS = 1000;
+const USUAL_MS = 5000;
+
+/** Keeps etcd stopped on a host that lost its data: before it founds a cluster if possible, or else afterwards. */
+export class LostDataFence {
+  readonly #options: LostDataOptions;
+  /** The manifest was gone together with the data, as after `kubeadm reset`. The next one is from the operator. */
+  #isSetUpAnew = false;
+  #isStray = false;
+
+  constructor(options: LostDataOptions) {
+    this.#options = options;
+  }
+
+  /** Whether this host was a stray at the last check. */
+  get isStray(): boolean {
+    return this.#isStray;
+  }
+
+  /**
+   * Places or lifts the fence.
+   *
+   * @returns The time until the next check, in milliseconds.
+   * @throws {AgentError} The errors of the supervisor. The next call continues the work.
+   */
+  async reconcile(signal: AbortSignal): Promise<number> {
+    const { emptyStart, stray, hasManifest } = this.#options;
+    this.#isStray = await stray.isStray(signal);
+    const start = await emptyStart.assess();
+    if (start !== undefined) return await this.#guardEmptyStart(start.may, signal);
+    this.#isSetUpAnew = false;
+    if (await stray.isFoundedAlone(signal)) {
+      await this.#stopIfStray(signal);
+      return USUAL_MS;
+    }
+    await this.#lift({ mayStart: true }, signal);
+    return hasManifest === undefined ? USUAL_MS : KUBELET_MS;
+  }
+
+  async #guardEmptyStart(may: 'yes' | 'no' | 'unknown', signal: AbortSignal): Promise<number> {
+    const { supervisor, hasManifest, isBound } = this.#options;
+    if (isBound()) return KUBELET_MS;
+    this.#isSetUpAnew ||= (await hasManifest?.(signal)) === false;
+    if (may === 'yes' || this.#isSetUpAnew) {
+      await this.#lift({ mayStart: false }, signal);
+      return KUBELET_MS;
+    }
+    if (hasManifest === undefined || may === 'unknown') return KUBELET_MS;
+    const isFenced = (await supervisor.fencedBy()) !== undefined;
+    // An etcd whose files were removed can still serve the last copy of the data.
+    if (!isFenced && hasProcess(await supervisor.state(signal))) return RACE_MS;
+    await this.#keepStopped('this host has lost the data of etcd', signal);
+    return KUBELET_MS;
+  }
+
+  async #stopIfStray(signal: AbortSignal): Promise<void> {
+    const { agent, hostCount, supervisor, stray, survey, isBound } = this.#options;
+    if (hostCount === 1 || isBound()) return;
+    if ((await supervisor.fencedBy()) === undefined || !this.#isStray) {
+      const hosts = await survey(signal);
+      const own = hosts.find((host) => host.agent === agent);
+      const witnesses = own === undefined ? [] : witnessesAgainst(own, hosts);
+      if (witnesses.length > 0) stray.confirm();
+      this.#isStray = await stray.isStray(signal);
+      if (!this.#isStray || !mayFenceStray(witnesses, hostCount)) return;
+    }
+    await this.#keepStopped(strayText('this host'), signal);
+  }
+
+  async #keepStopped(reason: string, signal: AbortSignal): Promise<void> {
+    const { supervisor, isBound, clock, log } = this.#options;
+    const before = await supervisor.fencedBy();
+    if (isBound() || (before !== undefined && before.by !== LOST_DATA)) return;
+    if (before !== undefined) {
+      if ((await supervisor.state(signal)).state !== 'stopped' && !isBound()) await supervisor.stop(signal);
+      return;
+    }
+    const fence = { by: LOST_DATA, since: new Date(clock.now()).toISOString(), stopped: true };
+    log.warn({ next: STATUS_COMMAND }, `${reason}; etcd stays stopped`);
+    await supervisor.fence(fence, signal);
+    await supervisor.stop(signal);
+    await this.#audit('fence', fence, reason);
+  }
+
+  /** Also during a restore, because the control plane must come back when the restore releases its hold. */
+  async #lift({ mayStart }: { readonly mayStart: boolean }, signal: AbortSignal): Promise<void> {
+    const { supervisor, isBound, log } = this.#options;
+    const fence = await supervisor.fencedBy();
+    if (fence?.by !== LOST_DATA) return;
+    log.info({}, 'lifting the fence against a start without data');
+    await supervisor.liftFence(signal);
+    await this.#audit('unfence', fence);
+    if (mayStart && !isBound()) await supervisor.start(signal);
+  }
+
+  async #audit(action: 'fence' | 'unfence', { by, since }: Fence, reason?: string): Promise<void> {
+    const event = { event: 'member', action, stage: 'done', operation: by, since } as const;
+    await this.#options.audit.append(reason === undefined ? event : { ...event, reason });
+  }
+}
