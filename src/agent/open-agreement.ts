@@ -6,7 +6,7 @@ import type { PeerMethods } from './peer-methods.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 import { unlessRestoring } from './unless-restoring.ts';
 
-type Parts = Pick<AgentParts, 'operations'> & {
+type Parts = Pick<AgentParts, 'operations' | 'stray'> & {
   readonly agreement: MemberAgreement;
   readonly methods: PeerMethods;
 };
@@ -14,16 +14,21 @@ type Parts = Pick<AgentParts, 'operations'> & {
 /** Lets this agent and its peers compare the keys of their members. */
 export function openAgreement(
   { config }: Pick<AgentOptions, 'config'>,
-  { agreement, methods, operations }: Parts,
+  { agreement, methods, operations, stray }: Parts,
   opened: ShutdownStack,
 ): void {
   const closing = new AbortController();
   const running = agreement.run({
     peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.call },
-    unlessRestoring: (work, signal) => unlessRestoring(operations, work, signal),
+    unlessRestoring: async (work, signal) =>
+      (await stray.isStray(signal)) ? undefined : await unlessRestoring(operations, work, signal),
     signal: closing.signal,
   });
-  methods.serve(agreement.handlers);
+  methods.serve({
+    // A stray can have the ID and a revision of the real cluster. Its other keys would dispute the real snapshots.
+    'member.hash': async (peer, scope, signal) =>
+      (await stray.isStray(signal)) ? {} : await agreement.handlers['member.hash'](peer, scope, signal),
+  });
   opened.onClose('comparison of members', async () => {
     closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
     await running;

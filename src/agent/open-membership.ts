@@ -12,6 +12,7 @@ import { HistoryExchange } from '../health/history/exchange.ts';
 import { collectFacts } from '../health/survey/collect-facts.ts';
 import { checksReconfiguration } from '../host/discovery/etcd-settings.ts';
 import { findRunningEtcd } from '../host/discovery/next-settings.ts';
+import { ManifestFile } from '../host/supervisor/parked-manifest.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { FenceController } from '../recovery/fence/fence-controller.ts';
@@ -132,7 +133,7 @@ function watchLostData(
   opened: ShutdownStack,
 ): MembershipParts['fence'] {
   const { supervisor, stray, emptyStart, history, audit, clock } = base;
-  const kind = configuredKind(config);
+  const { manifest } = configuredKind(config).etcdTarget;
   const lost = new LostDataFence({
     ...{ agent: config.agent.name, hostCount: config.mesh.peers.length + 1, isBound: fencing.isBound },
     ...{ supervisor, stray, emptyStart, audit, clock, log },
@@ -140,9 +141,7 @@ function watchLostData(
       const asking = planner({ ...base, config, call: fencing.methods.call });
       return (await collectFacts(asking, asking.agents, signal)).facts;
     },
-    hasManifest: kind.stopsControlPlane
-      ? async (signal) => (await kind.nextStart(signal)) !== undefined
-      : undefined,
+    hasManifest: manifest === undefined ? undefined : () => hasManifest(new ManifestFile(manifest, log)),
   });
   const check = async (signal: AbortSignal): Promise<number> => {
     const waitMs = await lost.reconcile(signal);
@@ -156,6 +155,11 @@ function watchLostData(
       return { ...fencing.fence.view, isStray: lost.isStray };
     },
   };
+}
+
+/** Looks twice, because the supervisor can move the manifest meanwhile. */
+async function hasManifest(file: ManifestFile): Promise<boolean> {
+  return ((await file.read()) ?? (await file.read())) !== undefined;
 }
 
 function joinMethods(

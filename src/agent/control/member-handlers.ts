@@ -71,9 +71,8 @@ async function startMember(
   const refusal = (await stray.isStray(signal)) ? strayText('this host') : await emptyStart.reason();
   if (refusal !== undefined) throw new AgentError('DATA_DIR_MISSING', refusal);
   if (!hasData) await startMarks.permitEmptyStart(true);
+  await supervisor.start(signal, { mayFoundCluster: newCluster && !hasData });
   if (holder === LOST_DATA) await supervisor.liftFence(signal);
-  // The agent's start of a static pod never founds a cluster. The kubelet starts the manifest as it is.
-  if (hasData || supervisor.controlPlane === undefined) await supervisor.start(signal);
   if (newCluster) await audit.append({ event: 'member', action: 'new-cluster', stage: 'done', requestedBy });
   const { pid } = await supervisor.state(signal);
   return pid === undefined ? {} : { pid };

@@ -23,7 +23,7 @@ interface LostDataOptions {
    * Whether the manifest of etcd exists, in its place or parked. Only for a kubelet, which starts etcd without asking the
    * start guard.
    */
-  readonly hasManifest?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
+  readonly hasManifest?: (() => Promise<boolean>) | undefined;
   /** Whether a restore or a rejoin is running on this host. */
   readonly isBound: () => boolean;
   readonly audit: Pick<AuditLog, 'append'>;
@@ -75,7 +75,7 @@ export class LostDataFence {
   async #guardEmptyStart(may: 'yes' | 'no' | 'unknown', signal: AbortSignal): Promise<number> {
     const { supervisor, hasManifest, isBound } = this.#options;
     if (isBound()) return KUBELET_MS;
-    this.#isSetUpAnew ||= (await hasManifest?.(signal)) === false;
+    this.#isSetUpAnew ||= (await hasManifest?.()) === false;
     if (may === 'yes' || this.#isSetUpAnew) {
       await this.#lift({ mayStart: false }, signal);
       return KUBELET_MS;
