@@ -20,15 +20,12 @@ export function openAgreement(
   const closing = new AbortController();
   const running = agreement.run({
     peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.call },
+    // A stray can have the ID and a revision of the real cluster. Its other keys would dispute the real snapshots.
     unlessRestoring: async (work, signal) =>
       (await stray.isStray(signal)) ? undefined : await unlessRestoring(operations, work, signal),
     signal: closing.signal,
   });
-  methods.serve({
-    // A stray can have the ID and a revision of the real cluster. Its other keys would dispute the real snapshots.
-    'member.hash': async (peer, scope, signal) =>
-      (await stray.isStray(signal)) ? {} : await agreement.handlers['member.hash'](peer, scope, signal),
-  });
+  methods.serve(agreement.handlers);
   opened.onClose('comparison of members', async () => {
     closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
     await running;
