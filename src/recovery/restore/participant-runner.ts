@@ -270,6 +270,7 @@ export class ParticipantRunner {
     try {
       for (const step of await openSteps(phase, this.context)) {
         if (step.alwaysRecheck !== true && this.#doneSteps.has(stepKey(phase, step.name))) continue;
+        if (step.onlyAfterStop === true && this.#stopAskedAtMs === undefined) continue;
         this.#progress({ step: step.name });
         const [record, onBytes] = [this.#recordStep(phase), this.#onBytes(step.name)];
         try {

@@ -7,6 +7,8 @@ export interface Step extends RepeatableStep {
    * For states that can change afterwards, such as a stopped etcd.
    */
   readonly alwaysRecheck?: boolean;
+  /** The step is left out if this host has never begun to stop its etcd. */
+  readonly onlyAfterStop?: boolean;
   /** The phase continues after a failure of this step. The journal has the reason. */
   readonly mayFail?: boolean;
 }

@@ -104,6 +104,8 @@ export function finishStop(context: HostContext): Step {
   const { supervisor, plan } = context;
   return {
     name: 'finish-stop',
+    // An abort can come while this host waits for the control planes. Its etcd must then keep serving.
+    onlyAfterStop: true,
     isDone: async (signal) =>
       (await supervisor.heldBy()) !== plan.decided.operation || (await isStopped(context, signal)),
     run: (signal) => supervisor.stop(signal),
