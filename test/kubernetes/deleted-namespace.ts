@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import type { Host } from '../hosts/host.ts';
 import type { KubeadmSite } from './kubeadm-site.ts';
-import { create, deployment, EVENTUALLY, kubectl } from './kubectl.ts';
+import { create, deployment, EVENTUALLY, kubectl } from './on-nodes.ts';
 import { documentedCommands } from '../hosts/documented-commands.ts';
 
 const HEADING = 'A deleted namespace';

@@ -2,7 +2,14 @@ import { expect } from 'vitest';
 import type { OperationView } from '../../src/formats/operation-view.ts';
 import type { Host } from '../hosts/host.ts';
 import type { KubeadmSite } from './kubeadm-site.ts';
-import { configMapsOn, controlPlaneOn, EVENTUALLY, expectControlPlanes, kubectl } from './kubectl.ts';
+import {
+  configMapsOn,
+  controlPlaneOn,
+  EVENTUALLY,
+  expectControlPlanes,
+  kubectl,
+  saveSnapshot,
+} from './on-nodes.ts';
 import { KUBEADM_CONFIG } from './kubernetes-lab.ts';
 
 const DROP_IN = '/run/systemd/system/lifeboat.service.d/crash.conf';
@@ -59,7 +66,7 @@ export async function saveBetweenTwoObjects({
 }: KubeadmSite): Promise<{ id: string; older: string; newer: string }> {
   const [older, newer] = [`mark-${Date.now()}-1`, `mark-${Date.now()}-2`];
   await kubectl(first, 'create', 'configmap', older);
-  const { id } = await first.json<{ id: string }>('snapshot', 'save');
+  const id = await saveSnapshot(first);
   await kubectl(first, 'create', 'configmap', newer);
   return { id, older, newer };
 }

@@ -9,7 +9,7 @@ import type { ThreeHosts } from '../hosts/stories/cluster.ts';
 import { BUCKET_HOST, openLabBucket } from '../hosts/stories/lab-bucket.ts';
 import { KIT_PATHS } from '../hosts/stories/site.ts';
 import { Story, type StoryFacts } from '../hosts/stories/story.ts';
-import { EVENTUALLY, expectControlPlanes } from './kubectl.ts';
+import { EVENTUALLY, expectControlPlanes } from './on-nodes.ts';
 import {
   attachKubernetesLab,
   foundCluster,

@@ -15,7 +15,7 @@ import {
   type Interruption,
 } from './interruptions.ts';
 import { KubeadmSite } from './kubeadm-site.ts';
-import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './kubectl.ts';
+import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
 import { whyNoKubernetesLab } from './kubernetes-lab.ts';
 import { recoverFromBucket, rejoinFirstNode, restoreLostQuorum } from './lost-data.ts';
 import { restoreWithPlainScript } from './plain-restore.ts';

@@ -12,7 +12,8 @@ import {
   isApiReady,
   kubectl,
   loseEtcdData,
-} from './kubectl.ts';
+  saveSnapshot,
+} from './on-nodes.ts';
 import { installNodes } from './kubernetes-lab.ts';
 import { Workload } from './workload.ts';
 
@@ -92,7 +93,7 @@ export async function recoverFromBucket(site: KubeadmSite): Promise<void> {
   const [first, ...others] = nodes;
   const word = 'kept-in-the-bucket';
   await kubectl(first, 'create', 'secret', 'generic', 'login', `--from-literal=word=${word}`);
-  const { id } = await first.json<{ id: string }>('snapshot', 'save');
+  const id = await saveSnapshot(first);
   const database = `/var/lib/etcd-lifeboat/snapshots/${id}/snapshot.db`;
   expect(await first.shell(`grep -aoE '${word}|k8s:enc:aesgcm' ${database} | sort -u`)).toBe(
     'k8s:enc:aesgcm',

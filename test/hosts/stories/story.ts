@@ -14,7 +14,7 @@ export interface StoryFacts {
   readonly hasEtcdStarted?: boolean;
 }
 
-const SNAPSHOT_ID = /\b\d{8}T\d{6}Z-[\w.-]*\w/;
+export const SNAPSHOT_ID = /\b\d{8}T\d{6}Z-[\w.-]*\w/;
 
 /** An operator who types a section of a page. */
 export class Story {

@@ -1,5 +1,6 @@
 import { expect } from 'vitest';
 import type { Host } from '../hosts/host.ts';
+import { SNAPSHOT_ID } from '../hosts/stories/story.ts';
 import { STATIC_PODS } from './kubeadm-config.ts';
 
 /** For a busy machine. Each look starts a large program. */
@@ -76,4 +77,9 @@ export async function loseEtcdData(node: Host): Promise<void> {
     kill -STOP $etcd
     rm -r /var/lib/etcd/member
     kill -KILL $etcd`);
+}
+
+/** Returns its ID. */
+export async function saveSnapshot(node: Host): Promise<string> {
+  return SNAPSHOT_ID.exec(await node.run('lifeboat', 'snapshot', 'save'))?.[0] ?? 'unknown';
 }
