@@ -5,12 +5,12 @@ export interface OffsiteFilesFacts {
   readonly include: readonly string[];
   /** The public keys of `snapshots.offsite`. */
   readonly encryptTo: readonly string[];
-  readonly isReader: boolean;
+  readonly readOnly?: boolean | undefined;
 }
 
 /** Warns if the included files stay off the store. They have private keys, so only encrypted copies get them. */
-export function checkOffsiteFiles({ include, encryptTo, isReader }: OffsiteFilesFacts): Check[] {
-  if (include.length === 0 || encryptTo.length > 0 || isReader) return [];
+export function checkOffsiteFiles({ include, encryptTo, readOnly }: OffsiteFilesFacts): Check[] {
+  if (include.length === 0 || encryptTo.length > 0 || readOnly === true) return [];
   return [
     warn(
       'snapshots.offsite',
