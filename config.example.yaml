@@ -58,7 +58,7 @@ etcd:
   #  user: root
   #  passwordFile: /etc/etcd-lifeboat/etcd-password
 
-# How the agent starts and stops etcd on this host. Choose one of three kinds.
+# How the agent starts and stops etcd on this host. Choose one of four kinds.
 
 # 1. systemd runs etcd. Install systemd/etcd-hold.conf as a drop-in for the unit. During a restore,
 # it prevents all other starts of etcd, for example by a reboot, a package upgrade or configuration

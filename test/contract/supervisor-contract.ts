@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { execa } from 'execa';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { processesUsing } from '../../src/host/procfs/open-files.ts';
 import type { Supervisor } from '../../src/host/supervisor/supervisor.ts';
 import {
@@ -35,10 +35,11 @@ export function describeSupervisor({
   restarts,
   isKubelet = false,
 }: Platform): void {
-  (isKubelet ? describe.concurrent : describe).skipIf(skipped !== undefined)(
+  describe.skipIf(skipped !== undefined)(
     `supervisor ${kind}${skipped === undefined ? '' : `: ${skipped}`}`,
+    { concurrent: isKubelet },
     () => {
-      test('etcd runs after start, and no process uses its data after stop', async () => {
+      test('etcd runs after start, and no process uses its data after stop', async ({ expect }) => {
         await using fixture = await openFixture();
         const supervisor = await fixture.open();
         await supervisor.check(NEVER);
@@ -55,7 +56,7 @@ export function describeSupervisor({
         await supervisor.stop(NEVER);
       });
 
-      test('under a hold, only the agent can start etcd, and the hold remains', async () => {
+      test('under a hold, only the agent can start etcd, and the hold remains', async ({ expect }) => {
         await using fixture = await openFixture();
         const supervisor = await fixture.open();
         await supervisor.hold('op-1', NEVER);
@@ -70,7 +71,7 @@ export function describeSupervisor({
         expect(await supervisor.heldBy()).toBe('op-1');
       });
 
-      test('an etcd that exits under a hold is not restarted', async () => {
+      test('an etcd that exits under a hold is not restarted', async ({ expect }) => {
         await using fixture = await openFixture();
         const supervisor = await fixture.open();
         await supervisor.start(NEVER);
@@ -89,7 +90,7 @@ export function describeSupervisor({
         expect(await fixture.etcdPids()).toEqual([]);
       });
 
-      test('etcd can start after a release, and a second release does nothing', async () => {
+      test('etcd can start after a release, and a second release does nothing', async ({ expect }) => {
         await using fixture = await openFixture();
         const supervisor = await fixture.open();
         await supervisor.hold('op-1', NEVER);
@@ -105,7 +106,7 @@ export function describeSupervisor({
         await expectRunning(supervisor);
       });
 
-      test('a fence survives a hold, its release and a restart of the agent', async () => {
+      test('a fence survives a hold, its release and a restart of the agent', async ({ expect }) => {
         await using fixture = await openFixture();
         const first = await fixture.open();
         const fence = { by: 'op-0', since: '2026-11-24T00:00:00.000Z' };
@@ -129,7 +130,7 @@ export function describeSupervisor({
         expect(existsSync(fixture.holdFile)).toBe(false);
       });
 
-      test('a hold survives the agent, also after a crash during a start of etcd', async () => {
+      test('a hold survives the agent, also after a crash during a start of etcd', async ({ expect }) => {
         await using fixture = await openFixture();
         const first = await fixture.open();
         await first.hold('op-1', NEVER);
@@ -144,7 +145,7 @@ export function describeSupervisor({
       });
 
       if (restarts)
-        test('a killed etcd is restarted without a hold', async () => {
+        test('a killed etcd is restarted without a hold', async ({ expect }) => {
           await using fixture = await openFixture();
           const supervisor = await fixture.open();
           await supervisor.start(NEVER);
@@ -158,7 +159,9 @@ export function describeSupervisor({
           expect(await fixture.etcdPids()).toEqual([]);
         });
 
-      test('an etcd that exits right after its start is reported with its log lines, and the hold remains', async () => {
+      test('an etcd that exits right after its start is reported with its log lines, and the hold remains', async ({
+        expect,
+      }) => {
         await using fixture = await openFixture({ flags: ['--no-such-flag'], settleMs: 20_000 });
         const supervisor = await fixture.open();
         await supervisor.hold('op-1', NEVER);
@@ -172,7 +175,9 @@ export function describeSupervisor({
         await expect.poll(() => stateOf(supervisor), PATIENT).toMatch(/^(stopped|failed)$/);
       });
 
-      test('stop fails with the process ID of a second etcd that waits for the database lock', async () => {
+      test('stop fails with the process ID of a second etcd that waits for the database lock', async ({
+        expect,
+      }) => {
         await using fixture = await openFixture();
         const supervisor = await fixture.open();
         await supervisor.start(NEVER);
@@ -200,11 +205,15 @@ async function stateOf(supervisor: Supervisor): Promise<string> {
 
 /** With Type=notify, the state is `starting` until etcd has a leader. */
 async function expectRunning(supervisor: Supervisor): Promise<void> {
-  await expect.poll(() => stateOf(supervisor), PATIENT).toBe('running');
+  await vi.waitFor(async () => {
+    expect(await stateOf(supervisor)).toBe('running');
+  }, PATIENT);
 }
 
 async function killEtcd(fixture: SupervisorFixture): Promise<number[]> {
-  await expect.poll(() => fixture.etcdPids(), PATIENT).toHaveLength(1);
+  await vi.waitFor(async () => {
+    expect(await fixture.etcdPids()).toHaveLength(1);
+  }, PATIENT);
   const users = await processesUsing([fixture.dataDir]);
   for (const { pid } of users) process.kill(pid, 'SIGKILL');
   return users.map(({ pid }) => pid);

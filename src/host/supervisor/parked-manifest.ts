@@ -66,6 +66,7 @@ export class ManifestFile {
 
   /** Removes the directory, and puts a parked manifest back with the text that `edit` returns. */
   async putBack(edit: (text: string) => string): Promise<void> {
+    if (await pathExists(this.parkedPath)) await this.park();
     const text = await ifPresent(readFile(this.parkedPath, 'utf8'));
     if (text !== undefined) await this.#rewrite(edit(text));
     await removeIfEmpty(this.path);

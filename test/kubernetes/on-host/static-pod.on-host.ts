@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { copyFile, readFile, rm, stat } from 'node:fs/promises';
-import { describe, expect, test } from 'vitest';
+import { describe, test } from 'vitest';
 import { describeSupervisor } from '../../contract/supervisor-contract.ts';
 import { openStaticPodFixture } from '../../support/host/static-pod-fixture.ts';
 import { NEVER } from '../../support/host/supervisor-fixtures.ts';
@@ -16,7 +16,9 @@ describeSupervisor({
 });
 
 describe.concurrent('static pods', () => {
-  test('a hold stops the control plane and no other pod, and the manifests that existed return without the hold file', async () => {
+  test('a hold stops the control plane and no other pod, and the manifests that existed return without the hold file', async ({
+    expect,
+  }) => {
     await using fixture = await openStaticPodFixture();
     const [present, absent] = fixture.controlPlane;
     const supervisor = await fixture.open();
@@ -41,7 +43,7 @@ describe.concurrent('static pods', () => {
     expect(await readFile(fixture.manifest, 'utf8')).toContain('--initial-cluster-state=existing');
   });
 
-  test('an etcd without data founds no cluster, unless the operator asks for one', async () => {
+  test('an etcd without data founds no cluster, unless the operator asks for one', async ({ expect }) => {
     await using fixture = await openStaticPodFixture({ settleMs: 3000 });
     const supervisor = await fixture.open();
     await rm(`${fixture.dataDir}/member`, { recursive: true });
@@ -53,7 +55,7 @@ describe.concurrent('static pods', () => {
     await expect.poll(() => existsSync(`${fixture.dataDir}/member/wal`), PATIENT).toBe(true);
   });
 
-  test('a copy of a manifest is refused by name, and leaves no hold', async () => {
+  test('a copy of a manifest is refused by name, and leaves no hold', async ({ expect }) => {
     await using fixture = await openStaticPodFixture();
     const supervisor = await fixture.open();
     await supervisor.start(NEVER);

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { execa } from 'execa';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { stringify } from 'yaml';
 import { systemClock } from '../../../src/base/clock.ts';
 import { etcdOfManifest } from '../../../src/host/discovery/pod-etcd.ts';
@@ -98,7 +98,7 @@ async function foundCluster([program = '', ...flags]: readonly string[], dataDir
         ({ ok }) => ok,
         () => false,
       );
-    await expect.poll(isHealthy, { timeout: 60_000 }).toBe(true);
+    await vi.waitUntil(isHealthy, { timeout: 60_000 });
   } finally {
     etcd.kill();
     await etcd;
