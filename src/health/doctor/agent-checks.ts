@@ -9,6 +9,7 @@ import { idOfGroup, nameOfGroup, nameOfUser } from '../../host/discovery/user-na
 import { checkConfig, checkSocketGroup, checkState, type StateFacts } from './checks/agent.ts';
 import { fail, ok, skipped, worstOf, type Check } from './checks/check.ts';
 import { checkIncludedFiles } from './checks/included-files.ts';
+import { checkOffsiteFiles } from './checks/offsite-files.ts';
 import { checkOffsiteSettings } from './checks/offsite-settings.ts';
 import { checkOffsite } from './checks/offsite.ts';
 import { checkListener, checkSchedule } from './checks/snapshots.ts';
@@ -128,7 +129,7 @@ async function offsiteCheck(context: DoctorContext, signal: AbortSignal): Promis
   return checkOffsite({
     ...(await agent.examineStore(signal)),
     agent: config.agent.name,
-    ofSettings: findings,
+    ofSettings: [...findings, ...checkOffsiteFiles({ include: snapshots.include, ...offsite })],
     isBucket: offsite.s3 !== undefined,
     isEncrypted: offsite.encryptTo.length > 0,
     isSigned: (mesh.tls ?? mesh.secretFile) !== undefined,
