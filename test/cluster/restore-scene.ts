@@ -5,6 +5,7 @@ import type { OperationView } from '../../src/formats/operation-view.ts';
 import type { OperationPlan, RestorePlan, UndoPlan } from '../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
 import { startLab, type LabCluster, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
+import { QUICK_NODE } from '../support/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 /** For a busy machine. A status costs an agent 10 ms of CPU time, so a shorter interval slows all tests. */
@@ -21,7 +22,7 @@ export interface Scene extends AsyncDisposable {
 export async function openScene(options: Omit<LabOptions, 'directory'>): Promise<Scene> {
   const scratch = await temporaryDirectory();
   try {
-    const lab = await startLab({ ...options, directory: scratch.path });
+    const lab = await startLab({ node: QUICK_NODE, ...options, directory: scratch.path });
     const hosts = lab.hosts.slice(0, options.started);
     if (hosts.length < lab.hosts.length) await allowNewCluster(lab, hosts);
     return {

@@ -12,6 +12,7 @@ import {
   type LabHost,
   type LabOptions,
 } from '../support/lab-cluster.ts';
+import { QUICK_NODE } from '../support/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { Client } from './client.ts';
@@ -187,6 +188,7 @@ export async function openSite(
     hosts: scenario.members,
     directory: scratch.path,
     started: 0,
+    node: QUICK_NODE,
     program: () => program,
     env: { AWS_EC2_METADATA_DISABLED: 'true' },
     etcdProgram: ({ name }) => join(scripts.path, name, 'etcd'),

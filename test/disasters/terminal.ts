@@ -2,6 +2,7 @@ import { delimiter, dirname } from 'node:path';
 import { execa } from 'execa';
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
+import { QUICK_NODE } from '../support/quick-node.ts';
 import type { Violation } from './checks.ts';
 import type { Site } from './site.ts';
 
@@ -40,7 +41,7 @@ export async function type({ site, note }: Run, host: LabHost, command: string):
     timedOut,
   } = await execa('/bin/sh', ['-c', shell], {
     env: {
-      ...{ NODE: process.execPath, PROGRAM: site.program, NO_COLOR: '1', AWS_EC2_METADATA_DISABLED: 'true' },
+      ...{ NODE: QUICK_NODE, PROGRAM: site.program, NO_COLOR: '1', AWS_EC2_METADATA_DISABLED: 'true' },
       ...{ LIFEBOAT_SOCKET: host.socket, LIFEBOAT_CONFIG: host.configFile },
       PATH: [dirname(etcdBinary('etcdctl')), process.env['PATH']].join(delimiter),
     },

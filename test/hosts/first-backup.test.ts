@@ -1,6 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { documentedSteps } from './documented-commands.ts';
@@ -28,7 +29,8 @@ describe.skipIf(reason !== undefined)(`an operator with the page${inBrackets(rea
     await scene[Symbol.asyncDispose]();
   });
 
-  test.each([DATA_DIR, '/data/etcd'])(
+  // The next test also sets up agents for Debian's directory.
+  test.each(RUNS_ALL ? [DATA_DIR, '/data/etcd'] : ['/data/etcd'])(
     'has a verified snapshot of each member after three commands per host, with data in %s',
     async (dataDir) => {
       await newHosts();

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { LabCluster, startLab, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
 import { etcdThatMayFail, flags } from '../cluster/obstacles.ts';
 import { freePorts } from '../support/free-port.ts';
+import { QUICK_NODE } from '../support/quick-node.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { contentsAt, putKeys } from './cluster-keys.ts';
 import { until } from '../support/until.ts';
@@ -76,6 +77,7 @@ export class KillLane {
     const ports = this.#isProxied ? await freePorts(2) : [];
     const lab = await startLab({
       hosts: 3,
+      node: QUICK_NODE,
       directory: this.#live,
       etcdProgram: etcdThatMayFail,
       overrides: () => ({
@@ -111,7 +113,10 @@ export class KillLane {
     await beforeStart(this.#hosts);
     this.#launchers.clear();
     for (const [name, words] of launchers) this.#launchers.set(name, words);
-    const lab = new LabCluster(this.#hosts, { launcher: ({ name }) => this.#launchers.get(name) ?? [] });
+    const lab = new LabCluster(this.#hosts, {
+      node: QUICK_NODE,
+      launcher: ({ name }) => this.#launchers.get(name) ?? [],
+    });
     try {
       await Promise.all(this.#hosts.map((host) => lab.startAgent(host)));
       await this.#untilReady(lab);

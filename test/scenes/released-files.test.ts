@@ -13,6 +13,7 @@ import { RECORDED_ROOT, recordedFilesOf, recordedReleases } from '../../tools/re
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import { freePorts } from '../support/free-port.ts';
 import { LabCluster, type LabHost } from '../support/lab-cluster.ts';
+import { QUICK_NODE } from '../support/quick-node.ts';
 import { MOUNTED } from '../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
@@ -47,7 +48,7 @@ async function upgrade(commit: string, name: 'cluster' | 'keys'): Promise<Upgrad
     },
     ...{ clientUrl: '', peerUrl: '', monitoringUrl: '', meshPort: 0 },
   };
-  const lab = new LabCluster([host]);
+  const lab = new LabCluster([host], { node: QUICK_NODE });
   const dispose = async (): Promise<void> => {
     await lab[Symbol.asyncDispose]();
     await scratch[Symbol.asyncDispose]();

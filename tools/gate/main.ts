@@ -21,14 +21,12 @@ import { filesThatRan, findProblems, skipsOf } from './find-problems.ts';
 const FORMATS = ['test/integration/etcd/data-directory', 'test/integration/health/member-data'];
 /** It begins on 3.4, and upgrades to all other releases by itself. */
 const UPGRADE = 'test/integration/etcd/data-directory/upgrade.test.ts';
+/** It compares names, which do not depend on the release of etcd. */
+const NAMES = 'test/scenes/released-interface.test.ts';
 const RESTORE = 'test/scenes/lost-quorum.test.ts';
 
-/** What also runs on releases other than the system's. Most clusters use 3.6. */
-const ON_OTHER_RELEASES = [
-  { minor: '3.6', suite: 'scenes, file formats', args: ['test/scenes', ...FORMATS, '--exclude', UPGRADE] },
-  { minor: '3.5', suite: 'restore', args: [RESTORE] },
-  { minor: '3.7', suite: 'restore', args: [RESTORE] },
-];
+/** What also runs on 3.6, which most clusters use. */
+const ON_MAIN_RELEASE = ['test/scenes', ...FORMATS, '--exclude', UPGRADE, '--exclude', NAMES];
 
 const started = performance.now();
 
@@ -62,47 +60,61 @@ async function together<T>(work: readonly Promise<T>[]): Promise<T[]> {
   return await Promise.all(work);
 }
 
-async function checkAndBuild(): Promise<void> {
-  const problem = await whyNotBuildable();
-  if (problem !== undefined) throw new Error(`The gate cannot run all tests: ${problem}`);
-  const build = async (): Promise<void> => {
-    await stage('build', () => npmRun('build'));
-    await stage('etcd', () => npmRun('etcd:build'));
-    await stage('S3 server', provideS3Server);
-  };
-  await together([stage('checks of the code', () => npmRun('check:code')), build()]);
-}
-
 async function runRow(etcd: string, suite: string, run: TestRun): Promise<Row> {
   const outcome = await stage(`etcd ${etcd}: ${suite}`, () => runTests({ ...run, repeatsFailed: true }));
   return { etcd, node: process.versions.node, suite, outcome };
 }
 
-async function runOnOtherRelease({ minor, suite, args }: (typeof ON_OTHER_RELEASES)[number]): Promise<Row> {
+async function runOnOtherRelease(minor: string, suite: string, args: readonly string[]): Promise<Row> {
   const etcd = await builtEtcd(minor);
   if ('missing' in etcd) throw new Error(`etcd ${etcd.version} is missing: ${etcd.missing}`);
   return await runRow(etcd.version, suite, { args, etcdDirectory: etcd.directory });
 }
 
+async function runProject(name: string, options: Omit<TestRun, 'args'> = {}): Promise<Row> {
+  return await runRow((await systemEtcd()).version, name, { args: ['--project', name], ...options });
+}
+
+/** Checks the code, builds the programs, and makes and tests the packages. Each alone would leave a core idle. */
+async function checkAndBuild(): Promise<Row[]> {
+  const problem = await whyNotBuildable();
+  if (problem !== undefined) throw new Error(`The gate cannot run all tests: ${problem}`);
+  await stage('build', () => npmRun('build'));
+  const providePrograms = async (): Promise<void> => {
+    await stage('etcd', () => npmRun('etcd:build'));
+    await stage('S3 server', provideS3Server);
+  };
+  const packages = runProject('package', { isBesideAnother: true });
+  await together<unknown>([
+    stage('checks of the code', () => npmRun('check:code')),
+    providePrograms(),
+    packages,
+  ]);
+  return [await packages];
+}
+
+/** Runs what starts several clusters at once. The tests on hosts mostly wait for systemd, so they run beside it. */
+async function runHeavyTests(): Promise<Row[]> {
+  const onLoopback = async (): Promise<Row[]> => [
+    await runProject('cluster', { hidesProcesses: true }),
+    await runProject('integration'),
+    await runOnOtherRelease('3.6', 'scenes, file formats', ON_MAIN_RELEASE),
+  ];
+  const onHosts = async (): Promise<Row[]> => [await runProject('hosts', { isBesideAnother: true })];
+  return (await together([onLoopback(), onHosts()])).flat();
+}
+
 /**
- * Runs all that `npm test` did not. The tests on hosts run one at a time and mostly wait for systemd,
- * so they run beside the others.
+ * Runs what needs about one core.
  *
  * @param incomplete - The files in which `npm test` skipped a test, because a program was missing.
  */
-async function runOtherTests(incomplete: readonly string[]): Promise<Row[]> {
-  const { version } = await systemEtcd();
-  const project = (name: string, isBesideAnother = false): Promise<Row> =>
-    runRow(version, name, { args: ['--project', name], isBesideAnother });
-  const onLoopback = async (): Promise<Row[]> => {
-    const rows = [await project('cluster'), await project('integration'), await project('disasters')];
-    if (incomplete.length > 0) rows.push(await runRow(version, 'skipped by npm test', { args: incomplete }));
-    for (const release of ON_OTHER_RELEASES) rows.push(await runOnOtherRelease(release));
-    return rows;
-  };
-  // The first makes the packages that the second installs.
-  const onHosts = async (): Promise<Row[]> => [await project('package', true), await project('hosts', true)];
-  return (await together([onLoopback(), onHosts()])).flat();
+async function runLightTests(incomplete: readonly string[]): Promise<Row[]> {
+  const rows = [await runProject('disasters', { hidesProcesses: true })];
+  for (const minor of ['3.5', '3.7']) rows.push(await runOnOtherRelease(minor, 'restore', [RESTORE]));
+  if (incomplete.length > 0)
+    rows.push(await runRow((await systemEtcd()).version, 'skipped by npm test', { args: incomplete }));
+  return rows;
 }
 
 /** Returns the row of `npm test` without its skipped tests, and the files that must run again for them. */
@@ -124,8 +136,12 @@ async function readFirstRun([report = '', status = '1', seconds = '0']: readonly
 
 async function main(): Promise<void> {
   const first = await readFirstRun(process.argv.slice(2));
-  await checkAndBuild();
-  const rows = [first.row, ...(await runOtherTests(first.incomplete))];
+  const rows = [
+    first.row,
+    ...(await checkAndBuild()),
+    ...(await runHeavyTests()),
+    ...(await runLightTests(first.incomplete)),
+  ];
   const { stdout: testFiles } = await execa('git', ['ls-files', '*.test.ts'], { lines: true });
   const problems = findProblems(rows, testFiles);
 

@@ -6,6 +6,11 @@ import type { FileResult } from './file-reporter.ts';
 
 const ROOT = join(import.meta.dirname, '..', '..');
 const VITEST = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
+/** The shell stays process 1, because Node would leave an etcd that outlived its agent as a zombie. */
+const IN_PID_NAMESPACE = [
+  ...['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'],
+  ...['sh', '-c', '"$@"; exit $?', 'sh'],
+];
 
 export interface TestRun {
   /** After `vitest`. */
@@ -18,6 +23,11 @@ export interface TestRun {
   readonly allCases?: boolean;
   /** Its output is printed in one piece when it is over, as another run prints meanwhile. */
   readonly isBesideAnother?: boolean;
+  /**
+   * As root, hides all other processes of the machine from the tests. Agents often look at the open files of every
+   * process that they see.
+   */
+  readonly hidesProcesses?: boolean;
   /** Repeats each failed test once. */
   readonly repeatsFailed?: boolean;
 }
@@ -35,17 +45,14 @@ export async function runTests(run: TestRun): Promise<TestOutcome> {
   const report = join(scratch, 'report.json');
   const started = performance.now();
   try {
-    const { exitCode, all } = await execa(
-      run.nodeDirectory === undefined ? process.execPath : join(run.nodeDirectory, 'node'),
-      [VITEST, ...run.args, '--run', ...(run.repeatsFailed === true ? ['--retry', '1'] : [])],
-      {
-        cwd: ROOT,
-        env: { ...environmentOf(run), VITEST_JSON_REPORT: report },
-        stdin: 'ignore',
-        ...(run.isBesideAnother === true ? { all: true } : { stdout: 'inherit', stderr: 'inherit' }),
-        reject: false,
-      },
-    );
+    const [file = '', ...words] = commandOf(run);
+    const { exitCode, all } = await execa(file, words, {
+      cwd: ROOT,
+      env: { ...environmentOf(run), VITEST_JSON_REPORT: report },
+      stdin: 'ignore',
+      ...(run.isBesideAnother === true ? { all: true } : { stdout: 'inherit', stderr: 'inherit' }),
+      reject: false,
+    });
     const printed: unknown = all;
     if (typeof printed === 'string') process.stdout.write(`${printed}\n`);
     return {
@@ -55,6 +62,14 @@ export async function runTests(run: TestRun): Promise<TestOutcome> {
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
+}
+
+function commandOf({ args, nodeDirectory, hidesProcesses, repeatsFailed }: TestRun): string[] {
+  return [
+    ...(hidesProcesses === true && process.getuid?.() === 0 ? IN_PID_NAMESPACE : []),
+    nodeDirectory === undefined ? process.execPath : join(nodeDirectory, 'node'),
+    ...[VITEST, ...args, '--run', ...(repeatsFailed === true ? ['--retry', '1'] : [])],
+  ];
 }
 
 /** Programs that the tests start by name (`node`, `npm`) are of that Node too. */

@@ -3,6 +3,7 @@ import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../../support/stores/s3-server.ts';
@@ -44,16 +45,15 @@ async function openBucket(): Promise<Store> {
   };
 }
 
-const noServer = whyNoS3Server();
+const STORES = [
+  ...(whyNoS3Server() === undefined ? [{ store: 'a bucket', open: openBucket }] : []),
+  { store: 'a mounted directory', open: openDirectory },
+];
 
-test('three wiped hosts get every key back from a copy in a mounted directory', async () => {
-  await expectDataBackFrom(openDirectory);
-});
-
-test.skipIf(noServer !== undefined)(
-  `three wiped hosts get every key back from a copy in a bucket${noServer === undefined ? '' : ` (${noServer})`}`,
-  async () => {
-    await expectDataBackFrom(openBucket);
+test.each(RUNS_ALL ? STORES : STORES.slice(0, 1))(
+  'three wiped hosts get every key back from a copy in $store',
+  async ({ open }) => {
+    await expectDataBackFrom(open);
   },
 );
 

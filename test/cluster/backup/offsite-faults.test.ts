@@ -45,6 +45,9 @@ const FAULTS: readonly (readonly [string, Fault, RegExp])[] = [
   ['is slow', { bytesPerSecond: 1 << 20 }, /off-site now +uploading +\d+\.\d MiB \/ .* last progress/],
 ];
 
+/** Each look starts a process, and an upload that failed waits ten seconds. */
+const BY_COMMAND = { ...PATIENT, interval: 1000 };
+
 /** The other cases run with LIFEBOAT_ALL_CASES. */
 const TELLING = ['when a part is stored', 'closes all connections'];
 
@@ -128,7 +131,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     const isPublished = name === 'when the manifest is stored';
     expect(await copies()).toHaveLength(isPublished ? 1 : 0);
     await scene.lab.startAgent(h1);
-    await expect.poll(copies, PATIENT).toHaveLength(1);
+    await expect.poll(copies, BY_COMMAND).toHaveLength(1);
     const parts = proxy.requests.flatMap((head) => /partNumber=(\d+)/.exec(head)?.[1] ?? []);
     expect(parts.length - new Set(parts).size).toBeLessThanOrEqual(PARTS_AT_ONCE);
     expect(await unfinishedUploads(server)).toEqual([]);
@@ -150,7 +153,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     }
     await scene.lab.startAgent(h1);
     await save(scene, h1);
-    await expect.poll(copies, PATIENT).toHaveLength(1);
+    await expect.poll(copies, BY_COMMAND).toHaveLength(1);
     await expect.poll(() => readdir(incomingDirectory()), PATIENT).toEqual([]);
     await expect.poll(() => unfinishedUploads(server), PATIENT).toEqual([]);
   });
@@ -203,11 +206,13 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
   const expectCopyLater = async (text: RegExp, endFault: () => Promise<void>): Promise<void> => {
     await restartAgent();
     await save(scene, h1);
-    await expect.poll(async () => (await scene.lab.cli(h1, 'status')).stdout, PATIENT).toMatch(text);
+    await expect.poll(async () => (await scene.lab.cli(h1, 'status')).stdout, BY_COMMAND).toMatch(text);
     expect(await readdir(join(server.bucketDirectory, 'snapshots')).catch(() => [])).toEqual([]);
     await endFault();
-    await expect.poll(copies, PATIENT).toHaveLength(1);
-    await expect.poll(async () => (await scene.lab.cli(h1, 'status')).stdout, PATIENT).not.toContain('WAITS');
+    await expect.poll(copies, BY_COMMAND).toHaveLength(1);
+    await expect
+      .poll(async () => (await scene.lab.cli(h1, 'status')).stdout, BY_COMMAND)
+      .not.toContain('WAITS');
   };
 
   test.each(chosen(FAULTS))('a server that %s only delays the copy', async (_name, fault, text) => {

@@ -5,6 +5,7 @@ import { levelOf } from '../../../src/agent/page/level.ts';
 import type { StatusProblem, ProblemId, RepairStep } from '../../../src/formats/problem.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
+import { QUICK_NODE } from '../../support/quick-node.ts';
 import { scrape } from '../../support/scrape.ts';
 import { PATIENT, type Scene } from '../restore-scene.ts';
 
@@ -54,7 +55,7 @@ export async function type(host: LabHost, command: string): Promise<string> {
   const { stdout } = await execa('sh', ['-c', `${lifeboat}\n${command}`], {
     stdin: 'ignore',
     env: {
-      ...{ NODE: process.execPath, LIFEBOAT, SOCKET: host.socket, CONFIG: host.configFile },
+      ...{ NODE: QUICK_NODE, LIFEBOAT, SOCKET: host.socket, CONFIG: host.configFile },
       PATH: `${dirname(etcdBinary('etcdctl'))}:${process.env['PATH'] ?? ''}`,
     },
   });

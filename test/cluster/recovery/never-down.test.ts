@@ -134,9 +134,16 @@ const SETTINGS: Readonly<Record<string, readonly Case[]>> = {
   ],
 };
 
-const CASES = Object.entries(SETTINGS).flatMap(([setting, cases]) =>
+/** The gate takes the first case of each setting, in turns on one host and on all. */
+const CASES = Object.entries(SETTINGS).flatMap(([setting, cases], index) =>
   (RUNS_ALL ? cases : cases.slice(0, 1)).flatMap(([what, change, outcomes]) =>
-    [1, 3].map((count) => ({ setting, what, count, change, outcomes })),
+    (RUNS_ALL ? [1, 3] : [index % 2 === 0 ? 1 : 3]).map((count) => ({
+      setting,
+      what,
+      count,
+      change,
+      outcomes,
+    })),
   ),
 );
 
@@ -212,7 +219,7 @@ test('three running members never end up stopped with a wrong password, now or i
   await scene.lab.ctl(h1, 'auth', 'enable');
   await save(scene, h1);
 
-  for (const hosts of [[h1], scene.hosts])
+  for (const hosts of RUNS_ALL ? [[h1], scene.hosts] : [[h1]])
     expect((await outcomesWith('wrong', hosts, 'spring'))[0]).toBe('aborted');
 
   const change = ['--interactive=false', 'user', 'passwd', 'root'];
@@ -220,7 +227,7 @@ test('three running members never end up stopped with a wrong password, now or i
     env: { ETCDCTL_API: '3' },
     input: 'summer\n',
   });
-  for (const hosts of [[h1], scene.hosts])
+  for (const hosts of RUNS_ALL ? [[h1], scene.hosts] : [scene.hosts])
     expect((await outcomesWith('summer', hosts, 'spring'))[0]).toBe('aborted');
   // The password of the snapshot. The data from before the restore has the other one.
   expect(await outcomesWith('spring', scene.hosts, 'spring')).toEqual(['finished', 'aborted']);

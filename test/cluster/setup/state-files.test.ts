@@ -7,8 +7,10 @@ import { snapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
+import { QUICK_NODE } from '../../support/quick-node.ts';
 import { until } from '../../support/until.ts';
 import {
   expectPhaseEverywhere,
@@ -199,7 +201,7 @@ async function damageFiles(names: readonly string[], [, damage]: (typeof DAMAGES
 
 async function refusedStart({ configFile } = host): Promise<Refusal> {
   const words = [LIFEBOAT, '-o', 'json', 'agent', '--config', configFile];
-  const { exitCode = -1, stdout } = await execa(process.execPath, words, { reject: false, timeout: 60_000 });
+  const { exitCode = -1, stdout } = await execa(QUICK_NODE, words, { reject: false, timeout: 60_000 });
   return { ...(JSON.parse(stdout) as { error: Refusal }).error, exitCode };
 }
 
@@ -238,7 +240,10 @@ async function expectStuckUntilReleased(written: ReadonlyMap<string, Buffer>, co
   await expectWorking();
 }
 
-describe.each(DAMAGES)('files that are %s', (...damage) => {
+/** A file that is cut off is as unreadable as an empty one. */
+const GATE_DAMAGES = DAMAGES.filter(([name]) => name !== 'empty');
+
+describe.each(RUNS_ALL ? DAMAGES : GATE_DAMAGES)('files that are %s', (...damage) => {
   const isNewer = damage[1] === ofNewerVersion;
 
   test('do not disturb the agent if no decision depends on them, and a hold stays a hold', async () => {

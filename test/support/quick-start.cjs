@@ -1,0 +1,46 @@
+// `node quick-start.cjs PROGRAM ARGS…` runs the built program like `node PROGRAM ARGS…`, but keeps V8's compiled code
+// in a file beside it. Compiling is half of the time of a command, and the tests start thousands.
+// Node 22 has NODE_COMPILE_CACHE for this. Node 20 has a cache only for scripts, so the module runs as one.
+const { fstatSync, openSync, closeSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
+const { createRequire } = require('node:module');
+const { pathToFileURL } = require('node:url');
+const { Script } = require('node:vm');
+
+process.argv.splice(1, 1);
+const [, program, firstWord] = process.argv;
+const url = pathToFileURL(program).href;
+// The cache has the functions that ran, and those of an agent would slow down a command.
+const cacheFile = `${program}.${firstWord === 'agent' ? 'agent' : 'command'}.cache`;
+
+const descriptor = openSync(program, 'r');
+// V8 takes a cache for any source of the same length.
+const stamp = Buffer.from(`${process.version} ${fstatSync(descriptor).ctimeMs}\n`);
+const body = readFileSync(descriptor, 'latin1')
+  .replace(/^#!.*\nimport .*/, '\n')
+  .replaceAll('import.meta.url', 'lifeboatUrl');
+closeSync(descriptor);
+
+const cachedData = readCache();
+const source = `(async function (require, lifeboatUrl) { 'use strict';${body}\n})`;
+const script = new Script(source, { filename: url, cachedData });
+if (cachedData === undefined || script.cachedDataRejected) process.once('exit', writeCache);
+script.runInThisContext()(createRequire(url), url);
+
+function readCache() {
+  try {
+    const bytes = readFileSync(cacheFile);
+    return bytes.subarray(0, stamp.length).equals(stamp) ? bytes.subarray(stamp.length) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function writeCache() {
+  const partial = `${cacheFile}.${require('node:crypto').randomUUID()}`;
+  try {
+    writeFileSync(partial, Buffer.concat([stamp, script.createCachedData()]), { flush: true });
+    renameSync(partial, cacheFile);
+  } catch {
+    // Without a cache, the next start is only slower.
+  }
+}
