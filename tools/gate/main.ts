@@ -1,6 +1,7 @@
 import { execa } from 'execa';
 import { messageOf } from '../../src/base/agent-error.ts';
 import { builtEtcd, provideS3Server, systemEtcd, whyNotBuildable } from '../programs/provide-etcd.ts';
+import { provideKubernetes, whyNoKubernetes } from '../programs/provide-kubernetes.ts';
 import {
   filesOf,
   formatFailures,
@@ -77,12 +78,13 @@ async function runProject(name: string, options: Omit<TestRun, 'args'> = {}): Pr
 
 /** Checks the code, builds the programs, and makes and tests the packages. Each alone would leave a core idle. */
 async function checkAndBuild(): Promise<Row[]> {
-  const problem = await whyNotBuildable();
+  const problem = (await whyNotBuildable()) ?? whyNoKubernetes();
   if (problem !== undefined) throw new Error(`The gate cannot run all tests: ${problem}`);
   await stage('build', () => npmRun('build'));
   const providePrograms = async (): Promise<void> => {
     await stage('etcd', () => npmRun('etcd:build'));
     await stage('S3 server', provideS3Server);
+    await stage('Kubernetes', provideKubernetes);
   };
   const packages = runProject('package', { isBesideAnother: true });
   await together<unknown>([
@@ -105,16 +107,21 @@ async function runHeavyTests(): Promise<Row[]> {
 }
 
 /**
- * Runs what needs about one core.
+ * Runs the tests on Kubernetes, whose control plane gives up if it waits too long for a core. Beside them runs only
+ * what starts one cluster at a time, and would leave a core idle.
  *
  * @param incomplete - The files in which `npm test` skipped a test, because a program was missing.
  */
 async function runLightTests(incomplete: readonly string[]): Promise<Row[]> {
-  const rows = [await runProject('disasters', { hidesProcesses: true })];
-  for (const minor of ['3.5', '3.7']) rows.push(await runOnOtherRelease(minor, 'restore', [RESTORE]));
-  if (incomplete.length > 0)
-    rows.push(await runRow((await systemEtcd()).version, 'skipped by npm test', { args: incomplete }));
-  return rows;
+  const onLoopback = async (): Promise<Row[]> => {
+    const rows = [await runProject('disasters', { hidesProcesses: true })];
+    for (const minor of ['3.5', '3.7']) rows.push(await runOnOtherRelease(minor, 'restore', [RESTORE]));
+    if (incomplete.length > 0)
+      rows.push(await runRow((await systemEtcd()).version, 'skipped by npm test', { args: incomplete }));
+    return rows;
+  };
+  const onHosts = async (): Promise<Row[]> => [await runProject('kubernetes', { isBesideAnother: true })];
+  return (await together([onLoopback(), onHosts()])).flat();
 }
 
 /** Returns the row of `npm test` without its skipped tests, and the files that must run again for them. */
