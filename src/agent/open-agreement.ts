@@ -6,7 +6,7 @@ import type { PeerMethods } from './peer-methods.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 import { unlessRestoring } from './unless-restoring.ts';
 
-type Parts = Pick<AgentParts, 'operations'> & {
+type Parts = Pick<AgentParts, 'operations' | 'stray'> & {
   readonly agreement: MemberAgreement;
   readonly methods: PeerMethods;
 };
@@ -14,13 +14,15 @@ type Parts = Pick<AgentParts, 'operations'> & {
 /** Lets this agent and its peers compare the keys of their members. */
 export function openAgreement(
   { config }: Pick<AgentOptions, 'config'>,
-  { agreement, methods, operations }: Parts,
+  { agreement, methods, operations, stray }: Parts,
   opened: ShutdownStack,
 ): void {
   const closing = new AbortController();
   const running = agreement.run({
     peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.call },
-    unlessRestoring: (work, signal) => unlessRestoring(operations, work, signal),
+    // A stray can have the ID and a revision of the real cluster. Its other keys would dispute the real snapshots.
+    unlessRestoring: async (work, signal) =>
+      (await stray.isStray(signal)) ? undefined : await unlessRestoring(operations, work, signal),
     signal: closing.signal,
   });
   methods.serve(agreement.handlers);
