@@ -12,11 +12,14 @@ type RestoreMethod = Exclude<
   Extract<keyof PeerHandlers, `${'host' | 'restore' | 'snapshot'}.${string}`>,
   | 'host.clock'
   | 'host.doctor'
+  | 'host.encryption'
   | 'host.fingerprint'
   | 'host.next-start'
   | 'host.operation'
   | 'host.replay'
   | 'host.summary'
+  | 'snapshot.encryption'
+  | 'snapshot.files'
   | 'snapshot.newest'
 >;
 
