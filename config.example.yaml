@@ -175,6 +175,10 @@ snapshots:
   # If unset: `snapshots` in the state directory. It must not be inside a directory of etcd.
   #directory: /srv/etcd-snapshots
 
+  # Files and directories that are stored with each snapshot, for example the keys without which its
+  # data is useless. On a kubeadm node, `lifeboat init` fills this list.
+  #include: []
+
   # The snapshots of this host to keep, by rules with the same names as in restic. A snapshot stays if
   # one of them keeps it. The newest verified snapshot, pinned ones and those in use always stay. A
   # failed snapshot never replaces a good one. `keep: 24`, the default, means `last: 24`.

@@ -93,7 +93,8 @@ export interface Supervisor {
    *
    * @param options - `mayFoundCluster`: the operator asked for a new cluster.
    * @throws {AgentError} `ETCD_START_FAILED` with the last log lines of etcd. Without a hold, the
-   *   restart policy of the supervisor still applies. `ETCD_STILL_RUNNING`, `SUPERVISOR_FAILED`.
+   *   restart policy of the supervisor still applies. `details.isKubeletDown` tells that etcd was not
+   *   tried. `ETCD_STILL_RUNNING`, `SUPERVISOR_FAILED`.
    */
   start(signal: AbortSignal, options?: { readonly mayFoundCluster: boolean }): Promise<void>;
 

@@ -54,7 +54,9 @@ function limitOf({ pod, kubelet, clock, startTimeoutMs }: Watched): (signal: Abo
     if (problem === undefined) healthyAtMs = clock.now();
     const isLate = clock.now() >= beganAtMs + startTimeoutMs;
     if (problem !== undefined && (isLate || clock.now() >= healthyAtMs + KUBELET_RETURN_MS))
-      throw new AgentError('ETCD_START_FAILED', `etcd did not start, because ${problem}`);
+      throw new AgentError('ETCD_START_FAILED', `etcd did not start, because ${problem}`, {
+        details: { isKubeletDown: true },
+      });
     if (!isLate) return;
     const message = `the kubelet did not start the pod of ${pod.file.path} within ${formatDuration(startTimeoutMs)}. See \`${kubelet.logCommand}\``;
     throw new AgentError('ETCD_START_FAILED', message);
