@@ -566,7 +566,7 @@ export const ERROR_CODES = {
   HOLD_UNSUPPORTED: {
     retryable: false,
     exitStatus: 3,
-    hint: "Install the drop-in systemd/etcd-hold.conf of this release for etcd's unit, then run `systemctl daemon-reload`.",
+    hint: "Install the drop-in systemd/etcd-hold.conf of this release for etcd's unit, then run `systemctl daemon-reload`. With static pods, run the command named above.",
   },
 
   // Restore

@@ -276,7 +276,7 @@ export class ParticipantRunner {
         try {
           await completeStep(step, { record, onBytes, failureCode: 'RESTORE_STEP_FAILED' }, signal);
         } catch (error) {
-          if (step.mayFail !== true) throw error;
+          if (step.mayFail?.(asAgentError(error)) !== true) throw error;
         }
       }
     } catch (error) {

@@ -65,7 +65,7 @@ export function awaitApiServer({ supervisor, settings, clock }: HostContext): St
     },
     {
       name: STEP.awaitApiServer,
-      mayFail: true,
+      mayFail: () => true,
       isDone: () => Promise.resolve(isReady),
       run: async (signal) => {
         const deadlineMs = clock.now() + settings.gateTimeoutMs;

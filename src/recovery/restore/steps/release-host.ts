@@ -9,13 +9,18 @@ import { start } from './swap.ts';
 export function returnToFoundState(context: HostContext): Step[] {
   switch (context.host.found) {
     case 'running':
-      return [start(context), release(context)];
+      return [startBeforeRelease(context), release(context)];
     case 'restarting':
       return [release(context), startAgain(context)];
     case 'stopped':
     case 'absent':
       return [release(context)];
   }
+}
+
+/** A kubelet that is down does not keep the operation open: it starts etcd when it finds the manifest. */
+export function startBeforeRelease(context: HostContext): Step {
+  return { ...start(context), mayFail: ({ details }) => details['isKubeletDown'] === true };
 }
 
 /**

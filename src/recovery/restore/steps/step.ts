@@ -1,3 +1,4 @@
+import type { AgentError } from '../../../base/agent-error.ts';
 import type { RepeatableStep } from '../../../base/repeatable-step.ts';
 
 /** One step of a restore phase on this host. */
@@ -9,6 +10,6 @@ export interface Step extends RepeatableStep {
   readonly alwaysRecheck?: boolean;
   /** The step is left out if this host has never begun to stop its etcd. */
   readonly onlyAfterStop?: boolean;
-  /** The phase continues after a failure of this step. The journal has the reason. */
-  readonly mayFail?: boolean;
+  /** The phase continues after such a failure of this step. The journal has the reason. */
+  readonly mayFail?: (error: AgentError) => boolean;
 }

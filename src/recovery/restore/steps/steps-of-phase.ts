@@ -5,12 +5,12 @@ import { awaitApiServer } from './control-plane.ts';
 import { isUndoing, type HostContext } from './host-context.ts';
 import { verifySteps } from './prepare-undo.ts';
 import { prepareSteps } from './prepare.ts';
-import { returnToFoundState, release } from './release-host.ts';
+import { returnToFoundState, release, startBeforeRelease } from './release-host.ts';
 import { removeStaging } from './remove-staging.ts';
 import { abortSteps, rollbackSteps, rollbackStopSteps } from './roll-back.ts';
 import type { Step } from './step.ts';
 import { confirmSteps, stopSteps } from './stop.ts';
-import { commitSteps, start } from './swap.ts';
+import { commitSteps } from './swap.ts';
 
 /**
  * Returns the steps of a phase on one host, in order. In its own directories below the data of etcd,
@@ -57,7 +57,7 @@ function acceptSteps(context: HostContext): Step[] {
   const record = recordGeneration(context);
   switch (actionOf(context.host)) {
     case 'swap':
-      return [start(context), record, release(context)];
+      return [startBeforeRelease(context), record, release(context)];
     case 'vacate':
       return [record, release(context)];
     case 'keep':
