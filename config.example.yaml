@@ -58,7 +58,7 @@ etcd:
   #  user: root
   #  passwordFile: /etc/etcd-lifeboat/etcd-password
 
-# How the agent starts and stops etcd on this host. Choose one of three kinds.
+# How the agent starts and stops etcd on this host. Choose one of four kinds.
 
 # 1. systemd runs etcd. Install systemd/etcd-hold.conf as a drop-in for the unit. During a restore,
 # it prevents all other starts of etcd, for example by a reboot, a package upgrade or configuration
@@ -174,6 +174,10 @@ monitoring:
 snapshots:
   # If unset: `snapshots` in the state directory. It must not be inside a directory of etcd.
   #directory: /srv/etcd-snapshots
+
+  # Files and directories that are stored with each snapshot, for example the keys without which its
+  # data is useless. On a kubeadm node, `lifeboat init` fills this list.
+  #include: []
 
   # The snapshots of this host to keep, by rules with the same names as in restic. A snapshot stays if
   # one of them keeps it. The newest verified snapshot, pinned ones and those in use always stay. A
