@@ -60,7 +60,7 @@ export class ManifestFile {
   async block(): Promise<void> {
     await this.park();
     if (await this.#isBlocked()) return;
-    await mkdir(this.path, { mode: 0o700 });
+    await mkdir(this.path, { recursive: true, mode: 0o700 });
     await syncDirectory(dirname(this.path));
   }
 

@@ -4,6 +4,7 @@ import { etcdOfManifest } from '../../discovery/pod-etcd.ts';
 import { readStaticPod } from '../../discovery/static-pods.ts';
 import { describeUsers, processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';
+import { errorLines } from '../../supervisor/error-lines.ts';
 import { HoldFile, type Fence } from '../../supervisor/hold-file.ts';
 import { SupervisorWithHold } from '../../supervisor/supervisor-with-hold.ts';
 import {
@@ -17,7 +18,7 @@ import {
 } from '../../supervisor/supervisor.ts';
 import { apiServerOf, askApiServer } from './api-server.ts';
 import { Kubelet, type KubeletOptions } from './kubelet.ts';
-import { logsOfPod } from './pod-log.ts';
+import { lastLinesOf, logsOfPod } from './pod-log.ts';
 import { stateOfPod } from './pod-state.ts';
 import { requireNoSecondManifest } from './second-manifests.ts';
 import { SupervisedPod, type ClusterState } from './supervised-pod.ts';
@@ -305,11 +306,14 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
         return `the manifest of the API server is parked as ${pod.file.parkedPath}`;
       // A manifest returns only after the old processes have ended, so this is a new one.
       if ((await pod.processes()).length > 0) return await askApiServer(container, signal);
-      return (
-        (await this.#kubelet.findProblem(signal)) ??
-        `the API server does not run. See \`${this.#kubelet.logCommand}\``
-      );
+      return (await this.#kubelet.findProblem(signal)) ?? (await this.#describeMissingApiServer(pod));
     }
     return undefined;
+  }
+
+  async #describeMissingApiServer(pod: SupervisedPod): Promise<string> {
+    const [log] = await logsOfPod(this.#options.podLogDir, await pod.name());
+    if (log === undefined) return `the API server does not run. See \`${this.#kubelet.logCommand}\``;
+    return `the API server does not run. ${log.path} ends with: ${errorLines((await lastLinesOf(log)).split('\n').at(-1) ?? '')}`;
   }
 }
