@@ -19,7 +19,8 @@ export function staticPodKind(section: SectionOf<'static-pod'>, host: HostSectio
   return {
     etcdName: 'etcd',
     description: `the static pod ${manifest}`,
-    startCommand: 'lifeboat member start',
+    // Without a hold, etcd is stopped only while the kubelet is.
+    startCommand: `systemctl start ${shellWord(kubeletUnit)}`,
     logCommand: `tail -n 50 ${shellWord(podLogDir)}/*_etcd-*/*/*.log`,
     etcdTarget: { manifest },
     systemctl: 'systemctl',
