@@ -102,8 +102,11 @@ export async function stopKubelet(victim: Host): Promise<void> {
 }
 
 /** The agent must stop everything without the kubelet. Only the kubelet can start it again. */
-export async function startKubeletWhenAllHasStopped(victim: Host): Promise<void> {
+export async function startKubeletAfterTheEnd(victim: Host): Promise<void> {
   await expect.poll(() => controlPlaneOn(victim), EVENTUALLY).toEqual([]);
+  const open = async (): Promise<string[]> =>
+    (await operationsOn(victim)).filter(({ endedAt }) => endedAt === undefined).map(({ phase }) => phase);
+  await expect.poll(open, EVENTUALLY).toEqual([]);
   await victim.run('systemctl', 'start', 'kubelet');
 }
 

@@ -105,8 +105,7 @@ export class KubeadmSite implements AsyncDisposable {
   /** The journals of the agents and kubelets. */
   async journals(): Promise<string> {
     const nodes: readonly Host[] = this.#lab?.hosts ?? [];
-    const script =
-      'for unit in kubelet lifeboat; do journalctl -u $unit -n 60 --no-pager | cut -c -500; done';
+    const script = '(journalctl -u kubelet -n 20; journalctl -u lifeboat -n 80) | cut -c -500';
     const parts = nodes.map(
       async (node) => `==== ${node.name}\n${(await node.try('sh', '-c', script)).stdout}\n`,
     );

@@ -10,7 +10,7 @@ import {
   operationsOn,
   rebootUnderHold,
   saveBetweenTwoObjects,
-  startKubeletWhenAllHasStopped,
+  startKubeletAfterTheEnd,
   stopKubelet,
   type Interruption,
 } from './interruptions.ts';
@@ -37,7 +37,7 @@ const INTERRUPTIONS: readonly (readonly [string, Interruption])[] = [
       victim: 2,
       point: 'after stopping/hold/started',
       meanwhile: stopKubelet,
-      then: startKubeletWhenAllHasStopped,
+      then: startKubeletAfterTheEnd,
     },
   ],
 ];
@@ -89,10 +89,19 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await site.expectGreen();
   });
 
+  test('static pods fulfil the contract of a supervisor', async () => {
+    const script = `
+      mkdir -p /root/etcd; cp --remove-destination /proc/$(pgrep --full '^etcd --')/exe /root/etcd/etcd
+      cd /srv/lab/checkout
+      PATH=/srv/lab:$PATH LIFEBOAT_ETCD_BIN=/root/etcd NO_COLOR=1 node node_modules/vitest/vitest.mjs run \\
+        --configLoader runner --config test/kubernetes/on-host/vitest.config.ts`;
+    expect(await site.nodes[2].shell(script)).toMatch(/Tests +\d+ passed/);
+  });
+
   test('the objects of the namespace are still there a minute later', async () => {
     await site.once(setUp);
     const { objects, restoredAtMs } = await site.once(restoreDeletedShop);
-    // The test before this one uses most of the minute, or all.
+    // The tests before this one use most of the minute, or all.
     await sleep(Math.max(0, restoredAtMs + 60_000 - performance.now()));
     await expectShopWorks(site.nodes[1], objects);
   });
