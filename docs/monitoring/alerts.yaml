@@ -192,7 +192,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The etcd cluster of {{ $labels.instance }} has less data than its own snapshot'
-          description: 'Wiped hosts may have formed an empty cluster, or old data was put back. Stop the clients that write to etcd. `lifeboat status` names the snapshot, and `lifeboat restore plan --discard-current` shows how to restore it.'
+          description: 'Wiped hosts may have formed an empty cluster, or old data was put back. Stop the clients that write to etcd. `lifeboat status` names the snapshot, and `lifeboat status --all` shows the next step.'
           runbook_url: docs/runbook.md#lifeboatetcddatalost
 
       - alert: LifeboatEtcdDown

@@ -40,6 +40,7 @@ export function calmDown(world: RestoreWorld, random: SeededRandom): void {
     runCommand(world, host, command);
     world.requireInvariants();
   }
+  for (const { machine } of world.hosts) machine.pods?.runKubelet();
   const breach = breachAtEnd(world);
   if (breach !== undefined) throw new Breach(breach);
 }
@@ -75,6 +76,7 @@ function round(world: RestoreWorld): void {
   world.nowMs += ROUND_MS;
   for (const host of world.hosts) {
     host.start();
+    if (host.machine.pods !== undefined) host.machine.pods.isKubeletUp = true;
     if (host.agent !== undefined) host.machine.superviseEtcd();
     world.work(host);
     world.requireInvariants();

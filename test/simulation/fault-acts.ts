@@ -42,6 +42,12 @@ export const FAULT_ACTS: Readonly<Record<FaultKind, FaultAct>> = {
     host.machine.startFails = true;
     return true;
   },
+  'kubelet down': (world, random) => {
+    const { pods } = random.pick(world.hosts).machine;
+    if (pods?.isKubeletUp !== true) return false;
+    pods.isKubeletUp = false;
+    return true;
+  },
   'step failed': (world, random) => {
     const working = world.hosts.filter((host) => host.running?.participant?.works === true);
     if (working.length === 0) return false;

@@ -30,6 +30,7 @@ export const FAULT_KINDS = [
   'copy found wrong',
   'other bytes sent',
   'operator releases',
+  'kubelet down',
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];

@@ -60,6 +60,9 @@ export const PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
     { chooseSnapshot: ignoringFailedVerifications },
     /^I7: /,
   ),
+  'stops etcd before all control planes': planted({ awaitsControlPlanes: false }, /^I11: /),
+  'stops a running etcd to abort': planted({ finishesBegunStopOnly: false }, /^I11: /),
+  'leaves a control plane parked': planted({ returnsControlPlane: false }, /^I12: /),
   'accepts reports from a reimaged host': planted({
     checksJournalId: false,
     transitionCoordinator: acceptingAnyJournal,

@@ -15,7 +15,9 @@ const SLOTS = ['commit', 'acceptance'] as const satisfies readonly BallotSlot[];
  */
 export function breachNow(world: RestoreWorld, hasBallots: boolean): string | undefined {
   const ballotBreach = hasBallots ? (decisions(world) ?? rollbackPending(world)) : undefined;
-  return ballotBreach ?? dataBreach(world) ?? sourceBreach(world) ?? twoClusters(world);
+  return (
+    ballotBreach ?? dataBreach(world) ?? sourceBreach(world) ?? twoClusters(world) ?? earlyApiServer(world)
+  );
 }
 
 function decisions(world: RestoreWorld): string | undefined {
@@ -150,6 +152,18 @@ function twoClusters({ hosts }: RestoreWorld): string | undefined {
   return `${accepted ? 'I9' : 'I4'}: ${names(onOld)} runs old data while ${names(onNew)} runs restored data`;
 }
 
+/** Kubernetes must not write to data that can still be rolled back. */
+function earlyApiServer({ hosts }: RestoreWorld): string | undefined {
+  const early = hosts.find(
+    ({ isLeft, machine, decided }) =>
+      isLeft &&
+      machine.etcd?.data === 'new' &&
+      machine.pods?.runsControlPlane === true &&
+      !decided.acceptance.has('accepted'),
+  );
+  return early && `I11: the API server of ${early.name} runs on restored data before its acceptance`;
+}
+
 /** Checks the invariants that hold after the operation has ended and all hosts are reachable. */
 export function breachAtEnd({ hosts }: RestoreWorld): string | undefined {
   const left = hosts.filter(({ isLeft }) => isLeft);
@@ -165,7 +179,13 @@ export function breachAtEnd({ hosts }: RestoreWorld): string | undefined {
     const breach = wrongEndState(host, end);
     if (breach !== undefined) return `I2: ${host.name} ended ${end ?? 'untouched'} with ${breach}`;
   }
-  return undefined;
+  const parked = left.find(
+    ({ machine: { pods } }) => pods !== undefined && (pods.hasParkedManifests || !pods.runsControlPlane),
+  );
+  return (
+    parked &&
+    `I12: ${parked.name} ended ${end ?? 'untouched'} with a parked manifest or without its control plane`
+  );
 }
 
 function wrongEndState({ machine, agent }: SimulatedHost, end: string | undefined): string | undefined {
@@ -179,8 +199,9 @@ function notRestored({ data, etcd }: SimulatedMachine, hasAgent: boolean): strin
   return etcd === undefined ? 'etcd down' : undefined;
 }
 
-function notUnchanged({ data, etcd, options: { found } }: SimulatedMachine): string | undefined {
+function notUnchanged({ data, etcd, pods, options: { found } }: SimulatedMachine): string | undefined {
   if (data !== (found === 'absent' ? 'nothing' : 'old')) return `${data} data`;
   if (found === 'running') return etcd === undefined ? 'etcd down' : undefined;
-  return etcd !== undefined && found !== 'restarting' ? 'etcd running' : undefined;
+  // A kubelet starts every etcd that has data.
+  return etcd !== undefined && found !== 'restarting' && pods === undefined ? 'etcd running' : undefined;
 }

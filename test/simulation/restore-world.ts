@@ -13,6 +13,7 @@ import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedAgent } from './host/simulated-agent.ts';
 import { SimulatedHost, type Forced } from './host/simulated-host.ts';
 import { SimulatedSnapshots } from './host/simulated-snapshots.ts';
+import type { OtherHosts } from './host/simulated-step.ts';
 import type { Shelves } from './host/snapshot-shelves.ts';
 
 const GRACE_MS = 30_000;
@@ -23,6 +24,7 @@ export interface WorldOptions {
   readonly plan: RestorePlan;
   readonly rules: Rules;
   readonly separateWal: (host: string) => boolean;
+  readonly hasPods: boolean;
   readonly shelves: Shelves;
   readonly say?: ((words: string) => void) | undefined;
 }
@@ -57,7 +59,7 @@ export class RestoreWorld {
   #changesSeen = -1;
   #ballotsSeen = -1;
 
-  constructor({ plan, rules, separateWal, shelves, say }: WorldOptions) {
+  constructor({ plan, rules, separateWal, hasPods, shelves, say }: WorldOptions) {
     this.plan = plan;
     this.rules = rules;
     this.say = say ?? (() => undefined);
@@ -65,7 +67,8 @@ export class RestoreWorld {
     this.hosts = plan.decided.hosts.map(
       ({ agent, found }) =>
         new SimulatedHost({
-          ...{ name: agent, plan, rules, found, graceMs: GRACE_MS },
+          ...{ name: agent, plan, rules, found, hasPods, graceMs: GRACE_MS },
+          others: otherHostsOf(this, agent),
           ...{ separateWal: separateWal(agent), say: this.say, nextId: network.nextId, post: network.post },
           snapshots: shelves.get(agent) ?? new SimulatedSnapshots(),
           reachSnapshots: (holder) =>
@@ -203,6 +206,25 @@ export class RestoreWorld {
     this.#ballotsSeen = ballots;
     if (breach !== undefined) throw new Breach(breach);
   }
+}
+
+function otherHostsOf(world: RestoreWorld, asker: string): OtherHosts {
+  const names = (isWanted: (host: SimulatedHost) => boolean): string[] =>
+    world.hosts.filter(isWanted).map(({ name }) => name);
+  return {
+    withStoppedControlPlane: () =>
+      names(
+        ({ name, machine }) =>
+          world.reach(asker, name) !== undefined && machine.pods?.isControlPlaneStopped === true,
+      ),
+    // A host that learns of the end first brings its control plane back while others still stop.
+    withApiServer: () =>
+      names((host) => host.isLeft && host.machine.pods?.runsControlPlane === true && !hasEnded(host)),
+  };
+}
+
+function hasEnded({ decided }: SimulatedHost): boolean {
+  return decided.commit.has('abort') || decided.acceptance.size > 0;
 }
 
 export function foundOf(random: SeededRandom): FoundState {

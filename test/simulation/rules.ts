@@ -30,6 +30,15 @@ export interface Rules {
   readonly comparesCopies: boolean;
   /** Downloads are compared with the expected SHA-256. */
   readonly comparesDownloads: boolean;
+  // With static pods, the hold cannot hold a running etcd: until the next stop, the kubelet starts it again after a crash
+  // or a reboot. An etcd that the agent found stopped under the hold stays stopped. The kubelet can be down.
+  // At its start, the agent parks the manifests or puts them back, as the hold file says.
+  /** After its hold, a host stops etcd only when all participants have stopped their control planes. */
+  readonly awaitsControlPlanes: boolean;
+  /** An abort stops etcd only if this host had begun to stop it. */
+  readonly finishesBegunStopOnly: boolean;
+  /** A release puts the manifests of the control plane back, as it does that of etcd. */
+  readonly returnsControlPlane: boolean;
 }
 
 export const REAL_RULES: Rules = {
@@ -46,4 +55,7 @@ export const REAL_RULES: Rules = {
   chooseSnapshot,
   comparesCopies: true,
   comparesDownloads: true,
+  awaitsControlPlanes: true,
+  finishesBegunStopOnly: true,
+  returnsControlPlane: true,
 };

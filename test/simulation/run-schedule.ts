@@ -24,6 +24,7 @@ export interface RunResult {
 const WORLD_STREAM = -1;
 const CALM_STREAM = -2;
 const SNAPSHOTS_STREAM = -3;
+const PODS_STREAM = -4;
 
 /**
  * Plays one schedule. Equal schedules give equal results.
@@ -88,6 +89,7 @@ function worldOf({ seed, hosts }: Schedule, rules: Rules, say?: (words: string) 
     rules,
     shelves,
     say,
+    hasPods: SeededRandom.of(seed, PODS_STREAM).chance(0.4),
     separateWal: (name) => walDirs[planned.findIndex(({ agent }) => agent === name)] === true,
   });
 }
@@ -146,8 +148,11 @@ const tick: Ordinary = (world, random) => {
 const recover: Ordinary = (world, random) => {
   const host: SimulatedHost = random.pick(world.hosts);
   host.isFrozen = false;
+  const { pods } = host.machine;
   host.machine.superviseEtcd();
+  if (pods !== undefined) host.changes += 1;
   if (random.chance(0.5)) host.machine.startFails = false;
+  if (pods?.isKubeletUp === false) pods.isKubeletUp = random.chance(0.3);
   host.start();
 };
 

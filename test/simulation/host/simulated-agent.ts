@@ -25,6 +25,7 @@ import type { Rules } from '../rules.ts';
 import { SimulatedCoordinator } from './simulated-coordinator.ts';
 import type { SimulatedMachine } from './simulated-machine.ts';
 import { SimulatedParticipant } from './simulated-participant.ts';
+import type { OtherHosts } from './simulated-step.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
 
 export interface AgentSurroundings {
@@ -34,6 +35,7 @@ export interface AgentSurroundings {
   readonly graceMs: number;
   readonly rules: Rules;
   readonly machine: SimulatedMachine;
+  readonly others: OtherHosts;
   readonly reachSnapshots: (holder: string) => SimulatedSnapshots | undefined;
   readonly append: (entries: readonly JournalEntry[]) => void;
   /** Removes a journal whose first entries could not be written. */
@@ -68,9 +70,10 @@ export class SimulatedAgent {
     const agent = new SimulatedAgent(around);
     const { directories } = around.machine;
     directories.sync();
+    around.machine.pods?.followHold();
     if (entries.length === 0) return agent;
     const folded = foldJournal(entries, around.graceMs);
-    agent.participant = new SimulatedParticipant(agent.#surroundings(), folded.participant, folded.doneSteps);
+    agent.participant = new SimulatedParticipant(agent.#surroundings(), folded.participant, folded);
     if (!isClosed(folded.participant.phase)) agent.participant.dispatch({ type: 'resumed' });
     if (folded.coordinator !== undefined) {
       agent.#coordinate(folded.coordinator);
@@ -255,7 +258,7 @@ export class SimulatedAgent {
       if (error instanceof CallFailed) this.#around.discardJournal();
       throw error;
     }
-    const participant = new SimulatedParticipant(this.#surroundings(), opening.state, new Set());
+    const participant = new SimulatedParticipant(this.#surroundings(), opening.state);
     this.participant = participant;
     this.#around.say(`opens the operation as ${as}`);
     participant.begin(opening);

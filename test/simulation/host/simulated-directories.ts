@@ -13,7 +13,9 @@ type Place =
   | 'wal-set-aside.done'
   | 'wal-installed.done'
   | 'wal-withdrawn.done'
-  | 'hold';
+  | 'hold'
+  | 'etcd.parked'
+  | 'control-plane.parked';
 
 type Change = (names: Map<Place, string>) => void;
 

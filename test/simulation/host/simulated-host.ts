@@ -12,6 +12,7 @@ import type { Rules } from '../rules.ts';
 import { SimulatedAgent } from './simulated-agent.ts';
 import { SimulatedJournal } from './simulated-journal.ts';
 import { SimulatedMachine } from './simulated-machine.ts';
+import type { OtherHosts } from './simulated-step.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
 
 /** A forced outcome, with the epoch of the coordinator that applies it. */
@@ -28,6 +29,8 @@ export interface HostOptions {
   readonly rules: Rules;
   readonly found: FoundState;
   readonly separateWal: boolean;
+  readonly hasPods: boolean;
+  readonly others: OtherHosts;
   readonly snapshots: SimulatedSnapshots;
   /** Returns the snapshots of another host if its agent is reachable from this host. */
   readonly reachSnapshots: (holder: string) => SimulatedSnapshots | undefined;
@@ -68,9 +71,9 @@ export class SimulatedHost {
 
   constructor(options: HostOptions) {
     this.#options = options;
-    const { name, found, separateWal, snapshots } = options;
+    const { name, found, separateWal, snapshots, hasPods } = options;
     this.name = name;
-    this.machine = new SimulatedMachine({ host: name, found, separateWal, snapshots });
+    this.machine = new SimulatedMachine({ host: name, found, separateWal, snapshots, hasPods });
     this.journal = new SimulatedJournal(name);
   }
 

@@ -1,6 +1,7 @@
 import type { FoundState } from '../../../src/formats/restore-plan.ts';
 import { Breach } from '../accidents.ts';
 import { SimulatedDirectories } from './simulated-directories.ts';
+import { SimulatedPods } from './simulated-pods.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
 import type { Grade } from '../../../src/formats/snapshot-manifest.ts';
 
@@ -18,12 +19,15 @@ export interface MachineOptions {
   /** Whether the WAL has a separate directory. If so, a swap moves two directories. */
   readonly separateWal: boolean;
   readonly snapshots: SimulatedSnapshots;
+  /** Whether a kubelet runs etcd and a control plane as static pods. */
+  readonly hasPods: boolean;
 }
 
 /** The parts of a host that a restore changes: the data, the running etcd, and the hold. */
 export class SimulatedMachine {
   readonly options: MachineOptions;
   readonly directories: SimulatedDirectories;
+  readonly pods: SimulatedPods | undefined;
   etcd: RunningEtcd | undefined;
   isOn = true;
   /** Makes the next starts of etcd fail. */
@@ -36,6 +40,7 @@ export class SimulatedMachine {
   constructor(options: MachineOptions) {
     this.options = options;
     this.directories = new SimulatedDirectories(options.host);
+    this.pods = options.hasPods ? new SimulatedPods(this) : undefined;
     if (options.found !== 'absent') {
       this.directories.put('member', 'old');
       if (options.separateWal) this.directories.put('wal', 'old');
@@ -61,6 +66,12 @@ export class SimulatedMachine {
     return member === 'old' ? 'old' : 'new';
   }
 
+  /** Like `Supervisor.state`. With static pods, an etcd that this finds stopped under the hold stays stopped. */
+  seesEtcd(): boolean {
+    this.pods?.holdEtcdUnlessRunning();
+    return this.etcd !== undefined;
+  }
+
   /** Starts etcd. Called by the agent and the service manager. */
   startEtcd(): void {
     const { data } = this;
@@ -71,6 +82,10 @@ export class SimulatedMachine {
 
   /** The service manager starts etcd at boot and after a crash, but not while the hold exists. */
   superviseEtcd(): void {
+    if (this.pods !== undefined) {
+      this.pods.runKubelet();
+      return;
+    }
     const { found } = this.options;
     const isEnabled = found === 'running' || found === 'restarting' || this.data === 'new';
     if (!this.isOn || this.etcd !== undefined || this.directories.has('hold') || !isEnabled) return;
@@ -81,11 +96,13 @@ export class SimulatedMachine {
     this.directories.powerCut(part);
     this.etcd = undefined;
     this.isOn = false;
+    if (this.pods !== undefined) this.pods.runsControlPlane = false;
   }
 
   /** @param without - Whether to boot without etcd. */
   boot(without: boolean): void {
     this.isOn = true;
+    if (this.pods !== undefined) this.pods.isKubeletUp = !without;
     if (!without) this.superviseEtcd();
   }
 

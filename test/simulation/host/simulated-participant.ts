@@ -1,18 +1,30 @@
 import type { Epoch, JournalEntry } from '../../../src/formats/restore-journal.ts';
 import { compareEpochs } from '../../../src/recovery/restore/epochs.ts';
 import { participantEntries } from '../../../src/recovery/restore/journal/journal-entries.ts';
+import type { FoldedJournal } from '../../../src/recovery/restore/journal/replay-journal.ts';
 import type { WorkingPhase } from '../../../src/recovery/restore/phases.ts';
 import type {
   ParticipantEvent,
   ParticipantTransition,
   ParticipantState,
 } from '../../../src/recovery/restore/protocol/participant.ts';
-import { STARTED_ON_NEW_DATA, stepKey, type StepKey } from '../../../src/recovery/restore/step-names.ts';
+import {
+  beginsDowntime,
+  STARTED_ON_NEW_DATA,
+  stepKey,
+  type StepKey,
+} from '../../../src/recovery/restore/step-names.ts';
 import { Breach, CallFailed } from '../accidents.ts';
 import type { SnapshotPlace } from './prepare-steps.ts';
 import type { Rules } from '../rules.ts';
 import type { SimulatedMachine } from './simulated-machine.ts';
-import { completeStep, type Acts, type Signal, type SimulatedStep } from './simulated-step.ts';
+import {
+  completeStep,
+  type Acts,
+  type OtherHosts,
+  type Signal,
+  type SimulatedStep,
+} from './simulated-step.ts';
 import { stepsOf } from './simulated-steps.ts';
 
 /** The dependencies of a simulated participant. */
@@ -21,6 +33,7 @@ export interface ParticipantSurroundings {
   readonly rules: Rules;
   readonly machine: SimulatedMachine;
   readonly place: SnapshotPlace;
+  readonly others: OtherHosts;
   readonly append: (entries: readonly JournalEntry[]) => void;
   readonly say: (words: string) => void;
   readonly at: () => string;
@@ -46,11 +59,13 @@ export class SimulatedParticipant {
   /** The result of the last work, if it could not be written to the journal yet. */
   #unwritten: ParticipantEvent | undefined;
   #version = 1;
+  #hasBegunStop: boolean;
 
-  constructor(around: ParticipantSurroundings, state: ParticipantState, doneSteps: ReadonlySet<StepKey>) {
+  constructor(around: ParticipantSurroundings, state: ParticipantState, folded?: FoldedJournal) {
     this.#around = around;
     this.#state = state;
-    this.#doneSteps = new Set(doneSteps);
+    this.#doneSteps = new Set(folded?.doneSteps);
+    this.#hasBegunStop = folded?.stopAskedAtMs !== undefined;
   }
 
   get state(): ParticipantState {
@@ -154,8 +169,9 @@ export class SimulatedParticipant {
   }
 
   *#run(phase: WorkingPhase, signal: Signal): Acts {
-    const { machine, place, rules } = this.#around;
-    for (const step of stepsOf(phase, { machine, place, ...rules })) {
+    const { machine, place, others, rules } = this.#around;
+    for (const step of stepsOf(phase, { machine, place, others, ...rules })) {
+      if (step.onlyAfterStop === true && !this.#hasBegunStop) continue;
       if (!step.askAgain && this.#doneSteps.has(stepKey(phase, step.name))) {
         if (rules.skipsDoneSteps) continue;
         yield* this.#repeat(step, signal);
@@ -173,6 +189,7 @@ export class SimulatedParticipant {
   #recordStep(phase: WorkingPhase) {
     return (step: string, outcome: 'started' | 'done' | 'failed'): void => {
       const { append, at, say } = this.#around;
+      this.#hasBegunStop ||= beginsDowntime(step, outcome);
       if (outcome === 'done') this.#doneSteps.add(stepKey(phase, step));
       append([{ type: 'step', at: at(), step, outcome }]);
       say(`step ${phase}/${step} ${outcome}`);

@@ -18,12 +18,22 @@ export interface SimulatedStep {
   /** Syncs a result that `isDone` found, because a crash may have prevented the sync. */
   seal(): void;
   readonly askAgain: boolean;
+  readonly onlyAfterStop?: boolean;
+}
+
+/** What a step can know about the control planes of the participants. */
+export interface OtherHosts {
+  /** Asks each agent, like `restore.control-plane`. Returns those that confirm. */
+  readonly withStoppedControlPlane: () => string[];
+  /** For the invariant: the hosts that still follow the operation, and whose API server runs. */
+  readonly withApiServer: () => string[];
 }
 
 /** Includes the rules, because planted faults change the steps. */
 export interface StepContext extends Rules {
   readonly machine: SimulatedMachine;
   readonly place: SnapshotPlace;
+  readonly others: OtherHosts;
 }
 
 type StepBody = Omit<SimulatedStep, 'seal' | 'askAgain'> & { readonly askAgain?: boolean };
@@ -42,8 +52,8 @@ export function syncDirectories({ machine, syncsDirectories }: StepContext): voi
   if (syncsDirectories) machine.directories.sync();
 }
 
-export function requireStopped({ etcd }: SimulatedMachine): void {
-  if (etcd !== undefined) throw new CallFailed('ETCD_STILL_RUNNING', 'etcd is running');
+export function requireStopped(machine: SimulatedMachine): void {
+  if (machine.seesEtcd()) throw new CallFailed('ETCD_STILL_RUNNING', 'etcd is running');
 }
 
 /** Runs a step and records its start and outcome. Like the real `completeStep`. */

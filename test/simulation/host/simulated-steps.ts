@@ -1,8 +1,7 @@
 import type { WorkingPhase } from '../../../src/recovery/restore/phases.ts';
 import { STEP } from '../../../src/recovery/restore/step-names.ts';
-import { CallFailed } from '../accidents.ts';
+import { Breach, CallFailed } from '../accidents.ts';
 import { prepareSteps } from './prepare-steps.ts';
-import type { SimulatedMachine } from './simulated-machine.ts';
 import {
   requireStopped,
   stepOn,
@@ -20,6 +19,7 @@ export function stepsOf(phase: WorkingPhase, context: StepContext): SimulatedSte
     case 'preparing':
       return prepareSteps(context);
     case 'stopping':
+      return [hold(context), ...awaitControlPlanes(context), stop(context)];
     case 'rollback-stopping':
       return [hold(context), stop(context)];
     case 'confirming':
@@ -56,17 +56,53 @@ function releaseSteps(context: StepContext): SimulatedStep[] {
 }
 
 function hold(context: StepContext): SimulatedStep {
-  const { directories } = context.machine;
+  const { directories, pods } = context.machine;
   return stepOn(context, {
     name: 'hold',
     askAgain: true,
     isDone: () => context.machine.isHeld,
     *run() {
       directories.put('hold', 'mark');
-      yield;
-      directories.sync();
+      try {
+        yield;
+        directories.sync();
+        if (pods === undefined) return;
+        yield;
+        pods.park('control-plane');
+        yield;
+      } catch (error) {
+        if (pods !== undefined) directories.remove('hold');
+        throw error;
+      } finally {
+        pods?.followHold();
+      }
     },
   });
+}
+
+/** The number of looks after which the real step would have reached its time limit. */
+const MOST_LOOKS = 60;
+
+function awaitControlPlanes(context: StepContext): SimulatedStep[] {
+  const { machine, others, place, awaitsControlPlanes } = context;
+  if (machine.pods === undefined || !awaitsControlPlanes) return [];
+  const running = new Set(place.plan.decided.hosts.map(({ agent }) => agent));
+  const step = stepOn(context, {
+    name: 'await-control-planes',
+    isDone: () => running.size === 0,
+    *run(signal) {
+      for (let looks = 0; looks < MOST_LOOKS && !signal.aborted; looks += 1) {
+        for (const agent of others.withStoppedControlPlane()) running.delete(agent);
+        if (running.size === 0) return;
+        yield;
+      }
+      throw new CallFailed(
+        'RESTORE_STEP_FAILED',
+        `the control plane of ${[...running].join(', ')} did not stop`,
+      );
+    },
+  });
+  return [step];
 }
 
 function stop(context: StepContext): SimulatedStep {
@@ -74,8 +110,8 @@ function stop(context: StepContext): SimulatedStep {
   return stepOn(context, {
     name: STEP.stop,
     askAgain: true,
-    isDone: () => machine.etcd === undefined,
-    run: (signal) => shutDown(machine, signal),
+    isDone: () => !machine.seesEtcd(),
+    run: (signal) => shutDown(context, signal),
   });
 }
 
@@ -83,12 +119,19 @@ function finishStop(context: StepContext): SimulatedStep {
   const { machine } = context;
   return stepOn(context, {
     name: 'finish-stop',
-    isDone: () => !machine.isHeld || machine.etcd === undefined,
-    run: (signal) => shutDown(machine, signal),
+    onlyAfterStop: context.finishesBegunStopOnly,
+    isDone: () => !machine.isHeld || !machine.seesEtcd(),
+    run: (signal) => shutDown(context, signal),
   });
 }
 
-function* shutDown(machine: SimulatedMachine, signal: Signal): Acts {
+function* shutDown({ machine, others }: StepContext, signal: Signal): Acts {
+  const serving = machine.pods === undefined || machine.etcd === undefined ? [] : others.withApiServer();
+  if (serving.length > 0)
+    throw new Breach(
+      `I11: ${machine.options.host} stops etcd while the API server of ${serving.join(', ')} runs`,
+    );
+  machine.pods?.park('etcd');
   for (let waits = 0; machine.etcd !== undefined; waits += 1) {
     machine.etcd.stopping = true;
     yield;
@@ -120,12 +163,14 @@ function start(context: StepContext): SimulatedStep {
   return stepOn(context, {
     name: STEP.start,
     askAgain: true,
-    isDone: () => machine.etcd !== undefined,
+    isDone: () => machine.seesEtcd(),
     *run() {
       if (startsWholeDataOnly && !directories.has('member'))
         throw new CallFailed('RESTORE_STEP_FAILED', 'the member directory is incomplete');
       yield;
-      if (machine.startFails) throw new CallFailed('ETCD_START_FAILED', 'etcd did not start');
+      if (machine.startFails || machine.pods?.isKubeletUp === false)
+        throw new CallFailed('ETCD_START_FAILED', 'etcd did not start');
+      machine.pods?.putBack('etcd');
       if (machine.etcd === undefined) machine.startEtcd();
       yield;
     },
@@ -146,11 +191,17 @@ function startAgain(context: StepContext): SimulatedStep {
 }
 
 function release(context: StepContext): SimulatedStep {
-  const { directories } = context.machine;
+  const { directories, pods } = context.machine;
   return stepOn(context, {
     name: 'release-hold',
     isDone: () => !context.machine.isHeld,
     *run() {
+      if (pods !== undefined) {
+        pods.putBack('etcd');
+        yield;
+        if (context.returnsControlPlane) pods.putBack('control-plane');
+        yield;
+      }
       directories.remove('hold');
       yield;
       directories.sync();

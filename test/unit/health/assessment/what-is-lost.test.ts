@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { describeLoss } from '../../../../src/cli/restore/plan-text.ts';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
 import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
+import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/find-strays.ts';
 import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss-of-stopped-cluster.ts';
 import { recommendActions } from '../../../../src/health/assessment/recommend-actions.ts';
 import { decidePlan } from '../../../../src/recovery/restore/plan/plan-restore.ts';
@@ -258,4 +259,85 @@ test('an empty cluster with the ID from before a restore is no rival of the surv
   const survivor = { ...stopped(1, 140, { clusterId: restored }), generations };
   expect(actionsOf([survivor, ...serving(1)])).toEqual(['restore']);
   expect(actionsOf([survivor, ...serving(2)])).toEqual(['decide']);
+});
+
+function running(host: HostFacts, listed = members, hasQuorum = true): HostFacts {
+  const { clusterId = CLUSTER, memberId = '', data } = host;
+  const etcd = {
+    clusterId,
+    memberId,
+    revision: data?.revision ?? 0,
+    version: '3.6.16',
+    members: listed,
+    hasQuorum,
+  };
+  return { ...host, found: 'running', etcd };
+}
+
+/** h1 after a start without data. Its API server has written more than the real cluster has. */
+function stray(clusterId = CLUSTER): HostFacts {
+  const alone = members.slice(0, 1);
+  return running(
+    stopped(1, 500, { clusterId, members: alone, origin: 'second', isFoundedAlone: true }),
+    alone,
+  );
+}
+
+function commandsOf(hosts: HostFacts[], silent: string[] = []): (string | undefined)[] {
+  const evidence = {
+    hosts,
+    silent: silent.map((agent) => ({ agent, message: 'no route' })),
+    openUrls: [],
+    declaredDead: [],
+  };
+  return recommendActions(evidence, assessCluster(evidence), undefined).map(({ command }) => command);
+}
+
+test.each([CLUSTER, '00000000000000bb'])('a stray in cluster %s rejoins the healthy members', (clusterId) => {
+  const healthy = [2, 3].map((number) => running(stopped(number, 100)));
+  expect(commandsOf([stray(clusterId), ...healthy])).toEqual(['lifeboat member rejoin']);
+  // It has also lost the state of its agent.
+  expect(commandsOf([{ ...stray(clusterId), knownMembers: [] }, ...healthy])).toEqual([
+    'lifeboat member rejoin',
+  ]);
+});
+
+test.each([CLUSTER, '00000000000000bb'])(
+  'a stray in cluster %s does not prevent a plain restore',
+  (clusterId) => {
+    const facts = [stray(clusterId), wiped(2), running(stopped(3, 100), members, false)];
+    const { decided, measured } = planOf(facts);
+    expect(decided.supersedes?.clusterId).toBe(CLUSTER);
+    expect(measured).toMatchObject({ quorum: 'lost', newest: { agent: 'h3' } });
+    expect(lossOf(facts)).toContain('what clients wrote to the new cluster of h1, up to revision 500');
+  },
+);
+
+test('a stray whose peers are silent first asks for them, and discards nothing', () => {
+  expect(commandsOf([stray()], ['h2', 'h3'])).toEqual([
+    'lifeboat doctor',
+    'lifeboat doctor',
+    'lifeboat restore plan --without h2 --without h3',
+  ]);
+});
+
+test('a cluster of one member that no host knows as a larger one is no stray', () => {
+  const unknown = [stray(), wiped(2), wiped(3)].map((host) => ({ ...host, knownMembers: [] }));
+  expect(() => planOf(unknown)).toThrow('still has quorum');
+});
+
+test.each<[string, HostFacts[], boolean]>([
+  ['one peer has the data', [wiped(2), stopped(3, 100)], true],
+  ['no peer answers', [], false],
+  ['all hosts may be set up anew', [wiped(2), wiped(3)], false],
+])('only a majority with the real data fences a stray: %s', (_case, peers, isFenced) => {
+  const own = stray();
+  expect(mayFenceStray(witnessesAgainst(own, [own, ...peers]), 3)).toBe(isFenced);
+});
+
+test('a member that founded its cluster anew and then caught up is no reason for a restore', () => {
+  const caughtUp = running(stopped(1, 100, { origin: 'second' }));
+  const second = running(stopped(2, 100));
+  expect(actionsOf([caughtUp, second, running(stopped(3, 100))])).toEqual(['nothing']);
+  expect(actionsOf([caughtUp, second, stopped(3, 100)])).not.toContain('restore');
 });

@@ -358,3 +358,14 @@ test('the data of an unrelated cluster is set aside only if it has no writes', (
   );
   expect(decideJoin({ kind: 'rejoin' }, seen(two, { ...unrelated, unused: 'empty' })).voters).toBe(3);
 });
+
+test.each([CLUSTER, OLD])('a stray rejoins while its etcd serves cluster %s and is ahead', (clusterId) => {
+  const identity = { clusterId, memberId: id(3) };
+  const stray = { identity, hasData: true, localEtcd: running, committedRevision: 900, isFoundedAlone: true };
+  const three = [...two, member(3)];
+  const decided = decideJoin({ kind: 'rejoin' }, seen(three, stray));
+  expect(decided).toEqual(decideJoin({ kind: 'rejoin' }, seen(three)));
+  expect(decided.remove).toMatchObject([{ id: id(3) }]);
+  // The cluster never had this host, so its own cluster can be in use.
+  expect(() => decideJoin({ kind: 'rejoin' }, seen(two, stray))).toThrow('etcd serves');
+});
