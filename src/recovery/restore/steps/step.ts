@@ -1,3 +1,4 @@
+import type { AgentError } from '../../../base/agent-error.ts';
 import type { RepeatableStep } from '../../../base/repeatable-step.ts';
 
 /** One step of a restore phase on this host. */
@@ -7,6 +8,8 @@ export interface Step extends RepeatableStep {
    * For states that can change afterwards, such as a stopped etcd.
    */
   readonly alwaysRecheck?: boolean;
-  /** The phase continues after a failure of this step. The journal has the reason. */
-  readonly mayFail?: boolean;
+  /** The step is left out if this host has never begun to stop its etcd. */
+  readonly onlyAfterStop?: boolean;
+  /** The phase continues after such a failure of this step. The journal has the reason. */
+  readonly mayFail?: (error: AgentError) => boolean;
 }
