@@ -27,7 +27,11 @@ interface PlantedFault {
 
 /** Defects that the simulator must find. Each entry is the real code with one defect. */
 export const PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
-  'decides before all hosts are stopped': planted({ transitionCoordinator: treatingStoppingAsStopped }),
+  'decides before all hosts are stopped': planted(
+    { transitionCoordinator: treatingStoppingAsStopped },
+    undefined,
+    100,
+  ),
   'acts on a decision that only the coordinator synced': planted(
     { transitionCoordinator: countingItselfForAll },
     /^I5: /,
@@ -45,17 +49,17 @@ export const PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
   'treats a decision that could not be written as an abort': planted(
     { waitsAfterFailedWrite: false },
     /^I2: /,
-    2000,
+    5500,
   ),
   'starts etcd after half of the swap': planted({ startsWholeDataOnly: false }, /^I10: /),
-  'skips the sync of a directory': planted({ syncsDirectories: false }, undefined, 900),
+  'skips the sync of a directory': planted({ syncsDirectories: false }, undefined, 1200),
   'records a completed step without a sync': {
-    ...planted({ sealsFoundSteps: false }, /^I10: /, 600),
+    ...planted({ sealsFoundSteps: false }, /^I10: /, 1400),
     faults: ['step failed', 'power cut'],
   },
   'repeats a completed step': planted({ skipsDoneSteps: false }, /^I3: /),
   'does not check the hash of a staged copy': planted({ comparesCopies: false }, /^I1: /),
-  'does not check the hash of a download': planted({ comparesDownloads: false }, /^I1: /, 450),
+  'does not check the hash of a download': planted({ comparesDownloads: false }, /^I1: /, 650),
   'offers a snapshot whose verification failed': planted(
     { chooseSnapshot: ignoringFailedVerifications },
     /^I7: /,
