@@ -17,7 +17,7 @@ import {
 import { KubeadmSite } from './kubeadm-site.ts';
 import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
 import { whyNoKubernetesLab } from './kubernetes-lab.ts';
-import { recoverFromBucket, rejoinFirstNode, restoreLostQuorum } from './lost-data.ts';
+import { recoverFromBucket, rejoinFirstNode, replaceDisk, restoreLostQuorum } from './lost-data.ts';
 import { restoreWithPlainScript } from './plain-restore.ts';
 
 const reason = whyNoKubernetesLab() ?? (RUNS_ALL ? whyNoS3Server() : undefined);
@@ -130,6 +130,12 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
   test.for(INTERRUPTIONS)('a restore ends all-old or all-new after %s', async ([, interruption]) => {
     await site.once(setUp);
     await interruptRestore(site, interruption);
+  });
+
+  test('a node with a new disk gets its agent back', async () => {
+    await site.once(setUp);
+    await replaceDisk(site);
+    await site.expectGreen();
   });
 
   test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {

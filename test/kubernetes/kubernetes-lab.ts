@@ -55,7 +55,7 @@ export async function installNodes(nodes: ThreeHosts): Promise<void> {
   await Promise.all(nodes.map((node) => installNode(node, nodes)));
 }
 
-async function installNode(node: Host, nodes: ThreeHosts): Promise<void> {
+export async function installNode(node: Host, nodes: ThreeHosts): Promise<void> {
   await node.install();
   await node.boot();
   // A program tries the addresses of a name in their order.
@@ -85,11 +85,11 @@ export async function foundCluster(nodes: ThreeHosts): Promise<void> {
   const [first, second, third] = nodes;
   await first.run('kubeadm', 'init', '--config', KUBEADM_CONFIG, '--upload-certs');
   // etcd takes one new member at a time. The rest of a join, which takes longer, can overlap with the next.
-  await Promise.all([join(second), untilVotes(second).then(() => join(third))]);
+  await Promise.all([joinCluster(second), untilVotes(second).then(() => joinCluster(third))]);
   await first.run('kubectl', 'wait', '--for=condition=Ready', 'nodes', '--all', '--timeout=5m');
 }
 
-async function join(node: Host): Promise<void> {
+export async function joinCluster(node: Host): Promise<void> {
   await node.run('kubeadm', 'join', '--config', KUBEADM_CONFIG);
 }
 

@@ -1,9 +1,11 @@
-import { appendFile } from 'node:fs/promises';
+import { appendFile, readFile } from 'node:fs/promises';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
 import type { Host } from '../hosts/host.ts';
+import { documentedCommands } from '../hosts/documented-commands.ts';
+import { joinCommandFor } from '../hosts/set-up-cluster.ts';
 import { KIT_PATHS } from '../hosts/stories/site.ts';
-import { initSettings, JOIN_OPTIONS } from './kubeadm-config.ts';
+import { ENCRYPTION_FILE, initSettings, JOIN_OPTIONS } from './kubeadm-config.ts';
 import type { KubeadmSite } from './kubeadm-site.ts';
 import {
   configMapsOn,
@@ -14,7 +16,7 @@ import {
   loseEtcdData,
   saveSnapshot,
 } from './on-nodes.ts';
-import { installNodes } from './kubernetes-lab.ts';
+import { installNode, installNodes, joinCluster } from './kubernetes-lab.ts';
 import { Workload } from './workload.ts';
 
 /** The survivor may not have applied what the others acknowledged last. */
@@ -83,8 +85,30 @@ export async function rejoinFirstNode(site: KubeadmSite): Promise<void> {
   expect(status).toContain('lifeboat member rejoin');
   expect(status).not.toContain('--discard-current');
 
-  await site.story('One node lost its data', { hosts: { lost: [first] } }).type();
+  await site.story('One node is lost', { hosts: { lost: [first] } }).typeBlock(0);
   await expect.poll(() => configMapsOn(first), EVENTUALLY).toEqual(before);
+}
+
+/** The last node gets a new disk, and kubeadm adds it again. */
+export async function replaceDisk({ nodes, operator, kit }: KubeadmSite): Promise<void> {
+  const [survivor, , lost] = nodes;
+  await lost.powerCut();
+  await installNode(lost, nodes);
+  await survivor.shell(`
+    cd /etc/kubernetes/pki/etcd
+    export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=peer.crt ETCDCTL_KEY=peer.key
+    etcdctl=/proc/$(pgrep --full '^etcd --')/root/usr/local/bin/etcdctl
+    $etcdctl member remove $($etcdctl member list | grep ${lost.name} | cut -d, -f1)
+    kubectl delete node ${lost.name}`);
+  await lost.write(ENCRYPTION_FILE, await readFile(survivor.path(ENCRYPTION_FILE)), { mode: 0o600 });
+  await lost.write(KIT_PATHS.CREDENTIALS, kit.get(KIT_PATHS.CREDENTIALS) ?? '', { mode: 0o600 });
+  await joinCluster(lost);
+  await operator.installPackage(lost);
+
+  const [, [invite = '', join = ''] = []] = await documentedCommands('kubernetes.md', 'One node is lost');
+  const printed = joinCommandFor(lost, await operator.type(survivor, invite));
+  const credentials = `--s3-credentials ${KIT_PATHS.CREDENTIALS}`;
+  await operator.type(lost, join.replace('lifeboat join ADDRESS TOKEN', `${printed} ${credentials}`));
 }
 
 /** All nodes get new disks. Only the bucket and the kit are left. */
