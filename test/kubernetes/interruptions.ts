@@ -14,33 +14,50 @@ import { KUBEADM_CONFIG } from './kubernetes-lab.ts';
 
 const DROP_IN = '/run/systemd/system/lifeboat.service.d/crash.conf';
 
-/** An agent dies at a crash point of a restore that the first node coordinates. */
-export interface Interruption {
+/** An agent gets a signal at a crash point. */
+interface Halt {
   /** The index of its node. */
-  readonly victim: 0 | 1 | 2;
+  readonly node: 0 | 1 | 2;
   readonly point: string;
-  /** What happens before the agent starts again. */
-  readonly meanwhile?: (victim: Host, site: KubeadmSite) => Promise<void>;
-  /** What happens after that. */
-  readonly then?: (victim: Host, site: KubeadmSite) => Promise<void>;
+  /** What happens before the agent continues, or starts again. */
+  readonly meanwhile?: (node: Host, site: KubeadmSite) => Promise<void>;
+}
+
+/** What happens in a restore that the first node coordinates, in this order. */
+export interface Interruption {
+  readonly pause?: Halt;
+  readonly kill?: Halt;
+  readonly atLast?: (site: KubeadmSite) => Promise<void>;
+  /** Absent for a kill before the decision, after which the restore can finish or abort. */
+  readonly end?: 'finished' | 'aborted' | 'rolled-back';
 }
 
 /** Takes the working cluster back to a snapshot, and expects that all nodes have either the old data or the new. */
 export async function interruptRestore(site: KubeadmSite, interruption: Interruption): Promise<void> {
+  const { pause, kill, atLast } = interruption;
   const { nodes, operator } = site;
   const [first] = nodes;
-  const victim = nodes[interruption.victim];
   const { id, older, newer } = await saveBetweenTwoObjects(site);
-  await armCrash(victim, interruption.point);
+  if (pause !== undefined) await arm(nodes[pause.node], pause.point, 'SIGSTOP');
+  if (kill !== undefined) await arm(nodes[kill.node], kill.point, 'SIGKILL');
   const known = new Set((await operationsOn(first)).map(({ operation }) => operation));
 
   // The command fails if its own agent dies, and also if the restore aborts.
   const typing = operator.try(first, `lifeboat restore run --snapshot ${id} --discard-current`);
-  await expect.poll(() => victim.unit('lifeboat', 'Result'), EVENTUALLY).toBe('signal');
-  await victim.shell(`rm ${DROP_IN}; systemctl daemon-reload`);
-  await interruption.meanwhile?.(victim, site);
-  await victim.run('systemctl', 'start', '--no-block', 'lifeboat');
-  await interruption.then?.(victim, site);
+  if (pause !== undefined) {
+    const node = nodes[pause.node];
+    const pid = await node.unit('lifeboat', 'MainPID');
+    await expect.poll(() => node.run('ps', '-o', 'state=', pid), EVENTUALLY).toBe('T');
+    await pause.meanwhile?.(node, site);
+    await node.shell(`kill -CONT ${pid}`);
+  }
+  if (kill !== undefined) {
+    const node = nodes[kill.node];
+    await expect.poll(() => node.unit('lifeboat', 'Result'), EVENTUALLY).toBe('signal');
+    await kill.meanwhile?.(node, site);
+    await node.run('systemctl', 'start', '--no-block', 'lifeboat');
+  }
+  await atLast?.(site);
 
   const ends = async (): Promise<string> => {
     const views = (await Promise.all(nodes.map(operationsOn))).flat();
@@ -49,10 +66,11 @@ export async function interruptRestore(site: KubeadmSite, interruption: Interrup
       ...new Set(current.map(({ phase, endedAt }) => (endedAt === undefined ? `still ${phase}` : phase))),
     ].join();
   };
-  await expect.poll(ends, { ...EVENTUALLY, timeout: 400_000 }).toMatch(/^(finished|aborted|rolled-back)$/);
+  await expect.poll(ends, EVENTUALLY).toMatch(/^(finished|aborted|rolled-back)$/);
   await typing;
   const end = await ends();
   site.transcript.push(`The restore ended on all nodes: ${end}.`);
+  expect(interruption.end === undefined ? ['finished', 'aborted'] : [interruption.end]).toContain(end);
   await expectControlPlanes(nodes);
   for (const node of nodes) {
     const names = (await configMapsOn(node)).filter((name) => name === older || name === newer);
@@ -75,9 +93,13 @@ export async function operationsOn(node: Host): Promise<OperationView[]> {
   return (await node.ask('restore.status', {})).operations;
 }
 
-async function armCrash(victim: Host, point: string): Promise<void> {
-  await victim.write(DROP_IN, `[Service]\nEnvironment="LIFEBOAT_CRASH_AT=${point}"\nRestart=no\n`);
+/** Only the next process of the agent gets the signal, and systemd does not restart it. */
+async function arm(victim: Host, point: string, signal: string): Promise<void> {
+  const variables = `"LIFEBOAT_CRASH_AT=${point}" LIFEBOAT_CRASH_SIGNAL=${signal}`;
+  await victim.write(DROP_IN, `[Service]\nEnvironment=${variables}\nRestart=no\n`);
   await victim.shell('systemctl daemon-reload; systemctl restart lifeboat');
+  await victim.write(DROP_IN, '[Service]\nRestart=no\n');
+  await victim.run('systemctl', 'daemon-reload');
   const peers = async (): Promise<string[]> =>
     (await victim.ask('status', {})).peers.map(({ state }) => state);
   await expect.poll(peers, EVENTUALLY).toEqual(['connected', 'connected']);
@@ -101,8 +123,8 @@ export async function stopKubelet(victim: Host): Promise<void> {
   await victim.run('systemctl', 'stop', 'kubelet');
 }
 
-/** The agent must stop everything without the kubelet. Only the kubelet can start it again. */
-export async function startKubeletAfterTheEnd(victim: Host): Promise<void> {
+/** The agent of the last node must stop everything without its kubelet. Only the kubelet can start it again. */
+export async function startKubeletAfterTheEnd({ nodes: [, , victim] }: KubeadmSite): Promise<void> {
   await expect.poll(() => controlPlaneOn(victim), EVENTUALLY).toEqual([]);
   const open = async (): Promise<string[]> =>
     (await operationsOn(victim)).filter(({ endedAt }) => endedAt === undefined).map(({ phase }) => phase);

@@ -22,25 +22,38 @@ import { restoreWithPlainScript } from './plain-restore.ts';
 
 const reason = whyNoKubernetesLab() ?? (RUNS_ALL ? whyNoS3Server() : undefined);
 
-const INTERRUPTIONS: readonly (readonly [string, Interruption])[] = [
-  ['a kill while it prepares', { victim: 1, point: 'before preparing/stage/done' }],
-  ['a kill while it stops', { victim: 2, point: 'before stopping/hold/done' }],
-  ['a kill while it confirms', { victim: 1, point: 'before confirming/see-stopped/done' }],
-  ['a kill between two renames', { victim: 2, point: 'after committing/set-aside-member/done' }],
-  ['a kill of the coordinator while it verifies', { victim: 0, point: 'after operation/verifying' }],
-  ['a kill while it finishes', { victim: 1, point: 'after finishing/release-hold/started' }],
-  ['a kill and an abort', { victim: 2, point: 'after stopping/hold/done', meanwhile: abortRestore }],
-  ['a reboot under the hold', { victim: 0, point: 'after stopping/stop/done', meanwhile: rebootUnderHold }],
-  [
-    'a stopped kubelet',
-    {
-      victim: 2,
-      point: 'after stopping/hold/started',
-      meanwhile: stopKubelet,
-      then: startKubeletAfterTheEnd,
-    },
-  ],
-];
+const BETWEEN_RENAMES = 'after committing/set-aside-member/done';
+const WITHOUT_KUBELET = {
+  pause: { node: 2, point: 'after stopping/hold/started', meanwhile: stopKubelet },
+  atLast: startKubeletAfterTheEnd,
+  end: 'rolled-back',
+} as const;
+
+const INTERRUPTIONS: Readonly<Record<string, Interruption>> = {
+  'a kill in preparing': { kill: { node: 1, point: 'before preparing/stage/done' } },
+  'a kill in stopping': { kill: { node: 2, point: 'after stopping/stop/done' } },
+  'a kill in confirming': { kill: { node: 1, point: 'before confirming/see-stopped/done' } },
+  'a kill in committing': { kill: { node: 2, point: BETWEEN_RENAMES }, end: 'finished' },
+  'a kill in verifying': { kill: { node: 0, point: 'after operation/verifying' }, end: 'finished' },
+  'a kill in finishing': {
+    kill: { node: 1, point: 'after finishing/release-hold/started' },
+    end: 'finished',
+  },
+  'a kill in aborting': {
+    pause: { node: 2, point: 'after stopping/hold/done', meanwhile: abortRestore },
+    kill: { node: 1, point: 'after aborting/release-hold/started' },
+    end: 'aborted',
+  },
+  'a kill in rolling-back': {
+    ...WITHOUT_KUBELET,
+    kill: { node: 1, point: 'after rolling-back/withdraw-member/done' },
+  },
+  'a reboot under the hold': {
+    kill: { node: 0, point: BETWEEN_RENAMES, meanwhile: rebootUnderHold },
+    end: 'finished',
+  },
+  'a stopped kubelet': WITHOUT_KUBELET,
+};
 
 /** All tests share one site, because it takes a minute to make. After a failure, the next test gets a new one. */
 let site: KubeadmSite;
@@ -127,10 +140,13 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await site.expectGreen();
   });
 
-  test.for(INTERRUPTIONS)('a restore ends all-old or all-new after %s', async ([, interruption]) => {
-    await site.once(setUp);
-    await interruptRestore(site, interruption);
-  });
+  test.for(Object.entries(INTERRUPTIONS))(
+    'a restore ends all-old or all-new after %s',
+    async ([, interruption]) => {
+      await site.once(setUp);
+      await interruptRestore(site, interruption);
+    },
+  );
 
   test('a node with a new disk gets its agent back', async () => {
     await site.once(setUp);
