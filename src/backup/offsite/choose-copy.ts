@@ -28,14 +28,18 @@ export function chooseLatest(
   return preferRecipients(findNewestData(others)?.copy ?? first, usable, recipients).manifest;
 }
 
-/** After a change of the keys, the same data has a copy for the old ones and one for the new ones. */
+/** After a change of the keys or of the included files, the same data has several copies. */
 function preferRecipients(
   best: OffsiteCopy,
   usable: readonly OffsiteCopy[],
   recipients: readonly string[],
 ): OffsiteCopy {
   const isEqual = ({ manifest }: OffsiteCopy): boolean => hasAllDataOf(manifest, best.manifest);
-  return [best, ...usable].find((copy) => isEqual(copy) && isForRecipients(copy, recipients)) ?? best;
+  const equal = [best, ...usable].filter((copy) => isEqual(copy) && isForRecipients(copy, recipients));
+  const [withNewestFiles] = equal
+    .filter(({ files }) => files !== undefined)
+    .sort((a, b) => Date.parse(b.manifest.takenAt) - Date.parse(a.manifest.takenAt));
+  return withNewestFiles ?? equal[0] ?? best;
 }
 
 /** Whether a restore of the copy gives all that a restore of the snapshot gives. */

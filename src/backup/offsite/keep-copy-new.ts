@@ -140,13 +140,13 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
   const { state } = run;
   const usable = listed.copies.filter(isUsable);
   const included = await filesToStore(context, latest.id);
-  const newest = usable.find(
+  const fitting = usable.filter(
     (copy) =>
       isForRecipients(copy, recipients) &&
       protects(context, copy.manifest, latest) &&
       (included === undefined || copy.files !== undefined),
   );
-  const newestCopy = newest?.manifest;
+  const newestCopy = fitting[0]?.manifest;
   if (newestCopy !== undefined) Object.assign(state, stateWith(newestCopy));
   await protectCopies(context, usable, latest, run.signal);
   const nowMs = clock.now();
@@ -154,7 +154,8 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
   const mayThrottle = context.openThrottle !== undefined;
   const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, mayThrottle });
   if (!again && nowMs < dueAtMs) return dueAtMs - nowMs;
-  if (!again && newest !== undefined && hasAllDataOf(newest.manifest, latest) && !hasOlderFiles(newest, included)) {
+  const hasFiles = fitting.some((copy) => hasAllDataOf(copy.manifest, latest) && !hasOlderFiles(copy, included));
+  if (!again && newestCopy !== undefined && hasAllDataOf(newestCopy, latest) && hasFiles) {
     state.newestAt = new Date(nowMs).toISOString();
     state.dataAt = dataTimeOf(latest);
     await forgetInterrupted(context);

@@ -1,7 +1,10 @@
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { formatAge } from '../../base/age.ts';
 import type { FoundFiles } from './find-files.ts';
-import type { StoredFile } from './place-files.ts';
+import { losesEncryption, type StoredFile } from './place-files.ts';
+
+const LOST_ENCRYPTION =
+  'The former kube-apiserver.yaml has `--encryption-provider-config`, but the configuration of kubeadm does not. After `kubeadm init` and `join`, copy this option, its volume and its mount into the new manifest on each node. Otherwise no Secret can be read.';
 
 /** A file in the output of a command. It never has the content. */
 export interface FileRow {
@@ -32,7 +35,7 @@ export function headingOf({ id, agent, readAt }: FoundFiles, nowMs: number): str
 }
 
 /** Says what the snapshot lacks. */
-export function gapsOf({ leftOut, kubeadmConfig, unusableId }: FoundFiles): string[] {
+export function gapsOf({ files, leftOut, kubeadmConfig, unusableId }: FoundFiles): string[] {
   const byHand = 'Write it by hand, or take it from your own records.';
   const noConfig = {
     read: undefined,
@@ -43,6 +46,9 @@ export function gapsOf({ leftOut, kubeadmConfig, unusableId }: FoundFiles): stri
   return [
     ...leftOut.map(({ path, problem }) => `The snapshot lacks ${path}: ${problem}.`),
     ...(noConfig === undefined ? [] : [noConfig]),
-    ...(unusableId === undefined ? [] : [`${unusableId} is newer, but is damaged, disputed or not trusted by this kit.`]),
+    ...(losesEncryption(files) ? [LOST_ENCRYPTION] : []),
+    ...(unusableId === undefined
+      ? []
+      : [`${unusableId} is newer, but is damaged, disputed or not trusted by this kit.`]),
   ];
 }

@@ -24,10 +24,12 @@ export async function listFiles(session: Session, which: string, options: Source
   const files: ComparedFile[] = [];
   for (const file of found.files) files.push(await compare(file));
   const rows = files.map(({ state, mode, sizeBytes, path }) => [state, mode, formatBytes(sizeBytes), path]);
-  session.print({ ...found, files }, () => [
+  session.print({ ...found, files, warnings: gapsOf(found) }, () => [
     headingOf(found, session.surroundings.clock.now()),
     ...indent(formatTable(COLUMNS, rows)),
-    ...files.flatMap(({ path, problem }) => (problem === undefined ? [] : `Cannot compare ${path}: ${problem}.`)),
+    ...files.flatMap(({ path, problem }) =>
+      problem === undefined ? [] : `Cannot compare ${path}: ${problem}.`,
+    ),
     ...gapsOf(found),
   ]);
   return 0;

@@ -78,3 +78,14 @@ export function modeToWrite({ mode, content }: Pick<StoredFile, 'mode' | 'conten
 export function isCoveredBy(include: readonly string[], path: string): boolean {
   return include.some((each) => `${path}/`.startsWith(join(each, '/')));
 }
+
+/**
+ * Whether somebody turned on the encryption of Secrets only in the API server's manifest. kubeadm then makes a manifest
+ * without it, and reports success although no Secret can be read.
+ */
+export function losesEncryption(files: readonly StoredFile[]): boolean {
+  const hasOption = ({ content }: StoredFile): boolean => content.includes('encryption-provider-config');
+  const config = files.find(({ isFromData }) => isFromData);
+  const manifest = files.find(({ path }) => path.endsWith('/kubernetes/manifests/kube-apiserver.yaml'));
+  return config !== undefined && manifest !== undefined && hasOption(manifest) && !hasOption(config);
+}

@@ -2,7 +2,7 @@ import { dirname, join, resolve } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { Session } from '../session.ts';
-import { headingOf, problemOf, rowOf } from './file-rows.ts';
+import { gapsOf, headingOf, problemOf, rowOf } from './file-rows.ts';
 import { findFiles, type FoundFiles, type SourceOptions } from './find-files.ts';
 import { compareFile, createFile, createPrivateDirectory } from './host-files.ts';
 import { isCoveredBy, modeToWrite, placeFiles, type PlacedFile } from './place-files.ts';
@@ -27,7 +27,11 @@ interface Restoring {
  * @returns 1 if a file differs or could not be written.
  * @throws {AgentError} The errors of `findFiles` and `createPrivateDirectory`.
  */
-export async function restoreFiles(session: Session, which: string, options: RestoreFilesOptions): Promise<number> {
+export async function restoreFiles(
+  session: Session,
+  which: string,
+  options: RestoreFilesOptions,
+): Promise<number> {
   const { workingDirectory, clock, userId } = session.surroundings;
   const { dryRun = false, to, kit } = options;
   const found = await findFiles(session, which, options);
@@ -38,9 +42,10 @@ export async function restoreFiles(session: Session, which: string, options: Res
   const files: RestoredFile[] = [];
   for (const file of placeFiles(found.files)) files.push(await restoreFile(file, { root, dryRun, include }));
   const isComplete =
-    found.kubeadmConfig?.state !== 'unreadable' && !files.some(({ state }) => state === 'different' || state === 'failed');
+    found.kubeadmConfig?.state !== 'unreadable' &&
+    !files.some(({ state }) => state === 'different' || state === 'failed');
   const next = isComplete && !dryRun && root === '/' ? await nextCommands(found) : [];
-  session.print({ ...found, dryRun, complete: isComplete, files, next }, () => [
+  session.print({ ...found, dryRun, complete: isComplete, files, warnings: gapsOf(found), next }, () => [
     headingOf(found, clock.now()),
     ...restoredText(found, { files, next, root, userId }),
   ]);
@@ -63,7 +68,8 @@ async function restoreFile(file: PlacedFile, { root, dryRun, include }: Restorin
     const state = await compareFile(row.target, content);
     if (state !== 'absent') return { ...row, state };
     if (include !== undefined && !isCoveredBy(include, path)) {
-      const problem = '`snapshots.include` of this host does not name it. Use `--to DIRECTORY`, and copy it yourself';
+      const problem =
+        '`snapshots.include` of this host does not name it. Use `--to DIRECTORY`, and copy it yourself';
       return { ...row, state: 'failed', problem };
     }
     return { ...row, state: dryRun ? state : await createFile(row.target, content, modeToWrite(file)) };

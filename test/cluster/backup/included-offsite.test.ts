@@ -58,6 +58,11 @@ test.skipIf(noServer !== undefined)(
     await lab.ctl(host, 'put', KUBEADM_KEY, 'k8s:enc:aesgcm:v1:key1:');
     const encrypted = await save(scene, host);
     await lab.ctl(host, 'put', KUBEADM_KEY, configMap({ ClusterConfiguration: 'a: 1\n' }));
+    await writeFile(node('pki/ca.key'), 'a former key');
+    await save(scene, host);
+    await lab.json(host, 'snapshot', 'push');
+    // The data stays the same, so only the files tell the copies apart.
+    await writeFile(node('pki/ca.key'), FILES['pki/ca.key']);
     const { id } = await save(scene, host);
     await lab.json(host, 'snapshot', 'push');
     await lab.stopAgent(host, 'SIGTERM');

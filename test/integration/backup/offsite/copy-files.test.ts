@@ -3,6 +3,7 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
+import { chooseLatest } from '../../../../src/backup/offsite/choose-copy.ts';
 import { EXPIRED_NAME, filesPrefixOf, nameIn } from '../../../../src/backup/offsite/copy-names.ts';
 import { fetchCopy } from '../../../../src/backup/offsite/fetch-copy.ts';
 import { keepCopyNew } from '../../../../src/backup/offsite/keep-copy-new.ts';
@@ -109,23 +110,29 @@ test('a plain copy has no included files, and is not stored again for them', asy
   expect(await pushCopy(plain, id, options)).toMatchObject({ isNew: false });
 });
 
-test('the agent replaces a copy that has lost its files', async () => {
+test('the agent stores unchanged data again if its copy has lost the files, and `latest` is the new copy', async () => {
   const { h1, id, find } = await openStore();
-  await pushCopy(h1, id, options);
-  for (const path of await find(/\.files\./)) await rm(path);
-  const stop = new AbortController();
-  const sleep = (): Promise<void> => {
-    stop.abort();
-    return Promise.resolve();
+  let nowMs = systemClock.now();
+  /** Runs an interval later, until the agent waits. Returns what each copy has. */
+  const visit = async (): Promise<unknown[]> => {
+    const stop = new AbortController();
+    const sleep = (): Promise<void> => {
+      stop.abort();
+      return Promise.resolve();
+    };
+    nowMs += 60_000;
+    const context = { ...h1, log: silentLog, clock: { now: () => nowMs, sleep } };
+    const schedule = { everyMs: 60_000, place: 0, isRestoring: () => false, keep: {} };
+    await keepCopyNew(context, schedule, { state: {}, signal: stop.signal });
+    return (await listCopies(h1, signal)).copies
+      .map(({ files, filesProblem }) => files?.count ?? filesProblem)
+      .sort();
   };
-  const schedule = { everyMs: 3_600_000, place: 0, isRestoring: () => false, keep: {} };
-  const context = { ...h1, log: silentLog, clock: { ...systemClock, sleep } };
-  await keepCopyNew(context, schedule, { state: {}, signal: stop.signal });
-  const { copies } = await listCopies(h1, signal);
-  expect(copies.map(({ files, filesProblem }) => files?.count ?? filesProblem).sort()).toEqual([
-    1,
-    expect.stringContaining('is missing'),
-  ]);
+  await visit();
+  expect(await visit()).toEqual([1]);
+  for (const path of await find(/\.files\./)) await rm(path);
+  expect(await visit()).toEqual([1, expect.stringContaining('is missing')]);
+  expect(chooseLatest(await listCopies(h1, signal), h1).id).not.toBe(id);
 });
 
 test('`prune` removes included files with their copy, and those of no copy', async () => {

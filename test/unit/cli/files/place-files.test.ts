@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import {
   isCoveredBy,
   kubeadmConfigPath,
+  losesEncryption,
   modeToWrite,
   placeFiles,
   type StoredFile,
@@ -76,4 +77,15 @@ test.each([
 test('a directory covers only what is below it', () => {
   const paths = ['/a/b', '/a/b/c', '/a/bc', '/d/e', '/a'];
   expect(paths.filter((path) => isCoveredBy(['/a/b', '/d/'], path))).toEqual(['/a/b', '/a/b/c', '/d/e']);
+});
+
+test('an encryption option that only the former manifest has is noticed', () => {
+  const loses = (manifest: string, config: string): boolean =>
+    losesEncryption([
+      file(`${K}/manifests/kube-apiserver.yaml`, manifest),
+      { ...file(`${K}/kubeadm-config.yaml`, config), isFromData: true },
+    ]);
+  expect(loses('- --encryption-provider-config=/a', '')).toBe(true);
+  expect(loses('- --encryption-provider-config=/a', '- name: encryption-provider-config')).toBe(false);
+  expect(loses('', '')).toBe(false);
 });
