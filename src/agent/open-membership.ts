@@ -128,7 +128,7 @@ interface Fencing extends Running {
 /** Has a loop of its own, because it must not wait for silent peers while a kubelet starts etcd. Returns both fences as one. */
 function watchLostData(
   { config, log }: AgentOptions,
-  base: LocalParts,
+  base: LocalParts & Pick<AgentParts, 'agentList'>,
   fencing: Fencing,
   opened: ShutdownStack,
 ): MembershipParts['fence'] {
