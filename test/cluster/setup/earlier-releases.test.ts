@@ -1,3 +1,4 @@
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
@@ -7,6 +8,7 @@ import { formatToken, parseToken } from '../../../src/mesh/invitation/token-text
 import { buildRelease, programIn } from '../../../tools/release/build-release.ts';
 import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
+import { makeRecipients } from '../../support/age-recipients.ts';
 import { identityOf } from '../../support/lab-identity.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { lifeboat } from '../../support/lifeboat-command.ts';
@@ -58,12 +60,15 @@ async function restart({ lab }: Scene, host: LabHost): Promise<void> {
 
 test(`agents of ${PREVIOUS} and of this release restore together, with either as the coordinator`, async () => {
   await using store = await temporaryDirectory(MOUNTED);
-  const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
+  const { recipients, identities } = await makeRecipients();
+  const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: [recipients.classic] };
+  const include = join(store.path, 'ca.key');
+  await writeFile(include, 'a key');
   const { program, upgrade } = hostsWith(PREVIOUS, ['h1']);
   await using scene = await openScene({
     hosts: 3,
     program,
-    overrides: () => ({ ...KEEP_ETCD, snapshots: { offsite } }),
+    overrides: ({ name }) => ({ ...KEEP_ETCD, snapshots: { offsite, ...(name === 'h1' && { include }) } }),
   });
   const { lab } = scene;
   const [h1, h2, h3] = threeOf(scene);
@@ -85,6 +90,9 @@ test(`agents of ${PREVIOUS} and of this release restore together, with either as
     const { copies } = await lab.ask(coordinator, 'snapshot.list-offsite', {});
     expect(copies.find((copy) => copy.id === id)).toMatchObject({ pinReason: 'mixed' });
     expect(copies.flatMap(({ signatureProblem }) => signatureProblem ?? [])).toEqual([]);
+    // Only the copy of h1 has included files.
+    const fetched = await lab.ask(h3, 'snapshot.fetch', { id, identities: [identities.classic] });
+    expect(fetched.manifest.id).toBe(id);
     await lab.ctl(h1, 'put', 'after', 'the snapshot');
     const made = await plan(scene, coordinator, '--discard-current', '--snapshot', id);
     expect(await run(scene, coordinator, made)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
