@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { shellWord } from '../../../base/shell-word.ts';
 import { resourceName, shownName } from '../../../etcd/kubernetes/resources.ts';
 import { NO_ENCRYPTION, type HostKeys, type SnapshotEncryption } from '../../../formats/encryption-keys.ts';
 
@@ -66,7 +67,7 @@ function sourceText(
 ): string {
   if (host?.configFile !== undefined) return `${host.agent} has it in ${host.configFile}.`;
   if (included === undefined) return `The files of the snapshot on ${holder} do not have it.`;
-  const command = `lifeboat snapshot restore-files ${id} --to ${FILES_DIRECTORY}`;
+  const command = `lifeboat snapshot restore-files ${shellWord(id)} --to ${shellWord(FILES_DIRECTORY)}`;
   return `After \`${command}\` on ${holder}, it is in ${join(FILES_DIRECTORY, included)}.`;
 }
 
