@@ -239,7 +239,14 @@ export const CONTROL_METHODS = {
   'snapshot.export': {
     /** Sends the file in `data` lines. The result means that its SHA-256 was right. */
     params: z.strictObject({ id: anyId }),
-    result: z.object({ id: snapshotId, sha256: sha256Hex, sizeBytes, disputed: z.string().exactOptional() }),
+    result: z.object({
+      id: snapshotId,
+      sha256: sha256Hex,
+      sizeBytes,
+      disputed: z.string().exactOptional(),
+      /** The number of included files, which an export lacks. */
+      includedFiles: z.int().exactOptional(),
+    }),
   },
   'snapshot.delete': {
     params: z.strictObject({

@@ -58,7 +58,9 @@ export function snapshotHandlers(
         onProgress({ phase: 'exporting', bytes, totalBytes: sizeBytes });
       });
       const disputed = disputeOf(manifest);
-      return { id, sha256, sizeBytes, ...(disputed === undefined ? {} : { disputed }) };
+      const stored = await catalog.includedFiles(id).catch(() => undefined);
+      const included = stored && { includedFiles: stored.files.length };
+      return { id, sha256, sizeBytes, ...(disputed === undefined ? {} : { disputed }), ...included };
     },
     'snapshot.delete': async ({ id, force, requestedBy }) => {
       const { sizeBytes, sha256 } = await catalog.get(id);

@@ -47,6 +47,12 @@ function exportText({
   path,
   sha256,
   sizeBytes,
+  includedFiles = 0,
 }: ControlResult<'snapshot.export'> & { readonly path: string }): string[] {
-  return [`exported ${id} to ${path}, ${formatBytes(sizeBytes)}`, `  sha256  ${sha256}`];
+  const lacking = `The export lacks the included files. To copy them: \`lifeboat snapshot restore-files ${id} --to DIRECTORY\``;
+  return [
+    `exported ${id} to ${path}, ${formatBytes(sizeBytes)}`,
+    `  sha256  ${sha256}`,
+    ...(includedFiles === 0 ? [] : [lacking]),
+  ];
 }

@@ -66,6 +66,10 @@ test('a peer gets the included files with its copy, and no output or log has the
   expect(found.stdout.split('\n').sort()).toEqual([fileOn(h1), fileOn(h2)]);
   expect(JSON.stringify([saved, doctor])).not.toMatch(new RegExp(`${SECRET}|${btoa(SECRET)}`));
 
+  expect((await lab.cli(h1, 'snapshot', 'export', id, join(keys.path, 'export.db'))).stdout).toContain(
+    'The export lacks the included files',
+  );
+
   await writeFile(fileOn(h1), original.slice(0, -20));
   expect(await lab.cli(h1, 'snapshot', 'verify', id)).toMatchObject({
     exitCode: 5,

@@ -1,5 +1,6 @@
 import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { durableCopy, formatDurableCopy } from '../../../src/formats/durable-copy.ts';
@@ -35,7 +36,7 @@ const FILES = {
     /^state\/(activity|schedule|test-restore-schedule|etcd-process|audit-head|join-etcd|offsite)\.json$/,
     /^state\/plans\/[0-9a-f]{64}\.json$/,
     /^state\/audit(-\d+)?\.jsonl$/,
-    /^state\/snapshots\/[^/]+\/(manifest\.json|copy\.json|snapshot\.db)$/,
+    /^state\/snapshots\/[^/]+\/(manifest\.json|copy\.json|files\.json|snapshot\.db)$/,
     /^(state|cache)\/(guard-start|wal)$/,
     /^state\/(lock|snapshots\/lock|writable|changed-by-operation|etcd-stopped|etcd\.log|join-etcd\.log)$/,
   ],
@@ -75,7 +76,11 @@ const NEVER_DUE = { schedule: { cron: '0 0 1 1 *', jitterSeconds: 0 } };
 const LAB: Omit<LabOptions, 'directory' | 'hosts'> = {
   started: 0,
   launcher: ({ directory }) => ['env', `CACHE_DIRECTORY=${join(directory, 'cache')}`],
-  overrides: () => ({ snapshots: NEVER_DUE, testRestore: NEVER_DUE, supervisor: { onAgentStop: 'leave' } }),
+  overrides: () => ({
+    snapshots: { ...NEVER_DUE, include: [fileURLToPath(import.meta.url)] },
+    testRestore: NEVER_DUE,
+    supervisor: { onAgentStop: 'leave' },
+  }),
   // The agents know each other by their keys.
   configure: ({ mesh = {}, ...config }) => ({ ...config, mesh: { listen: mesh['listen'] } }),
 };

@@ -24,6 +24,7 @@ async function problemsOf(
     snapshots: {
       directory: '/srv/snapshots',
       keep: { last: 3 },
+      include: [],
       copies: 2,
       stallSeconds: 60,
       compareHashUpToMiB: 1,
