@@ -68,6 +68,7 @@ export async function interruptRestore(site: KubeadmSite, interruption: Interrup
   };
   await expect.poll(ends, EVENTUALLY).toMatch(/^(finished|aborted|rolled-back)$/);
   await typing;
+  for (const node of nodes) await node.shell(`rm -f ${DROP_IN}; systemctl daemon-reload`);
   const end = await ends();
   site.transcript.push(`The restore ended on all nodes: ${end}.`);
   expect(interruption.end === undefined ? ['finished', 'aborted'] : [interruption.end]).toContain(end);
