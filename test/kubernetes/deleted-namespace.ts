@@ -35,9 +35,7 @@ export async function restoreDeletedShop(site: KubeadmSite): Promise<RestoredSho
   await kubectl(node, 'delete', 'service', 'newcomer');
 
   await site.operator.type(node, restore);
-  const restoredAtMs = performance.now();
-  await expectShopWorks(node, objects);
-  return { objects, restoredAtMs };
+  return { objects, restoredAtMs: performance.now() };
 }
 
 export async function expectShopWorks(node: Host, objects: readonly string[]): Promise<void> {

@@ -33,7 +33,7 @@ export interface Interruption {
 }
 
 /** Takes the working cluster back to a snapshot, and expects that all nodes have either the old data or the new. */
-export async function interruptRestore(site: KubeadmSite, interruption: Interruption): Promise<void> {
+export async function expectAllOldOrAllNew(site: KubeadmSite, interruption: Interruption): Promise<void> {
   const { pause, kill, atLast } = interruption;
   const { nodes, operator } = site;
   const [first] = nodes;
@@ -44,19 +44,8 @@ export async function interruptRestore(site: KubeadmSite, interruption: Interrup
 
   // The command fails if its own agent dies, and also if the restore aborts.
   const typing = operator.try(first, `lifeboat restore run --snapshot ${id} --discard-current`);
-  if (pause !== undefined) {
-    const node = nodes[pause.node];
-    const pid = await node.unit('lifeboat', 'MainPID');
-    await expect.poll(() => node.run('ps', '-o', 'state=', pid), EVENTUALLY).toBe('T');
-    await pause.meanwhile?.(node, site);
-    await node.shell(`kill -CONT ${pid}`);
-  }
-  if (kill !== undefined) {
-    const node = nodes[kill.node];
-    await expect.poll(() => node.unit('lifeboat', 'Result'), EVENTUALLY).toBe('signal');
-    await kill.meanwhile?.(node, site);
-    await node.run('systemctl', 'start', '--no-block', 'lifeboat');
-  }
+  if (pause !== undefined) await continueAfterPause(pause, site);
+  if (kill !== undefined) await restartAfterKill(kill, site);
   await atLast?.(site);
 
   const ends = async (): Promise<string> => {
@@ -75,8 +64,23 @@ export async function interruptRestore(site: KubeadmSite, interruption: Interrup
   await expectControlPlanes(nodes);
   for (const node of nodes) {
     const names = (await configMapsOn(node)).filter((name) => name === older || name === newer);
-    expect(names, node.name).toEqual(end === 'finished' ? [older] : [older, newer]);
+    expect(names, `on ${node.name}`).toEqual(end === 'finished' ? [older] : [older, newer]);
   }
+}
+
+async function continueAfterPause({ node: index, meanwhile }: Halt, site: KubeadmSite): Promise<void> {
+  const node = site.nodes[index];
+  const pid = await node.unit('lifeboat', 'MainPID');
+  await expect.poll(() => node.run('ps', '-o', 'state=', pid), EVENTUALLY).toBe('T');
+  await meanwhile?.(node, site);
+  await node.shell(`kill -CONT ${pid}`);
+}
+
+async function restartAfterKill({ node: index, meanwhile }: Halt, site: KubeadmSite): Promise<void> {
+  const node = site.nodes[index];
+  await expect.poll(() => node.unit('lifeboat', 'Result'), EVENTUALLY).toBe('signal');
+  await meanwhile?.(node, site);
+  await node.run('systemctl', 'start', '--no-block', 'lifeboat');
 }
 
 /** Creates a ConfigMap, takes a snapshot, and creates another. */

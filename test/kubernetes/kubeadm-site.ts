@@ -86,22 +86,6 @@ export class KubeadmSite implements AsyncDisposable {
     return { init: ` ${store} --encrypt-to ${await identityToRecipient(key)}${join}`, join };
   }
 
-  /** The end of every story: all control planes run, and the last command of "Set up" finds nothing. */
-  async expectGreen(): Promise<void> {
-    await expectControlPlanes(this.nodes);
-    const [steps = []] = await documentedSteps(PAGE, 'Set up');
-    const doctor = steps.at(-1)?.command ?? '';
-    let report = '';
-    const look = async (): Promise<object> => {
-      const { exitCode, stdout } = await this.nodes[0].type(doctor, () => undefined);
-      report = stdout;
-      return { exitCode, problems: problemsIn(stdout) };
-    };
-    // An agent can still be dialling a peer.
-    await expect.poll(look, { ...EVENTUALLY, timeout: 60_000 }).toEqual({ exitCode: 0, problems: [] });
-    this.transcript.push(`${this.nodes[0].name}# ${doctor}\n${report}`);
-  }
-
   /** The journals of the agents and kubelets. */
   async journals(): Promise<string> {
     const nodes: readonly Host[] = this.#lab?.hosts ?? [];
@@ -120,4 +104,20 @@ export class KubeadmSite implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const resource of this.#resources.toReversed()) await resource[Symbol.asyncDispose]();
   }
+}
+
+/** The end of every story: all control planes run, and the last command of "Set up" finds nothing. */
+export async function expectGreen({ nodes, transcript }: KubeadmSite): Promise<void> {
+  await expectControlPlanes(nodes);
+  const [steps = []] = await documentedSteps(PAGE, 'Set up');
+  const doctor = steps.at(-1)?.command ?? '';
+  let report = '';
+  const look = async (): Promise<object> => {
+    const { exitCode, stdout } = await nodes[0].type(doctor, () => undefined);
+    report = stdout;
+    return { exitCode, problems: problemsIn(stdout) };
+  };
+  // An agent can still be dialling a peer.
+  await expect.poll(look, { ...EVENTUALLY, timeout: 60_000 }).toEqual({ exitCode: 0, problems: [] });
+  transcript.push(`${nodes[0].name}# ${doctor}\n${report}`);
 }

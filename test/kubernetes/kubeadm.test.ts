@@ -6,7 +6,7 @@ import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { expectShopWorks, restoreDeletedShop } from './deleted-namespace.ts';
 import {
   abortRestore,
-  interruptRestore,
+  expectAllOldOrAllNew,
   operationsOn,
   rebootUnderHold,
   saveBetweenTwoObjects,
@@ -14,7 +14,7 @@ import {
   stopKubelet,
   type Interruption,
 } from './interruptions.ts';
-import { KubeadmSite } from './kubeadm-site.ts';
+import { expectGreen, KubeadmSite } from './kubeadm-site.ts';
 import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
 import { whyNoKubernetesLab } from './kubernetes-lab.ts';
 import { recoverFromBucket, rejoinFirstNode, replaceDisk, restoreLostQuorum } from './lost-data.ts';
@@ -80,26 +80,27 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     const before = await Promise.all(site.nodes.map((node) => node.shell(look)));
     await site.once(setUp);
     expect([...site.operator.typed.values()]).toEqual([2, 2, 2]);
-    await site.expectGreen();
+    await expectGreen(site);
     expect(await Promise.all(site.nodes.map((node) => node.shell(look)))).toEqual(before);
   });
 
   test('one restore brings objects, watches and controllers back after two nodes lost their data', async () => {
     await site.once(setUp);
     await site.once(restoreLostQuorum);
-    await site.expectGreen();
+    await expectGreen(site);
   });
 
   test('one command brings a deleted namespace back, unless its service address was given away', async () => {
     await site.once(setUp);
-    await site.once(restoreDeletedShop);
+    const { objects } = await site.once(restoreDeletedShop);
+    await expectShopWorks(site.nodes[1], objects);
   });
 
   test('the first node founds no cluster if it loses its data after a restore, and it can rejoin', async () => {
     await site.once(setUp);
     await site.once(restoreLostQuorum);
     await rejoinFirstNode(site);
-    await site.expectGreen();
+    await expectGreen(site);
   });
 
   test('static pods fulfil the contract of a supervisor', async () => {
@@ -137,27 +138,27 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
       await operator.type(node, 'systemctl restart kubelet');
     }
     await expectNewDeploymentRuns(nodes, 'after-undo');
-    await site.expectGreen();
+    await expectGreen(site);
   });
 
   test.for(Object.entries(INTERRUPTIONS))(
     'a restore ends all-old or all-new after %s',
     async ([, interruption]) => {
       await site.once(setUp);
-      await interruptRestore(site, interruption);
+      await expectAllOldOrAllNew(site, interruption);
     },
   );
 
   test('a node with a new disk gets its agent back', async () => {
     await site.once(setUp);
     await replaceDisk(site);
-    await site.expectGreen();
+    await expectGreen(site);
   });
 
   test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {
     await site.once(setUp);
     await recoverFromBucket(site);
-    await site.expectGreen();
+    await expectGreen(site);
   });
 
   test('the agents adopt a cluster that a plain script has restored', async () => {

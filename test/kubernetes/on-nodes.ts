@@ -64,7 +64,7 @@ export async function controlPlaneOn(node: Host): Promise<string[]> {
 export async function expectControlPlanes(nodes: readonly Host[]): Promise<void> {
   for (const node of nodes) {
     const entries = await node.shell(`find ${MANIFESTS} -mindepth 1 -printf '%y %P\\n' | sort`);
-    expect(entries.split('\n'), node.name).toEqual(STATIC_PODS.map((name) => `f ${name}.yaml`));
+    expect(entries.split('\n'), `on ${node.name}`).toEqual(STATIC_PODS.map((name) => `f ${name}.yaml`));
     await expect.poll(() => controlPlaneOn(node), EVENTUALLY).toEqual(STATIC_PODS);
     await expect.poll(() => isApiReady(node), EVENTUALLY).toBe(true);
   }
