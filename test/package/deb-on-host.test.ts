@@ -64,6 +64,17 @@ test.skipIf(!mayMount).each(['etcd-lifeboat/hold', 'etcd-lifeboat-b/hold'])(
   },
 );
 
+test.skipIf(!mayMount)(`the .deb is not removed while a manifest is parked${where}`, async () => {
+  await using host = await overlayHost();
+  const parked = '/srv/pods/.etcd.yaml.lifeboat-parked';
+  await host.run(`dpkg -i /srv/packages/*.deb; install -D /dev/null ${parked}`);
+  await host.run("echo '  manifest: /srv/pods/etcd.yaml' >/etc/etcd-lifeboat/config.yaml");
+  const removal = await host.run('dpkg --remove etcd-lifeboat');
+  expect(removal.exitCode).not.toBe(0);
+  expect(removal.stderr).toContain(parked);
+  expect(await host.run(`rm ${parked}; dpkg --remove etcd-lifeboat`)).toMatchObject({ exitCode: 0 });
+});
+
 test.skipIf(!mayMount)(
   `a purge deletes neither snapshots nor configuration, and says where they are${where}`,
   async () => {

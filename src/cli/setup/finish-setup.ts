@@ -9,6 +9,7 @@ import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import { compareFile } from '../../host/install/compare-file.ts';
 import type { InstallFile } from '../../host/install/install-layout.ts';
 import { writeInstallFile } from '../../host/install/write-install-file.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { Session } from '../session.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import { takeFirstSnapshot, type FirstSnapshot } from './first-snapshot.ts';
@@ -65,7 +66,9 @@ export async function finishSetup(
 /** Whether this host takes the place of the hosts of a recovery file, and has no data yet. */
 async function needsCopy({ config, recovered }: ChosenConfig, snapshot: FirstSnapshot): Promise<boolean> {
   const isEmpty = 'manifest' in snapshot ? snapshot.manifest.revision <= 1 : snapshot.state !== 'failed';
-  if (!isEmpty || config.snapshots.offsite === undefined) return false;
+  if (config.snapshots.offsite === undefined) return false;
+  // A new cluster of Kubernetes has hundreds of keys.
+  if (!isEmpty) return recovered !== undefined && configuredKind(config).etcdTarget.manifest !== undefined;
   const agents = (await readIdentity(config.agent.stateDir))?.agents ?? [];
   return recovered !== undefined || agents.some(({ version }) => version === FORMER_VERSION);
 }

@@ -8,6 +8,7 @@ import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
+import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
@@ -160,6 +161,9 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
     return ok(id, `user ${ownUser()} can stop, hold and start ${configuredKind(config).etcdName}`);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
+    const { manifest } = configuredKind(config).etcdTarget;
+    const others = manifest === undefined ? [] : await otherEtcdManifests(manifest);
+    if (others.some((path) => error.message.includes(path))) return skipped(id, 'see pod.manifest');
     return fail(id, error.message, error.hint);
   }
 }

@@ -9,7 +9,7 @@ import { otherEtcdManifests } from './static-pods.ts';
 /** What a configuration needs to know about a host whose etcd is a static pod. */
 export interface ControlPlaneNode {
   readonly manifest: string;
-  readonly kubelet: Pick<Kubelet, 'healthUrl' | 'rootDir' | 'podLogDir'>;
+  readonly kubelet: Pick<Kubelet, 'unit' | 'healthUrl' | 'rootDir' | 'podLogDir'>;
   /** The client certificate that kubeadm makes for checks of etcd. It may take snapshots and change members. */
   readonly client: { readonly certFile: string; readonly keyFile: string } | undefined;
   /** For `snapshots.include`. */

@@ -171,6 +171,7 @@ function staticPodOf(node: ControlPlaneNode, open: OpenKey[]): ConfigDraft['supe
     });
   const unusual = Object.entries({
     kubeletHealthUrl: [kubelet.healthUrl, 'http://127.0.0.1:10248/healthz'],
+    kubeletUnit: [kubelet.unit, 'kubelet.service'],
     kubeletDir: [kubelet.rootDir, '/var/lib/kubelet'],
     podLogDir: [kubelet.podLogDir, '/var/log/pods'],
   }).flatMap(([key, [value, usual]]) =>

@@ -60,7 +60,11 @@ export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): P
   if (only === undefined) return await packagedUnit(options);
   if (onHost.length === 0) await refuseDistribution();
   if (others.length > 0) throw await ambiguous([only, ...others]);
-  return await runningEtcd(only, options);
+  const etcd = await runningEtcd(only, options);
+  if (etcd.contained || (await podOfProcess(only))?.isStatic !== true) return etcd;
+  // While the kubelet is down, a pod outlasts its manifest.
+  const why = (await explainMissingManifest()) ?? 'no manifest was found. Name it with `--manifest`';
+  throw new AgentError('ETCD_NOT_FOUND', `process ${only} is the etcd of a static pod, but ${why}`);
 }
 
 /** Returns the processes that can be an etcd of this host itself. */

@@ -3,13 +3,15 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { namesIn } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { parseKubernetesFile } from '../config/etcd-config-file.ts';
-import { listPrograms, readEtcdProcess, sharesProcessIds } from './etcd-processes.ts';
+import { listPrograms, readEtcdProcess, sharesProcessIds, type EtcdProcess } from './etcd-processes.ts';
 import { readLongFlags } from './launch.ts';
 
 /** The settings of the kubelet on this host. */
 export interface Kubelet {
   /** `undefined` if it does not run. The settings are then those of kubeadm's usual files. */
   readonly pid: number | undefined;
+  /** Its systemd unit, if it runs as one. */
+  readonly unit: string | undefined;
   /** The files with its settings that exist. */
   readonly configFiles: readonly string[];
   /** The directory of the static pods. */
@@ -43,6 +45,7 @@ export async function readKubelet(): Promise<Kubelet> {
   const endpoint = setting('container-runtime-endpoint', 'containerRuntimeEndpoint') ?? CONTAINERD_SOCKET;
   return {
     pid: running?.pid,
+    unit: running?.unit?.name.includes('kubelet') === true ? running.unit.name : undefined,
     configFiles: files.map(({ path }) => path),
     staticPodPath: podPath,
     healthUrl: healthUrlOf(
@@ -56,9 +59,7 @@ export async function readKubelet(): Promise<Kubelet> {
 }
 
 /** A kubelet in a container, as kind runs it, does not belong to this host. */
-async function findProcess(): Promise<
-  { readonly pid: number; readonly argv: readonly string[] } | undefined
-> {
+async function findProcess(): Promise<EtcdProcess | undefined> {
   for (const pid of await listPrograms(([program = '']) => basename(program) === 'kubelet')) {
     const seen = await readEtcdProcess(pid);
     const isTrusted = seen?.uid === 0 || seen?.uid === process.geteuid?.();

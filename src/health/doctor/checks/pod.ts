@@ -1,4 +1,4 @@
-import { basename, dirname } from 'node:path';
+import { basename } from 'node:path';
 import { shellWord } from '../../../base/shell-word.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
@@ -6,7 +6,7 @@ import { fail, ok, skipped, warn, type Check } from './check.ts';
 export function checkOtherManifests(manifest: string, others: readonly string[]): Check {
   const id = 'pod.manifest';
   if (others.length === 0) return ok(id, `only ${manifest} starts etcd`);
-  const move = `mv --backup=numbered ${others.map(shellWord).join(' ')} ${shellWord(dirname(dirname(manifest)))}/`;
+  const move = `mv --backup=numbered ${others.map(shellWord).join(' ')} /root/`;
   return fail(
     id,
     `the kubelet also starts etcd from ${others.join(', ')}: it reads every file there whose name does not begin with a dot`,

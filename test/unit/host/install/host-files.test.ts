@@ -127,3 +127,20 @@ test('on an old systemd, also an agent of root has no watchdog, and an upgrade b
   expect(filesFor({ user: 'root', hasReliableNotify: false })[DROP_IN]).toContain('WatchdogSec=0\n');
   expect(filesFor({ existing: [DROP_IN] })).toEqual({ [DROP_IN]: '' });
 });
+
+test('beside a static pod, the agent is root, and a data directory that is made anew stays writable', () => {
+  const directories = ['/var/lib/etcd', '/home/wal', '/etc/kubernetes/manifests'];
+  const files = filesFor({ etcdUnit: undefined, user: 'root', isStaticPod: true, directories });
+  expect(Object.values(files).map((text) => text.trimEnd().split('\n'))).toEqual([
+    [
+      '[Service]',
+      'User=root',
+      expect.stringMatching(/^CapabilityBoundingSet=.* CAP_SYS_PTRACE CAP_KILL CAP_SYS_ADMIN$/),
+      'SystemCallFilter=@mount',
+      'ProtectSystem=full',
+      'ProtectHome=read-only',
+      'ReadWritePaths=',
+      'ReadWritePaths=-/home/wal -/etc/kubernetes',
+    ],
+  ]);
+});
