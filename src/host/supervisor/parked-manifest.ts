@@ -60,12 +60,13 @@ export class ManifestFile {
   async block(): Promise<void> {
     await this.park();
     if (await this.#isBlocked()) return;
-    await mkdir(this.path, { mode: 0o700 });
+    await mkdir(this.path, { recursive: true, mode: 0o700 });
     await syncDirectory(dirname(this.path));
   }
 
   /** Removes the directory, and puts a parked manifest back with the text that `edit` returns. */
   async putBack(edit: (text: string) => string): Promise<void> {
+    if (await pathExists(this.parkedPath)) await this.park();
     const text = await ifPresent(readFile(this.parkedPath, 'utf8'));
     if (text !== undefined) await this.#rewrite(edit(text));
     await removeIfEmpty(this.path);
