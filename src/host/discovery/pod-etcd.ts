@@ -2,13 +2,14 @@ import { availableParallelism, hostname } from 'node:os';
 import { resolve } from 'node:path/posix';
 import { AgentError } from '../../base/agent-error.ts';
 import { parseEtcdConfigFile } from '../config/etcd-config-file.ts';
+import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { settingsOf } from './etcd-settings.ts';
 import type { FoundEtcd } from './found-etcd.ts';
 import { launchOnHost, type ToHost } from './launch-on-host.ts';
 import { configFileOf, type EtcdLaunch } from './launch.ts';
 import { etcdContainerOf, hostPathOf, launchOfContainer, refersTo } from './pod-manifest.ts';
 import { readConfigFile } from './read-config-file.ts';
-import { parkedPathOf, readStaticPod } from './static-pods.ts';
+import { readStaticPod } from './static-pods.ts';
 import { unwrapLaunch } from './unwrap-launch.ts';
 
 /** The etcd of a static pod. */

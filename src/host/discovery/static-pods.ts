@@ -18,8 +18,6 @@ export interface StaticPod extends PodManifest {
 
 const PARKED_NAME = /^\.(.+)\.lifeboat-parked$/;
 
-export { parkedPathOf };
-
 /** Returns the manifests that have a parked file in a directory, each by the path at which the kubelet reads it. */
 export async function parkedManifestsIn(directory: string): Promise<string[]> {
   const names = (await namesIn(directory)).flatMap((name) => PARKED_NAME.exec(name)?.[1] ?? []);
