@@ -36,6 +36,7 @@ interface MeshTls {
   readonly keyFile: string;
 }
 
+const NO_NODE: Pick<ControlPlaneNode, 'client' | 'include'> = { client: undefined, include: [] };
 const MESH_PORT = 7400;
 const EVERY_HALF_HOUR = '*/30 * * * *';
 
@@ -56,12 +57,8 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
       why: 'set the data directory of etcd. Its path is relative, and the working directory of etcd is unknown.',
     });
   }
-  const tls = draftTls(
-    settings,
-    endpoint,
-    { certificate: seen.certificate, client: seen.node?.client },
-    open,
-  );
+  const { client, include } = seen.node ?? NO_NODE;
+  const tls = draftTls(settings, endpoint, { certificate: seen.certificate, client }, open);
   const otherNames = otherMembers(etcd, seen.members).map((member) => member.name);
   return {
     agent: { name, ...pathsFor(etcd.unit) },
@@ -79,7 +76,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
     mesh: meshFor(etcd, seen, open),
     cron: EVERY_HALF_HOUR,
     keep: draftKeep(seen.disk, limitsOf(launch).quotaBytes),
-    ...(seen.node === undefined ? {} : { include: seen.node.include }),
+    include,
     testRestore: draftTestRestore(etcd, otherNames, seen.disk),
     open,
   };

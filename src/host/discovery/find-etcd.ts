@@ -53,6 +53,10 @@ export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): P
   if (target.pid !== undefined) return await etcdOfProcess(target.pid, options);
   if (target.unit !== undefined) return await etcdOfUnit(fullName(target.unit), options);
   if (target.manifest !== undefined) return await etcdOfPod(target.manifest, options);
+  return await onlyEtcd(options);
+}
+
+async function onlyEtcd(options: DiscoveryOptions): Promise<FoundEtcd> {
   const [manifest, pids] = [await findEtcdManifest(), await listEtcds()];
   const onHost = await withoutContainers(pids);
   if (manifest !== undefined) return await onlyEtcdOfPod(manifest, onHost, options);
@@ -86,8 +90,7 @@ async function onlyEtcdOfPod(
   for (const pid of onHost.filter((one) => one !== etcd.pid)) {
     // An agent runs etcd for a moment, for example in a test restore.
     const seen = await readEtcdProcess(pid);
-    if (seen !== undefined && seen.unread.length === 0 && !isAgentUnit(seen.unit?.name ?? ''))
-      others.push(pid);
+    if (seen?.unread.length === 0 && !isAgentUnit(seen.unit?.name ?? '')) others.push(pid);
   }
   if (others.length === 0) return etcd;
   const message = `the kubelet starts etcd from ${manifest}, and process ${others.join(', ')} is another etcd. For the first, add \`--manifest ${shellWord(manifest)}\``;

@@ -31,8 +31,18 @@ const CONTAINERD_SOCKET = '/run/containerd/containerd.sock';
 /** Reads the flags and files of the kubelet. Each setting that is not found has the value that kubeadm gives it. */
 export async function readKubelet(): Promise<Kubelet> {
   const running = await findProcess();
-  const beside = (name: string): string => join(dirname(KUBEADM_CONFIG), name);
-  const flags = readLongFlags(running?.argv ?? (await writtenFlags(beside('kubeadm-flags.env'))));
+  const argv = running?.argv ?? (await writtenFlags(join(dirname(KUBEADM_CONFIG), 'kubeadm-flags.env')));
+  const unit = running?.unit?.name;
+  return {
+    pid: running?.pid,
+    unit: unit?.includes('kubelet') === true ? unit : undefined,
+    ...(await readKubeletSettings(readLongFlags(argv))),
+  };
+}
+
+async function readKubeletSettings(
+  flags: ReadonlyMap<string, string>,
+): Promise<Omit<Kubelet, 'pid' | 'unit'>> {
   const configFile = resolve('/', flags.get('config') ?? KUBEADM_CONFIG);
   const files = await readSettings([configFile, ...(await dropIns(flags.get('config-dir')))]);
   const setting = (flag: string, key: string): string | undefined =>
@@ -44,8 +54,6 @@ export async function readKubelet(): Promise<Kubelet> {
   );
   const endpoint = setting('container-runtime-endpoint', 'containerRuntimeEndpoint') ?? CONTAINERD_SOCKET;
   return {
-    pid: running?.pid,
-    unit: running?.unit?.name.includes('kubelet') === true ? running.unit.name : undefined,
     configFiles: files.map(({ path }) => path),
     staticPodPath: podPath,
     healthUrl: healthUrlOf(

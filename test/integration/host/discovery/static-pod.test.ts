@@ -87,7 +87,7 @@ describe.skipIf(!mayUnshare)('on a host of its own (needs root)', () => {
       draft() { lifeboat config init -o json; }
       echo [; draft; echo ,; kill $!; wait $! || true; draft; echo ,; rm -r data; draft; echo ]`,
     );
-    expect(stdout, stderr).toMatch(/\]$/);
+    expect(stderr + stdout).toMatch(/\]$/);
     const drafts = JSON.parse(stdout) as {
       yaml: string;
       found: string[];
