@@ -28,7 +28,6 @@ async function problemsOf(
       copies: 2,
       stallSeconds: 60,
       compareHashUpToMiB: 1,
-      include: [],
     },
   };
   const host = { config, etcd, otherSnapshotUsers: () => Promise.resolve(otherSnapshotUsers) };
