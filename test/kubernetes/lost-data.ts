@@ -9,11 +9,13 @@ import { ENCRYPTION_FILE, initSettings, JOIN_OPTIONS } from './kubeadm-config.ts
 import type { KubeadmSite } from './kubeadm-site.ts';
 import {
   configMapsOn,
+  controlPlaneOn,
   EVENTUALLY,
   expectNewDeploymentRuns,
   isApiReady,
   kubectl,
   loseEtcdData,
+  MANIFESTS,
   saveSnapshot,
 } from './on-nodes.ts';
 import { installNode, installNodes, joinCluster } from './kubernetes-lab.ts';
@@ -74,12 +76,10 @@ async function kubeletsOf(nodes: readonly Host[]): Promise<string[]> {
 export async function rejoinFirstNode(site: KubeadmSite): Promise<void> {
   const [first, second] = site.nodes;
   const before = await configMapsOn(second);
-  const newestLog = 'ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | sed -n 1p';
-  const formerLog = await first.shell(newestLog);
+  expect(await first.run('cat', `${MANIFESTS}/etcd.yaml`)).toContain('--initial-cluster-state=existing');
   await loseEtcdData(first);
-  // The kubelet starts etcd again, which gives up.
-  await expect.poll(() => first.shell(newestLog), EVENTUALLY).not.toBe(formerLog);
-  await expect.poll(() => first.shell(`cat $(${newestLog})`), EVENTUALLY).toContain('"level":"fatal"');
+  // The kubelet can start etcd again, before the agent stops the whole control plane.
+  await expect.poll(() => controlPlaneOn(first), EVENTUALLY).toEqual([]);
   expect(await first.shell('find /var/lib/etcd -path "/var/lib/etcd/member/*.wal"')).toBe('');
   const { stdout: status } = await site.operator.try(first, 'lifeboat status');
   expect(status).toContain('lifeboat member rejoin');
