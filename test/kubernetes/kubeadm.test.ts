@@ -123,6 +123,24 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
   // Each of these takes one more restore. Their features also have tests without Kubernetes, which the gate runs.
   if (!RUNS_ALL) return;
 
+  test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {
+    await site.once(setUp);
+    await recoverFromBucket(site);
+    await expectGreen(site);
+  });
+
+  test('the agents adopt a cluster that a plain script has restored', async () => {
+    await site.once(setUp);
+    const [agentsMs, scriptMs] = [await site.once(restoreLostQuorum), await restoreWithPlainScript(site)];
+    const [agents, script] = [agentsMs, scriptMs].map((ms) => (ms / 1000).toFixed(1));
+    const ratio = (agentsMs / scriptMs).toFixed(2);
+    site.transcript.push(
+      `To a ready API: etcd-lifeboat ${agents} s, the script ${script} s, ratio ${ratio}.`,
+    );
+    const status = async (): Promise<number> => (await site.nodes[0].lifeboat('status', '--all')).exitCode;
+    await expect.poll(status, EVENTUALLY).toBe(0);
+  });
+
   test('an undo brings back what a restore discarded', async () => {
     await site.once(setUp);
     const { nodes, operator } = site;
@@ -153,24 +171,6 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await site.once(setUp);
     await replaceDisk(site);
     await expectGreen(site);
-  });
-
-  test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {
-    await site.once(setUp);
-    await recoverFromBucket(site);
-    await expectGreen(site);
-  });
-
-  test('the agents adopt a cluster that a plain script has restored', async () => {
-    await site.once(setUp);
-    const [agentsMs, scriptMs] = [await site.once(restoreLostQuorum), await restoreWithPlainScript(site)];
-    const [agents, script] = [agentsMs, scriptMs].map((ms) => (ms / 1000).toFixed(1));
-    const ratio = (agentsMs / scriptMs).toFixed(2);
-    site.transcript.push(
-      `To a ready API: etcd-lifeboat ${agents} s, the script ${script} s, ratio ${ratio}.`,
-    );
-    const status = async (): Promise<number> => (await site.nodes[0].lifeboat('status', '--all')).exitCode;
-    await expect.poll(status, EVENTUALLY).toBe(0);
   });
 });
 
