@@ -115,7 +115,10 @@ export function chooseCopy(
 }
 
 /** Returns all that the list knows about the result of `chooseLatest` or `chooseCopy`. */
-export function listedCopy({ copies }: Pick<OffsiteCopies, 'copies'>, chosen: OffsiteCopy['manifest']): OffsiteCopy {
+export function listedCopy(
+  { copies }: Pick<OffsiteCopies, 'copies'>,
+  chosen: OffsiteCopy['manifest'],
+): OffsiteCopy {
   const copy = copies.find(({ manifest }) => manifest === chosen);
   if (copy === undefined) throw new AgentError('INTERNAL', `${chosen.id} is not from this list`);
   return copy;

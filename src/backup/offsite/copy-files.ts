@@ -2,7 +2,12 @@ import { rm } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { formatTooNew, readStateFile } from '../../base/files/state-file.ts';
-import { formatIncludedFiles, includedFiles, sha256Of, type IncludedFiles } from '../../formats/included-files.ts';
+import {
+  formatIncludedFiles,
+  includedFiles,
+  sha256Of,
+  type IncludedFiles,
+} from '../../formats/included-files.ts';
 import type { StoredFiles } from '../../formats/offsite/upload-record.ts';
 import { openSealed, sealFile } from '../sealing/sealed-file.ts';
 import { filesNameOf } from './copy-names.ts';
@@ -47,7 +52,10 @@ export async function sealFiles(
   await writeTextDurably(from, text);
   try {
     const stored = await sealFile(threadProgram, { from, content, to, recipients }, { signal });
-    return { path: to, files: { content, stored, count: included.files.length, fingerprint: fingerprintOf(included) } };
+    return {
+      path: to,
+      files: { content, stored, count: included.files.length, fingerprint: fingerprintOf(included) },
+    };
   } finally {
     await rm(from, { force: true });
   }

@@ -233,7 +233,13 @@ export class CopyReader {
     const recipients = document.recipients.map((recipient) => this.#shared(recipient));
     if (signature?.method === 'certificate') signature.certificates = this.#shared(signature.certificates);
     const upload = { recipients, ...(clusterId === undefined ? {} : { clusterId }) };
-    return { by, storedSha256, upload, ...(files && { files }), ...(signature === undefined ? {} : { signature }) };
+    return {
+      by,
+      storedSha256,
+      upload,
+      ...(files && { files }),
+      ...(signature === undefined ? {} : { signature }),
+    };
   }
 
   #shared(text: string): string {

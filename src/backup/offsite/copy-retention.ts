@@ -20,7 +20,6 @@ import {
   MARK_NAMES,
   nameIn,
   PIN_NAME,
-  recordNameOf,
 } from './copy-names.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 
@@ -268,9 +267,7 @@ export function findLeftovers(
 ): string[] {
   const names = new Set(files.map(({ name }) => name));
   const trusted = copies.filter(({ signatureProblem }) => signatureProblem === undefined);
-  const manifests = new Map(
-    trusted.map(({ manifest }) => [manifest.id, manifest]),
-  );
+  const manifests = new Map(trusted.map(({ manifest }) => [manifest.id, manifest]));
   return files
     .filter(({ name, storedAtMs }) => {
       const [, id = '', file = ''] = name.split('/');

@@ -4,7 +4,14 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
-import { chooseCopy, chooseLatest, fetchCommand, findNewerUnusable, findNewestOfAll, listedCopy } from './choose-copy.ts';
+import {
+  chooseCopy,
+  chooseLatest,
+  fetchCommand,
+  findNewerUnusable,
+  findNewestOfAll,
+  listedCopy,
+} from './choose-copy.ts';
 import { openFiles } from './copy-files.ts';
 import { dataNameOf } from './copy-names.ts';
 import { isForRecipients, recipientsOf, shownRecipient } from './copy-recipients.ts';

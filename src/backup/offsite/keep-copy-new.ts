@@ -154,7 +154,9 @@ async function uploadUnlessNew(context: Context, turn: Turn & Look, run: Run): P
   const mayThrottle = context.openThrottle !== undefined;
   const dueAtMs = uploadTimeMs({ ...turn, nowMs, newestCopy, mayThrottle });
   if (!again && nowMs < dueAtMs) return dueAtMs - nowMs;
-  const hasFiles = fitting.some((copy) => hasAllDataOf(copy.manifest, latest) && !hasOlderFiles(copy, included));
+  const hasFiles = fitting.some(
+    (copy) => hasAllDataOf(copy.manifest, latest) && !hasOlderFiles(copy, included),
+  );
   if (!again && newestCopy !== undefined && hasAllDataOf(newestCopy, latest) && hasFiles) {
     state.newestAt = new Date(nowMs).toISOString();
     state.dataAt = dataTimeOf(latest);

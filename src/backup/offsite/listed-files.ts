@@ -38,7 +38,12 @@ export function fingerprintOf(included: IncludedFiles): string {
  * Whether the files can have changed since the copy. Those of two hosts always differ, so only a later snapshot
  * counts: otherwise the hosts would upload the same data in turns.
  */
-export function hasOlderFiles({ manifest, files }: OffsiteCopy, included: IncludedFiles | undefined): boolean {
+export function hasOlderFiles(
+  { manifest, files }: OffsiteCopy,
+  included: IncludedFiles | undefined,
+): boolean {
   if (included === undefined || files?.fingerprint === fingerprintOf(included)) return false;
-  return Date.parse(included.readAt) > Date.parse(manifest.stored.at) || included.agent === manifest.stored.by;
+  return (
+    Date.parse(included.readAt) > Date.parse(manifest.stored.at) || included.agent === manifest.stored.by
+  );
 }

@@ -98,8 +98,11 @@ async function pushNow(
   // Ask again for this ID. `listed` lacks the marked copies, and those that were stored since.
   const { copies, unusable } = await listCopies(context, signal, wantedId);
   const included = await filesToStore(context, snapshot.id);
+  // A host that cannot sign has no trusted files, also in a second copy.
+  const needsFiles = included !== undefined && canSign(context.identity);
   const present = [...copies, ...listed.copies].find(
-    (copy) => !copy.isArchived && isCopyOf({ ...snapshot, included }, copy, context),
+    (copy) =>
+      !copy.isArchived && (!needsFiles || copy.files !== undefined) && isCopyOf(snapshot, copy, context),
   );
   if (present !== undefined && !again) return { manifest: present.manifest, isNew: false };
   const isTaken = copies.length + unusable.length > 0;
@@ -111,7 +114,7 @@ async function pushNow(
 }
 
 /** Whether the copy makes another upload of the snapshot unnecessary. */
-function isCopyOf(snapshot: SnapshotManifest & WithFiles, copy: OffsiteCopy, context: OffsiteContext): boolean {
+function isCopyOf(snapshot: SnapshotManifest, copy: OffsiteCopy, context: OffsiteContext): boolean {
   const { id, sha256, stored } = copy.manifest;
   if (sha256 !== snapshot.sha256 || !isSameButForEnding(id, snapshot.id)) return false;
   // A second copy from this host would not be signed either.
@@ -119,8 +122,7 @@ function isCopyOf(snapshot: SnapshotManifest & WithFiles, copy: OffsiteCopy, con
   // If the clock of this host is wrong, a second copy would have a wrong date, too.
   const isCredible = copy.isFutureDated !== true || stored.by === context.identity.self;
   const stays = copy.expiredAtMs === undefined || copy.pinReason !== undefined;
-  const isWhole = snapshot.included === undefined || copy.files !== undefined;
-  return isTrusted(copy) && isCredible && stays && isWhole && isForRecipients(copy, context.recipients);
+  return isTrusted(copy) && isCredible && stays && isForRecipients(copy, context.recipients);
 }
 
 async function upload(
@@ -158,7 +160,15 @@ async function formatRecord(
   files: StoredFiles | undefined,
 ): Promise<string> {
   const { id: clusterId } = cluster();
-  const record = { format: 1, storedSha256: sha256, recipients, ...(clusterId && { clusterId }), ...(files && { files }), by, at };
+  const record = {
+    format: 1,
+    storedSha256: sha256,
+    recipients,
+    ...(clusterId && { clusterId }),
+    ...(files && { files }),
+    by,
+    at,
+  };
   const signature = await signText(textToSign(record), identity);
   return `${JSON.stringify({ ...record, signature }, undefined, 2)}\n`;
 }

@@ -33,6 +33,9 @@ function addSource(command: Command): Command {
   return addKitOptions(
     command
       .argument('<snapshot>', 'snapshot ID, or latest')
-      .option('--kit <file>', 'read an off-site copy with this recovery file; needs no agent and no configuration'),
+      .option(
+        '--kit <file>',
+        'read an off-site copy with this recovery file; needs no agent and no configuration',
+      ),
   );
 }

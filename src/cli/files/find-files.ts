@@ -1,7 +1,13 @@
 import { dirname } from 'node:path';
-import { readIncluded } from '../../backup/catalog/storage/included-file.ts';
+import { SnapshotDirectoryReader } from '../../backup/catalog/snapshot-directory.ts';
 import { chooseCopy, chooseLatest, findNewerUnusable, listedCopy } from '../../backup/offsite/choose-copy.ts';
-import { isUsable, listCopies, listCopiesForLatest, listCopyIds, type OffsiteCopies } from '../../backup/offsite/list-copies.ts';
+import {
+  isUsable,
+  listCopies,
+  listCopiesForLatest,
+  listCopyIds,
+  type OffsiteCopies,
+} from '../../backup/offsite/list-copies.ts';
 import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { openPageFile } from '../../etcd/bbolt/page-file.ts';
@@ -37,15 +43,24 @@ export interface FoundFiles extends Pick<IncludedFiles, 'agent' | 'readAt'> {
  *
  * @throws {AgentError} `SNAPSHOT_WITHOUT_FILES`, `USAGE`, and the errors of `findSnapshot`, `withKit` and `openFiles`.
  */
-export async function findFiles(session: Session, which: string, options: SourceOptions): Promise<FoundFiles> {
+export async function findFiles(
+  session: Session,
+  which: string,
+  options: SourceOptions,
+): Promise<FoundFiles> {
   const { kit, identityFile, s3Credentials, s3Ca, ca, secretFile } = options;
-  if (kit !== undefined) return await withKit(session, kit, options, (open) => findInStore(session, open, which));
+  if (kit !== undefined)
+    return await withKit(session, kit, options, (open) => findInStore(session, open, which));
   if ((identityFile ?? s3Credentials ?? s3Ca ?? ca ?? secretFile) !== undefined)
-    throw new AgentError('USAGE', 'keys and credentials are for an off-site copy: also name the recovery file with --kit');
+    throw new AgentError(
+      'USAGE',
+      'keys and credentials are for an off-site copy: also name the recovery file with --kit',
+    );
   const { path, name, manifest, manifestProblem } = await findSnapshot(session, which);
   if (manifestProblem !== undefined)
     throw new AgentError('STATE_DAMAGED', `cannot read the manifest of ${name}: ${manifestProblem}`);
-  const included = manifest && (await readIncluded(dirname(path), manifest));
+  const snapshots = new SnapshotDirectoryReader(dirname(dirname(path)));
+  const included = manifest && (await snapshots.readIncludedFiles(manifest));
   if (included === undefined) throw new AgentError('SNAPSHOT_WITHOUT_FILES', `${name} includes no files`);
   const database = (): Promise<string> => Promise.resolve(path);
   return await complete({ ...included, snapshotId: name }, database, session.surroundings.stdoutGone);
@@ -80,7 +95,9 @@ async function findInStore(session: Session, open: OpenKit, which: string): Prom
 
 /** Does not choose the other copy: older files can lack a key that the newest data needs. */
 function otherCopyText({ copies }: OffsiteCopies, failed: OffsiteCopy): string {
-  const other = copies.find((copy) => copy !== failed && isUsable(copy) && copy.files !== undefined)?.manifest;
+  const other = copies.find(
+    (copy) => copy !== failed && isUsable(copy) && copy.files !== undefined,
+  )?.manifest;
   if (other === undefined) return '';
   return `. The best other copy with files is from ${other.takenAt}. Type its ID instead of latest: ${other.id}`;
 }
@@ -91,7 +108,13 @@ async function complete(
   database: () => Promise<string>,
   signal: AbortSignal,
 ): Promise<FoundFiles> {
-  const files = included.files.map(({ path, mode, uid, gid, content }) => ({ path, mode, uid, gid, content: contentOf({ content }) }));
+  const files = included.files.map(({ path, mode, uid, gid, content }) => ({
+    path,
+    mode,
+    uid,
+    gid,
+    content: contentOf({ content }),
+  }));
   const found = { id, agent, readAt, files, leftOut: problems };
   const path = kubeadmConfigPath(files);
   if (path === undefined) return found;
@@ -107,7 +130,8 @@ async function complete(
   } catch (error) {
     signal.throwIfAborted();
     const { code, message } = asAgentError(error);
-    const advice = code === 'NO_SPACE' ? '. Set TMPDIR to a directory with space for the copy and its snapshot' : '';
+    const advice =
+      code === 'NO_SPACE' ? '. Set TMPDIR to a directory with space for the copy and its snapshot' : '';
     return { ...found, kubeadmConfig: { path, state: 'unreadable', problem: message + advice } };
   }
 }

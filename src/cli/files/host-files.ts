@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { link, lstat, mkdir, open, readdir, readlink, rm, type FileHandle } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { PARTIAL_SUFFIX, syncDirectory } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
@@ -29,7 +29,11 @@ export async function compareFile(path: string, content: Buffer): Promise<FileSt
  *
  * @throws {AgentError} As `openDirectory`. Also throws the file system's error.
  */
-export async function createFile(path: string, content: Buffer, mode: number): Promise<'written' | Exclude<FileState, 'absent'>> {
+export async function createFile(
+  path: string,
+  content: Buffer,
+  mode: number,
+): Promise<'written' | Exclude<FileState, 'absent'>> {
   await using directory = await openDirectory(dirname(path), 0o755);
   if (directory === undefined) throw removedMeanwhile(dirname(path));
   const target = within(directory, basename(path));
@@ -85,38 +89,51 @@ async function compareIn(directory: FileHandle, path: string, content: Buffer): 
  */
 async function openDirectory(path: string, newMode?: number): Promise<FileHandle | undefined> {
   let [directory, shown] = [await open('/', DIRECTORY_WITHOUT_LINK), '/'];
-  const parts = path.split('/');
+  const parts = partsOf(path);
   try {
     for (let links = 0, part = parts.shift(); part !== undefined; part = parts.shift()) {
-      if (part === '') continue;
-      const [name, partPath] = [part === '/' ? part : within(directory, part), join(part === '/' ? '/' : shown, part)];
-      const isNew = newMode !== undefined && (await makeDirectory(name));
-      const found = await ifPresent(lstat(name));
-      if (found === undefined) {
-        await directory.close();
-        return undefined;
-      }
-      if (found.isSymbolicLink()) {
-        await requireOwnLink(directory, partPath, found.uid);
+      const partPath = resolve(shown, part);
+      const next = await openPart(directory, { part, partPath }, newMode);
+      if (typeof next === 'string') {
         if ((links += 1) > MAX_LINKS) throw forbidden(partPath, 'has too many symbolic links');
-        const linked = await readlink(name);
-        parts.unshift(...(linked.startsWith('/') ? ['/'] : []), ...linked.split('/'));
+        parts.unshift(...partsOf(next));
         continue;
       }
-      if (!found.isDirectory()) throw forbidden(partPath, 'is not a directory');
-      const next = await open(name, DIRECTORY_WITHOUT_LINK);
-      await using parent = directory;
+      await directory.close();
+      if (next === undefined) return undefined;
       [directory, shown] = [next, partPath];
-      if (!isNew) continue;
-      // The umask must not decide who reaches a certificate.
-      await directory.chmod(newMode);
-      await syncDirectory(within(parent, '.'));
     }
     return directory;
   } catch (error) {
     await directory.close();
     throw error;
   }
+}
+
+/** The first part of an absolute path is `/`. */
+function partsOf(path: string): string[] {
+  return [...(path.startsWith('/') ? ['/'] : []), ...path.split('/').filter((part) => part !== '')];
+}
+
+/** Returns the open directory, the text of a symbolic link, or `undefined` if the part is missing. */
+async function openPart(
+  parent: FileHandle,
+  { part, partPath }: { readonly part: string; readonly partPath: string },
+  newMode: number | undefined,
+): Promise<FileHandle | string | undefined> {
+  const name = part === '/' ? part : within(parent, part);
+  if (newMode !== undefined && (await makeDirectory(name))) {
+    await using made = await open(name, DIRECTORY_WITHOUT_LINK);
+    // The umask must not decide who reaches a certificate.
+    await made.chmod(newMode);
+    await syncDirectory(within(parent, '.'));
+  }
+  const found = await ifPresent(lstat(name));
+  if (found === undefined) return undefined;
+  if (found.isDirectory()) return await open(name, DIRECTORY_WITHOUT_LINK);
+  if (!found.isSymbolicLink()) throw forbidden(partPath, 'is not a directory');
+  await requireOwnLink(parent, partPath, found.uid);
+  return await readlink(name);
 }
 
 /** Returns false if the name exists. */

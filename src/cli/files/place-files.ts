@@ -54,12 +54,16 @@ export function placeFiles(files: readonly StoredFile[]): PlacedFile[] {
 
 function asidePathOf({ path, content }: StoredFile, isReplaced: boolean): string | undefined {
   if (path.includes(`/${ASIDE}/`)) return undefined;
-  const [, kubelet, ofKubelet = ''] = KUBELET_DIRECTORY.exec(path) ?? [];
-  if (kubelet !== undefined) return join(kubelet, ASIDE, ofKubelet);
-  const [, kubernetes, name = ''] = KUBERNETES_DIRECTORY.exec(path) ?? [];
   const isPod = POD.test(content.toString('latin1'));
-  if (kubernetes !== undefined && (isPod || isReplaced || OF_ONE_NODE.some((each) => each.test(name))))
-    return join(kubernetes, ASIDE, name);
+  const [, kubernetes, name = ''] = KUBERNETES_DIRECTORY.exec(path) ?? [];
+  if (kubernetes === undefined) return asideElsewhere(path, isPod);
+  const isOfOneNode = isPod || isReplaced || OF_ONE_NODE.some((each) => each.test(name));
+  return isOfOneNode ? join(kubernetes, ASIDE, name) : undefined;
+}
+
+function asideElsewhere(path: string, isPod: boolean): string | undefined {
+  const [, kubelet, name = ''] = KUBELET_DIRECTORY.exec(path) ?? [];
+  if (kubelet !== undefined) return join(kubelet, ASIDE, name);
   const directory = dirname(path);
   return isPod ? join(dirname(directory), ASIDE, basename(directory), basename(path)) : undefined;
 }

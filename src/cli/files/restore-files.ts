@@ -41,15 +41,18 @@ export async function restoreFiles(
   if (!dryRun) await createPrivateDirectory(root);
   const files: RestoredFile[] = [];
   for (const file of placeFiles(found.files)) files.push(await restoreFile(file, { root, dryRun, include }));
-  const isComplete =
-    found.kubeadmConfig?.state !== 'unreadable' &&
-    !files.some(({ state }) => state === 'different' || state === 'failed');
-  const next = isComplete && !dryRun && root === '/' ? await nextCommands(found) : [];
+  const isComplete = hasAll(found, files);
+  const next = isComplete ? await nextCommands(found, { root, dryRun }) : [];
   session.print({ ...found, dryRun, complete: isComplete, files, warnings: gapsOf(found), next }, () => [
     headingOf(found, clock.now()),
     ...restoredText(found, { files, next, root, userId }),
   ]);
   return isComplete ? 0 : 1;
+}
+
+function hasAll({ kubeadmConfig }: FoundFiles, files: readonly RestoredFile[]): boolean {
+  const isLacking = files.some(({ state }) => state === 'different' || state === 'failed');
+  return !isLacking && kubeadmConfig?.state !== 'unreadable';
 }
 
 async function includedHere(session: Session, { files, kubeadmConfig }: FoundFiles): Promise<string[]> {
@@ -79,8 +82,11 @@ async function restoreFile(file: PlacedFile, { root, dryRun, include }: Restorin
 }
 
 /** Only a host that kubeadm has not set up yet needs a next step. */
-async function nextCommands({ kubeadmConfig }: FoundFiles): Promise<string[]> {
-  if (kubeadmConfig?.state !== 'read') return [];
+async function nextCommands(
+  { kubeadmConfig }: FoundFiles,
+  { root, dryRun }: Omit<Restoring, 'include'>,
+): Promise<string[]> {
+  if (dryRun || root !== '/' || kubeadmConfig?.state !== 'read') return [];
   const isNode = await pathExists(join(dirname(kubeadmConfig.path), 'kubelet.conf'));
   return isNode ? [] : [`kubeadm init --config ${shellWord(kubeadmConfig.path)}`];
 }

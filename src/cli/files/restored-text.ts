@@ -46,7 +46,10 @@ function notesOn({ files, userId }: Restored): string[][] {
 }
 
 function problemsIn({ files, root }: Restored): string[][] {
-  const compare = root === '/' ? 'To compare them, repeat the command with `--to DIRECTORY`.' : 'Choose an empty directory for `--to`.';
+  const compare =
+    root === '/'
+      ? 'To compare them, repeat the command with `--to DIRECTORY`.'
+      : 'Choose an empty directory for `--to`.';
   return [
     section(
       'These files differ from the snapshot, and were not changed:',

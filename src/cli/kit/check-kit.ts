@@ -25,20 +25,37 @@ export async function checkKit(session: Session, file: string, options: KitOptio
     const { id, takenAt, revision, stored } = copy;
     const cannotOpen = `the kit reaches ${location} and trusts ${id}, but cannot open`;
     await step(`${cannotOpen} this copy`, () => downloadSnapshot(open, copy));
-    const included = await step(`${cannotOpen} its included files`, () => downloadFiles(open, listedCopy(listed, copy)));
+    const included = await step(`${cannotOpen} its included files`, () =>
+      downloadFiles(open, listedCopy(listed, copy)),
+    );
     const { files = [], problems = [] } = included ?? {};
-    const facts = { id, takenAt, revision, storedBy: stored.by, fileCount: files.length, filesLeftOut: problems };
+    const facts = {
+      id,
+      takenAt,
+      revision,
+      storedBy: stored.by,
+      fileCount: files.length,
+      filesLeftOut: problems,
+    };
     session.print({ file: kit.path, valid: true, location, copy: facts }, () => [
       `The kit with ${kit.path} works.`,
       ...indent(
         formatFields([
           ['reaches', location],
-          ['trusts', `${id}, stored by ${stored.by} ${formatAge(stored.at, session.surroundings.clock.now())}`],
+          [
+            'trusts',
+            `${id}, stored by ${stored.by} ${formatAge(stored.at, session.surroundings.clock.now())}`,
+          ],
           ['opens', `this copy, with revision ${formatCount(revision)}`],
-          ['files', [
-            files.length === 0 ? 'the copy includes none' : `opens all that the copy includes: ${files.length}`,
-            ...problems.map(({ path, problem }) => `it lacks ${path}: ${problem}`),
-          ]],
+          [
+            'files',
+            [
+              files.length === 0
+                ? 'the copy includes none'
+                : `opens all that the copy includes: ${files.length}`,
+              ...problems.map(({ path, problem }) => `it lacks ${path}: ${problem}`),
+            ],
+          ],
         ]),
       ),
     ]);

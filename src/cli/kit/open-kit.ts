@@ -24,8 +24,10 @@ export interface KitOptions extends KitFiles {
 }
 
 /** What is enough to list the store of a kit, and to open its copies. */
-export interface OpenKit
-  extends Pick<OffsiteContext, 'store' | 'location' | 'identity' | 'lineage' | 'threadProgram' | 'isReader'> {
+export interface OpenKit extends Pick<
+  OffsiteContext,
+  'store' | 'location' | 'identity' | 'lineage' | 'threadProgram' | 'isReader'
+> {
   readonly kit: Kit;
   readonly identities: readonly string[];
   /** Private, and removed afterwards. */
@@ -51,7 +53,10 @@ export async function withKit<T>(
   const kit = await readKit(session, file);
   const { identityFile } = options;
   if (identityFile === undefined && kit.offsite.encryptTo.length > 0)
-    throw new AgentError('USAGE', 'the copies are encrypted: name the secret key of age with --identity-file');
+    throw new AgentError(
+      'USAGE',
+      'the copies are encrypted: name the secret key of age with --identity-file',
+    );
   const identities =
     identityFile === undefined ? [] : readIdentities(await readSecretFile(session, identityFile));
   using stop = interruptedBy(['SIGTERM', 'SIGINT', 'SIGHUP'], signals, () => {
@@ -74,7 +79,10 @@ export async function downloadSnapshot(
   copy: CopyManifest,
 ): Promise<string> {
   const [from, to] = [join(scratch, 'copy'), join(scratch, 'snapshot.db')];
-  await store.downloadFile({ name: dataNameOf(copy), sizeBytes: copy.stored.sizeBytes, to: from }, { signal });
+  await store.downloadFile(
+    { name: dataNameOf(copy), sizeBytes: copy.stored.sizeBytes, to: from },
+    { signal },
+  );
   const content = { sizeBytes: copy.sizeBytes, sha256: copy.sha256 };
   await openSealed(threadProgram, { from, sealed: copy.stored, to, content, identities }, { signal });
   return to;

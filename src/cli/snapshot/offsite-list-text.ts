@@ -53,7 +53,8 @@ export function offsiteListText(
         : problemLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
     ),
     ...copies.flatMap(({ id, filesProblem }) =>
- filesProblem === undefined ? [] : problemLines(`files lost: ${shownId(id)}`, filesProblem, paint)),
+      filesProblem === undefined ? [] : problemLines(`files lost: ${shownId(id)}`, filesProblem, paint),
+    ),
     ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shownId(id)}`, message, paint)),
     ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
     ...(isExpired ? ['Remove expired copies: `lifeboat snapshot prune --offsite`'] : []),

@@ -133,7 +133,9 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
           `${higherId} has a higher revision, but it is from another cluster than the one on this host.`,
           `If all hosts were lost, fetch that one: \`${fetchCommand(higherId)}\``,
         ]),
-    ...(fetched.filesProblem === undefined ? [] : [`The data is complete, but its included files were not fetched: ${fetched.filesProblem}`]),
+    ...(fetched.filesProblem === undefined
+      ? []
+      : [`The data is complete, but its included files were not fetched: ${fetched.filesProblem}`]),
     ...(fetched.wasNotRead
       ? ['This host already had the snapshot. To check its copy, add --identity-file.']
       : []),

@@ -34,10 +34,10 @@ export const OFFSITE_METHODS = {
           pinReason: z.string().optional(),
           /** The public keys that open it. Empty for a plain copy. Missing if the copy does not record them. */
           recipients: z.array(z.string()).optional(),
-/** The number of its included files. */
-fileCount: z.number().optional(),
-/** Why the included files cannot be used. */
-filesProblem: z.string().optional(),
+          /** The number of its included files. */
+          fileCount: z.number().optional(),
+          /** Why the included files cannot be used. */
+          filesProblem: z.string().optional(),
           /** It is dated over an hour after the present time of the store, so it is never `latest`. */
           isFutureDated: z.literal(true).optional(),
         }),
@@ -62,10 +62,10 @@ filesProblem: z.string().optional(),
       path: z.string(),
       /** This host has the snapshot, and there was no key with which to check the copy. */
       wasNotRead: z.literal(true).optional(),
-/** The number of its included files. */
-fileCount: z.number().optional(),
-/** Why the included files cannot be used. */
-filesProblem: z.string().optional(),
+      /** The number of its included files. */
+      fileCount: z.number().optional(),
+      /** Why the included files cannot be used. */
+      filesProblem: z.string().optional(),
       /** The snapshot is from another cluster than that of this host. */
       isForeign: z.literal(true).optional(),
       /** For `latest`: a copy of another cluster with a higher revision. */
