@@ -10,37 +10,50 @@ import {
   operationsOn,
   rebootUnderHold,
   saveBetweenTwoObjects,
-  startKubeletWhenAllHasStopped,
+  startKubeletAfterTheEnd,
   stopKubelet,
   type Interruption,
 } from './interruptions.ts';
 import { KubeadmSite } from './kubeadm-site.ts';
-import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './kubectl.ts';
+import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
 import { whyNoKubernetesLab } from './kubernetes-lab.ts';
-import { recoverFromBucket, rejoinFirstNode, restoreLostQuorum } from './lost-data.ts';
+import { recoverFromBucket, rejoinFirstNode, replaceDisk, restoreLostQuorum } from './lost-data.ts';
 import { restoreWithPlainScript } from './plain-restore.ts';
 
 const reason = whyNoKubernetesLab() ?? (RUNS_ALL ? whyNoS3Server() : undefined);
 
-const INTERRUPTIONS: readonly (readonly [string, Interruption])[] = [
-  ['a kill while it prepares', { victim: 1, point: 'before preparing/stage/done' }],
-  ['a kill while it stops', { victim: 2, point: 'before stopping/hold/done' }],
-  ['a kill while it confirms', { victim: 1, point: 'before confirming/see-stopped/done' }],
-  ['a kill between two renames', { victim: 2, point: 'after committing/set-aside-member/done' }],
-  ['a kill of the coordinator while it verifies', { victim: 0, point: 'after operation/verifying' }],
-  ['a kill while it finishes', { victim: 1, point: 'after finishing/release-hold/started' }],
-  ['a kill and an abort', { victim: 2, point: 'after stopping/hold/done', meanwhile: abortRestore }],
-  ['a reboot under the hold', { victim: 0, point: 'after stopping/stop/done', meanwhile: rebootUnderHold }],
-  [
-    'a stopped kubelet',
-    {
-      victim: 2,
-      point: 'after stopping/hold/started',
-      meanwhile: stopKubelet,
-      then: startKubeletWhenAllHasStopped,
-    },
-  ],
-];
+const BETWEEN_RENAMES = 'after committing/set-aside-member/done';
+const WITHOUT_KUBELET = {
+  pause: { node: 2, point: 'after stopping/hold/started', meanwhile: stopKubelet },
+  atLast: startKubeletAfterTheEnd,
+  end: 'rolled-back',
+} as const;
+
+const INTERRUPTIONS: Readonly<Record<string, Interruption>> = {
+  'a kill in preparing': { kill: { node: 1, point: 'before preparing/stage/done' } },
+  'a kill in stopping': { kill: { node: 2, point: 'after stopping/stop/done' } },
+  'a kill in confirming': { kill: { node: 1, point: 'before confirming/see-stopped/done' } },
+  'a kill in committing': { kill: { node: 2, point: BETWEEN_RENAMES }, end: 'finished' },
+  'a kill in verifying': { kill: { node: 0, point: 'after operation/verifying' }, end: 'finished' },
+  'a kill in finishing': {
+    kill: { node: 1, point: 'after finishing/release-hold/started' },
+    end: 'finished',
+  },
+  'a kill in aborting': {
+    pause: { node: 2, point: 'after stopping/hold/done', meanwhile: abortRestore },
+    kill: { node: 1, point: 'after aborting/release-hold/started' },
+    end: 'aborted',
+  },
+  'a kill in rolling-back': {
+    ...WITHOUT_KUBELET,
+    kill: { node: 1, point: 'after rolling-back/withdraw-member/done' },
+  },
+  'a reboot under the hold': {
+    kill: { node: 0, point: BETWEEN_RENAMES, meanwhile: rebootUnderHold },
+    end: 'finished',
+  },
+  'a stopped kubelet': WITHOUT_KUBELET,
+};
 
 /** All tests share one site, because it takes a minute to make. After a failure, the next test gets a new one. */
 let site: KubeadmSite;
@@ -89,10 +102,19 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await site.expectGreen();
   });
 
+  test('static pods fulfil the contract of a supervisor', async () => {
+    const script = `
+      mkdir -p /root/etcd; cp --remove-destination /proc/$(pgrep --full '^etcd --')/exe /root/etcd/etcd
+      cd /srv/lab/checkout
+      PATH=/srv/lab:$PATH LIFEBOAT_ETCD_BIN=/root/etcd NO_COLOR=1 node node_modules/vitest/vitest.mjs run \\
+        --configLoader runner --config test/kubernetes/on-host/vitest.config.ts`;
+    expect(await site.nodes[2].shell(script)).toMatch(/Tests +\d+ passed/);
+  });
+
   test('the objects of the namespace are still there a minute later', async () => {
     await site.once(setUp);
     const { objects, restoredAtMs } = await site.once(restoreDeletedShop);
-    // The test before this one uses most of the minute, or all.
+    // The tests before this one use most of the minute, or all.
     await sleep(Math.max(0, restoredAtMs + 60_000 - performance.now()));
     await expectShopWorks(site.nodes[1], objects);
   });
@@ -118,9 +140,18 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await site.expectGreen();
   });
 
-  test.for(INTERRUPTIONS)('a restore ends all-old or all-new after %s', async ([, interruption]) => {
+  test.for(Object.entries(INTERRUPTIONS))(
+    'a restore ends all-old or all-new after %s',
+    async ([, interruption]) => {
+      await site.once(setUp);
+      await interruptRestore(site, interruption);
+    },
+  );
+
+  test('a node with a new disk gets its agent back', async () => {
     await site.once(setUp);
-    await interruptRestore(site, interruption);
+    await replaceDisk(site);
+    await site.expectGreen();
   });
 
   test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {

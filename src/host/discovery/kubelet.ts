@@ -3,13 +3,15 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { namesIn } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { parseKubernetesFile } from '../config/etcd-config-file.ts';
-import { listPrograms, readEtcdProcess, sharesProcessIds } from './etcd-processes.ts';
+import { listPrograms, readEtcdProcess, sharesProcessIds, type EtcdProcess } from './etcd-processes.ts';
 import { readLongFlags } from './launch.ts';
 
 /** The settings of the kubelet on this host. */
 export interface Kubelet {
   /** `undefined` if it does not run. The settings are then those of kubeadm's usual files. */
   readonly pid: number | undefined;
+  /** Its systemd unit, if it runs as one. */
+  readonly unit: string | undefined;
   /** The files with its settings that exist. */
   readonly configFiles: readonly string[];
   /** The directory of the static pods. */
@@ -29,8 +31,18 @@ const CONTAINERD_SOCKET = '/run/containerd/containerd.sock';
 /** Reads the flags and files of the kubelet. Each setting that is not found has the value that kubeadm gives it. */
 export async function readKubelet(): Promise<Kubelet> {
   const running = await findProcess();
-  const beside = (name: string): string => join(dirname(KUBEADM_CONFIG), name);
-  const flags = readLongFlags(running?.argv ?? (await writtenFlags(beside('kubeadm-flags.env'))));
+  const argv = running?.argv ?? (await writtenFlags(join(dirname(KUBEADM_CONFIG), 'kubeadm-flags.env')));
+  const unit = running?.unit?.name;
+  return {
+    pid: running?.pid,
+    unit: unit?.includes('kubelet') === true ? unit : undefined,
+    ...(await readKubeletSettings(readLongFlags(argv))),
+  };
+}
+
+async function readKubeletSettings(
+  flags: ReadonlyMap<string, string>,
+): Promise<Omit<Kubelet, 'pid' | 'unit'>> {
   const configFile = resolve('/', flags.get('config') ?? KUBEADM_CONFIG);
   const files = await readSettings([configFile, ...(await dropIns(flags.get('config-dir')))]);
   const setting = (flag: string, key: string): string | undefined =>
@@ -42,7 +54,6 @@ export async function readKubelet(): Promise<Kubelet> {
   );
   const endpoint = setting('container-runtime-endpoint', 'containerRuntimeEndpoint') ?? CONTAINERD_SOCKET;
   return {
-    pid: running?.pid,
     configFiles: files.map(({ path }) => path),
     staticPodPath: podPath,
     healthUrl: healthUrlOf(
@@ -56,9 +67,7 @@ export async function readKubelet(): Promise<Kubelet> {
 }
 
 /** A kubelet in a container, as kind runs it, does not belong to this host. */
-async function findProcess(): Promise<
-  { readonly pid: number; readonly argv: readonly string[] } | undefined
-> {
+async function findProcess(): Promise<EtcdProcess | undefined> {
   for (const pid of await listPrograms(([program = '']) => basename(program) === 'kubelet')) {
     const seen = await readEtcdProcess(pid);
     const isTrusted = seen?.uid === 0 || seen?.uid === process.geteuid?.();
