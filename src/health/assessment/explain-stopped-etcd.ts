@@ -16,6 +16,8 @@ export interface StoppedEtcdFacts {
   readonly isWiped?: boolean;
   /** Whether etcd may start without its data. `undefined` if the agent does not run, or if there is data. */
   readonly emptyStart?: EmptyStart | undefined;
+  /** The manifest of a static pod, if it is neither in its place nor parked. */
+  readonly missingManifest?: string | undefined;
   /** False if this host is the whole cluster. */
   readonly hasPeers: boolean;
   readonly startCommand: string;
@@ -45,10 +47,19 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
   }
   if (fence !== undefined) return fenced(fence);
   if (missingPath !== undefined && state.pid === undefined) {
+    if (facts.missingManifest !== undefined) return resetNode(facts.missingManifest);
     const found = missingData(missingPath, facts.emptyStart, hasPeers);
     if (found !== undefined) return found;
   }
   return state.state === 'stopped' ? { cause: 'etcd is stopped', command: startCommand } : failure(facts);
+}
+
+/** A rejoin needs the manifest and the certificates, which only kubeadm makes. */
+function resetNode(manifest: string): StoppedEtcd {
+  return {
+    cause: `etcd is stopped: its data and ${manifest} are missing. Set up this node with \`kubeadm join\` or \`kubeadm init\` first`,
+    command: STATUS_COMMAND,
+  };
 }
 
 function fenced({ by }: Fence): StoppedEtcd {

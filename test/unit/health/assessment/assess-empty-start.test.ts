@@ -5,6 +5,7 @@ import {
   emptyStartText,
   type PeerKnowledge,
 } from '../../../../src/health/assessment/assess-empty-start.ts';
+import { explainStoppedEtcd } from '../../../../src/health/assessment/explain-stopped-etcd.ts';
 import type { Answer } from '../../../../src/health/assessment/evidence.ts';
 
 const MEMBER = { clusterId: 'cdf818194e3a8c32', memberId: '8e9e05c52164694d' };
@@ -54,4 +55,17 @@ test('explains what is missing, and names the agents', () => {
   expect(emptyStartText(assess('silent none'), path)).toBe(
     `${path} is missing, and it is unknown whether this host had data, because these agents did not answer: h2 (no connection)`,
   );
+});
+
+test('a node after `kubeadm reset` is sent to kubeadm, and a fenced one to the other hosts', () => {
+  const facts = {
+    ...{ state: { state: 'stopped' } as const, heldBy: undefined, fence: undefined, hasPeers: true },
+    ...{ missingPath: '/var/lib/etcd/member', startCommand: 'start', logCommand: 'log' },
+  };
+  expect(explainStoppedEtcd(facts).command).toBe('lifeboat member rejoin');
+  expect(explainStoppedEtcd({ ...facts, missingManifest: 'etcd.yaml' }).cause).toContain('`kubeadm join`');
+  expect(explainStoppedEtcd({ ...facts, fence: { by: 'lost-data', since: '' } })).toMatchObject({
+    command: 'lifeboat status --all',
+    otherwise: { command: 'lifeboat member start --new-cluster' },
+  });
 });
