@@ -9,7 +9,7 @@ import { readSwitch } from '../host/discovery/read-switch.ts';
 import type { LocatedFile } from '../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../mesh/mesh.ts';
 import { askForOutcomes } from '../recovery/restore/ask-for-outcome.ts';
-import { encryptionMethods } from '../recovery/restore/encryption/serve-keys.ts';
+import { encryptionMethods } from '../recovery/restore/serve-encryption-keys.ts';
 import { inspectNextStart } from '../recovery/restore/inspect-next-start.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
 import { Operations } from '../recovery/restore/operations.ts';

@@ -16,7 +16,7 @@ const MAX_ADDRESSES = 64;
  *
  * @throws {AgentError} The errors of `visitChanges`.
  */
-export async function findApiServers(file: PageFile, signal: AbortSignal): Promise<string[] | undefined> {
+async function findApiServers(file: PageFile, signal: AbortSignal): Promise<string[] | undefined> {
   const prefixes = await findPrefixes(file, PAGES_SEARCHED, signal);
   if (prefixes.length === 0) return undefined;
   const leases = prefixes.map((prefix) => `${prefix}masterleases/`);

@@ -53,7 +53,8 @@ export async function keepEtcdProgram(pod: ProgramOfPod, signal: AbortSignal): P
     reasons.push(messageOf(error));
   };
   const running = await copyOfRunning(pod, signal).catch(note);
-  if (running !== undefined && (wanted ?? running.version) === running.version) return running;
+  const isWanted = wanted === undefined || wanted === running?.version;
+  if (running !== undefined && isWanted) return running;
   const mountPoint = join(directory, `image-${process.pid}-${randomUUID()}`);
   const copy = (path: string): Promise<KeptProgram> => copyProgram(path, directory, signal);
   const found =

@@ -81,7 +81,10 @@ async function stopAgents(signal: AbortSignal): Promise<void> {
 /** The uninstallation also removes the drop-in that prevents etcd from starting on incomplete data. */
 async function requireNoHold(): Promise<void> {
   const holds = await findHolds();
-  if (holds.length === 0) return await requireNoParkedManifest();
+  if (holds.length === 0) {
+    await requireNoParkedManifest();
+    return;
+  }
   throw new AgentError(
     'UNINSTALL_REFUSED',
     `a restore holds etcd on this host (${holds.join(', ')}). Without this program, etcd could start on incomplete data. ` +

@@ -5,7 +5,7 @@ import { PeerMethods } from '../../../../src/agent/peer-methods.ts';
 import { parkedPathOf } from '../../../../src/host/supervisor/parked-manifest.ts';
 import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
 import { askForKeyWarnings } from '../../../../src/recovery/restore/encryption/ask-for-keys.ts';
-import { encryptionMethods } from '../../../../src/recovery/restore/encryption/serve-keys.ts';
+import { encryptionMethods } from '../../../../src/recovery/restore/serve-encryption-keys.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import {
   configOf,

@@ -1,15 +1,15 @@
-import type { Catalog } from '../../../backup/catalog/catalog.ts';
-import { messageOf } from '../../../base/agent-error.ts';
-import { matchKey } from '../../../etcd/kubernetes/match-encryption-key.ts';
+import type { Catalog } from '../../backup/catalog/catalog.ts';
+import { messageOf } from '../../base/agent-error.ts';
+import { matchKey } from '../../etcd/kubernetes/match-encryption-key.ts';
 import {
   NO_ENCRYPTION,
   type EncryptionNeed,
   type HostKeys,
   type SnapshotEncryption,
-} from '../../../formats/encryption-keys.ts';
-import { contentOf } from '../../../formats/included-files.ts';
-import type { PeerHandlers } from '../../../formats/peer-methods.ts';
-import { parseEncryptionConfig, readApiServerKeys } from '../../../host/discovery/api-server-keys.ts';
+} from '../../formats/encryption-keys.ts';
+import { contentOf } from '../../formats/included-files.ts';
+import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import { parseEncryptionConfig, readApiServerKeys } from '../../host/discovery/api-server-keys.ts';
 
 interface KeySources {
   readonly catalog: Pick<Catalog, 'encryptionNeedsOf' | 'includedFiles'>;
