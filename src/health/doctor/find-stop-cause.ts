@@ -2,6 +2,7 @@ import { pathExists } from '../../base/files/directories.ts';
 import { memberDirOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { isWiped } from '../../etcd/data-directory/wiped.ts';
 import type { Config } from '../../host/config/config-schema.ts';
+import { parkedPathOf } from '../../host/supervisor/parked-manifest.ts';
 import type { EtcdState, Supervisor } from '../../host/supervisor/supervisor.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
@@ -15,12 +16,13 @@ export async function findStopCause(
   emptyStart?: EmptyStart,
 ): Promise<StoppedEtcd> {
   const { etcd, mesh } = config;
-  const { startCommand, logCommand } = configuredKind(config);
+  const { startCommand, logCommand, etcdTarget } = configuredKind(config);
   return explainStoppedEtcd({
     state,
     heldBy: await supervisor.heldBy(),
     fence: await supervisor.fencedBy(),
     missingPath: await missingPathIn(etcd.dataDir),
+    missingManifest: await ifMissing(etcdTarget.manifest),
     isWiped: await isWiped(memberPathsOf(etcd)),
     emptyStart,
     hasPeers: mesh.peers.length > 0,
@@ -32,6 +34,13 @@ export async function findStopCause(
 /** Returns the cause and the next command in one line. */
 export async function stopCauseText(...found: Parameters<typeof findStopCause>): Promise<string> {
   return stoppedEtcdText(await findStopCause(...found));
+}
+
+async function ifMissing(manifest: string | undefined): Promise<string | undefined> {
+  if (manifest === undefined) return undefined;
+  for (const path of [manifest, parkedPathOf(manifest)])
+    if (await pathExists(path).catch(() => true)) return undefined;
+  return manifest;
 }
 
 async function missingPathIn(dataDir: string): Promise<string | undefined> {

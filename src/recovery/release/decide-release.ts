@@ -1,5 +1,6 @@
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
+import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
 
 /** What holds this host: a restore, a rejoin, or a hold without a journal. */
 export interface ReleaseSubject extends Pick<HostRelease, 'operation' | 'kind' | 'phase' | 'failure'> {
@@ -73,6 +74,7 @@ function whyStopped(
 ): string | undefined {
   if (!isComplete) return `${path} has no complete data`;
   if (identity === undefined) return `the log that belongs to ${path} cannot be read`;
+  if (fencedBy === LOST_DATA) return 'this host has lost its data';
   if (fencedBy !== undefined) return `restore ${fencedBy} superseded this member`;
   if (keepStopped) return 'you asked for it (`--keep-stopped`)';
   return found === 'stopped' && !isRepeated ? 'it was stopped before the operation' : undefined;

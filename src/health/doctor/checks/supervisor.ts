@@ -1,6 +1,7 @@
 import type { FileUser } from '../../../host/procfs/open-files.ts';
 import { UNKNOWN_OPERATION, type Fence } from '../../../host/supervisor/hold-file.ts';
-import { HINTS } from '../../assessment/commands.ts';
+import { HINTS, STATUS_COMMAND } from '../../assessment/commands.ts';
+import { LOST_DATA } from '../../assessment/describe-fence.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
 /**
@@ -37,6 +38,12 @@ export function checkHold(
   fence: Fence | undefined,
 ): Check {
   const id = 'supervisor.hold';
+  if (fence?.by === LOST_DATA && heldBy === undefined)
+    return fail(
+      id,
+      `etcd is fenced since ${fence.since}: this host has lost its data`,
+      `Run \`${STATUS_COMMAND}\`.`,
+    );
   if (fence !== undefined && heldBy === undefined) {
     return fail(
       id,
