@@ -10,6 +10,10 @@ import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 
+interface Chooser extends Pick<OffsiteContext, 'lineage' | 'cluster' | 'recipients'> {
+  readonly claim: Pick<OffsiteContext['claim'], 'file'>;
+}
+
 /**
  * Returns the best usable copy. The history of this host orders its own copies, and `findNewestData` those of other
  * clusters.
@@ -26,6 +30,21 @@ export function chooseLatest(
   const relation = lineage(first.manifest);
   const others = relation === 'own' ? [] : usable.filter(({ manifest }) => lineage(manifest) === relation);
   return preferRecipients(findNewestData(others)?.copy ?? first, usable, recipients).manifest;
+}
+
+/**
+ * Like `chooseLatest`, for an agent. New hosts with the old URLs, as kubeadm makes them, get the ID that the cluster had
+ * before its first restore. So a host that has no claim to the store does not prefer the copies with its ID.
+ */
+export function chooseLatestToFetch(
+  listed: Pick<OffsiteCopies, 'copies' | 'unusable'>,
+  context: Chooser,
+): OffsiteCopy['manifest'] {
+  const latest = chooseLatest(listed, context);
+  const { location, clusterIds } = context.claim.file;
+  if (location !== undefined || clusterIds.length > 0) return latest;
+  const newest = findNewestOfAll(listed, context).copy?.manifest ?? latest;
+  return newest.revision > latest.revision ? newest : latest;
 }
 
 /** After a change of the keys or of the included files, the same data has several copies. */
@@ -75,12 +94,7 @@ export function fetchCommand(id: string): string {
  */
 export function findNewestOfAll(
   { copies }: Pick<OffsiteCopies, 'copies'>,
-  {
-    lineage,
-    claim,
-    cluster,
-    recipients,
-  }: Pick<OffsiteContext, 'lineage' | 'claim' | 'cluster' | 'recipients'>,
+  { lineage, claim, cluster, recipients }: Chooser,
 ): Partial<NewestOfClusters> {
   const usable = copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded');
   const { clusterIds, createdAt } = claim.file;

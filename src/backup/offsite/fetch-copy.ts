@@ -6,7 +6,7 @@ import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-mani
 import { openSealed } from '../sealing/sealed-file.ts';
 import {
   chooseCopy,
-  chooseLatest,
+  chooseLatestToFetch,
   fetchCommand,
   findNewerUnusable,
   findNewestOfAll,
@@ -71,7 +71,7 @@ export async function fetchCopy(
   const listed = await (isLatest
     ? listCopiesForLatest(context, options.signal)
     : listCopies(context, options.signal, isSnapshotId(which) ? which : undefined));
-  const copy = isLatest ? chooseLatest(listed, context) : chooseCopy(listed, which);
+  const copy = isLatest ? chooseLatestToFetch(listed, context) : chooseCopy(listed, which);
   options.onProgress({ phase: 'waiting for another download' });
   try {
     const fetched = await downloads.run(async () => {

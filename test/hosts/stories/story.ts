@@ -74,11 +74,10 @@ export class Story {
           .match(/(?<=^ +)lifeboat restore run.*/gm)
           ?.at(-1) ?? command
       );
-    const [first = ''] = this.#outputs;
     const invitation = this.#outputs.find((output) => /^\s*lifeboat join \S+:\d+ /m.test(output)) ?? '';
     const values: Record<string, string | undefined> = {
       ...KIT_PATHS,
-      ID: SNAPSHOT_ID.exec(first)?.[0],
+      ID: SNAPSHOT_ID.exec(this.#outputs.join('\n'))?.[0],
       ...this.#facts.known,
     };
     return command.replaceAll(/lifeboat join ADDRESS TOKEN|\b[A-Z_]{2,}\b/g, (placeholder) => {

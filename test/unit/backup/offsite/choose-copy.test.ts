@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { chooseCopy, chooseLatest, findNewerUnusable } from '../../../../src/backup/offsite/choose-copy.ts';
+import {
+  chooseCopy,
+  chooseLatest,
+  chooseLatestToFetch,
+  findNewerUnusable,
+} from '../../../../src/backup/offsite/choose-copy.ts';
 import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -39,6 +44,20 @@ test('the history of a host decides before the data of other clusters', () => {
   const listed = { copies: [empty, lost], unusable: [] };
   expect(chooseLatest(listed, OWN).id).toBe('empty');
   expect(chooseLatest(listed, { ...OWN, lineage: () => 'foreign' }).id).toBe('lost');
+});
+
+test('new hosts that have the first ID of a restored cluster fetch its newest copy', () => {
+  const first = copyOf({ id: 'first', revision: 533, clusterId: 'a', takenAt: '2026-01-01T00:00:00.000Z' });
+  const restored = copyOf({ id: 'restored', revision: 1_000_001_561, clusterId: 'b' });
+  const listed = { copies: [first, restored], unusable: [] };
+  const hostWith = (clusterIds: string[]): Parameters<typeof chooseLatestToFetch>[1] => ({
+    lineage: ({ clusterId }) => (clusterId === 'a' ? 'own' : 'foreign'),
+    claim: { file: { version: 1, createdAt: STORED.at, clusterIds } },
+    cluster: () => ({ id: 'a', undoneIds: [], isSuperseded: false }),
+    recipients: [],
+  });
+  expect(chooseLatestToFetch(listed, hostWith([])).id).toBe('restored');
+  expect(chooseLatestToFetch(listed, hostWith(['a'])).id).toBe('first');
 });
 
 test('a newer copy that is damaged or not signed is named, and names that are no ID are ignored', () => {
