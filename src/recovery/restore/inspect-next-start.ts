@@ -26,23 +26,19 @@ interface Inspection {
 
 /** The mesh method `host.next-start`: what a start of etcd on this host depends on. Read-only. */
 export async function inspectNextStart(
-  { check, connection, etcd, catalog, threadProgram, clock, stopsControlPlane }: Inspection,
-  { peerUrls, snapshotId, findsKubernetes = false }: NextStartRequest,
+  inspection: Inspection,
+  request: NextStartRequest,
   signal: AbortSignal,
 ): Promise<NextStartFacts> {
+  const { check, connection, etcd, clock, stopsControlPlane } = inspection;
+  const { peerUrls } = request;
   const next = await findEtcdToStart(check, signal);
   const hasTlsPeers = peerUrls.some((url) => url.startsWith('https:'));
-  const [limits, unresolvedUrls, credentialProblems, downgradeTo, apiServers] = await Promise.all([
+  const [limits, unresolvedUrls, credentialProblems, ofSnapshot] = await Promise.all([
     readLimits(next, etcd, signal),
     findUnresolved(peerUrls, signal),
     findCredentialProblems({ agent: connection, etcd: next, hasTlsPeers, nowMs: clock.now() }),
-    snapshotId === undefined
-      ? undefined
-      : // The restore verifies the file, and reports its damage.
-        readDowngradeOf(threadProgram, catalog.pathOf(snapshotId), signal).catch(() => undefined),
-    snapshotId === undefined || !findsKubernetes || stopsControlPlane
-      ? undefined
-      : findApiServersOf(threadProgram, catalog.pathOf(snapshotId), signal).catch(() => undefined),
+    inspectSnapshot(inspection, request, signal),
   ]);
   signal.throwIfAborted();
   return {
@@ -50,8 +46,27 @@ export async function inspectNextStart(
     unresolvedUrls,
     ...(next?.contained === false ? {} : { mayUseOtherResolver: true }),
     credentialProblems,
-    ...(downgradeTo === undefined ? {} : { downgradeTo }),
     ...(stopsControlPlane ? { stopsControlPlane } : {}),
+    ...ofSnapshot,
+  };
+}
+
+/** Ignores errors: the restore verifies the file, and reports its damage. */
+async function inspectSnapshot(
+  { catalog, threadProgram, stopsControlPlane }: Inspection,
+  { snapshotId, findsKubernetes = false }: NextStartRequest,
+  signal: AbortSignal,
+): Promise<Pick<NextStartFacts, 'downgradeTo' | 'apiServers'>> {
+  if (snapshotId === undefined) return {};
+  const path = catalog.pathOf(snapshotId);
+  const [downgradeTo, apiServers] = await Promise.all([
+    readDowngradeOf(threadProgram, path, signal).catch(() => undefined),
+    findsKubernetes && !stopsControlPlane
+      ? findApiServersOf(threadProgram, path, signal).catch(() => undefined)
+      : undefined,
+  ]);
+  return {
+    ...(downgradeTo === undefined ? {} : { downgradeTo }),
     ...(apiServers === undefined ? {} : { apiServers }),
   };
 }

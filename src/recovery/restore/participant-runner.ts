@@ -30,6 +30,7 @@ import {
 } from './protocol/participant.ts';
 import { beginsDowntime, STARTED_ON_NEW_DATA, stepKey, type StepKey } from './step-names.ts';
 import type { HostContext } from './steps/host-context.ts';
+import type { Step } from './steps/step.ts';
 import { openSteps } from './steps/steps-of-phase.ts';
 
 interface RunnerOptions {
@@ -268,17 +269,7 @@ export class ParticipantRunner {
   async #runPhase(phase: WorkingPhase, signal: AbortSignal): Promise<void> {
     let event: ParticipantEvent = { type: 'work-done', phase };
     try {
-      for (const step of await openSteps(phase, this.context)) {
-        if (step.alwaysRecheck !== true && this.#doneSteps.has(stepKey(phase, step.name))) continue;
-        if (step.onlyAfterStop === true && this.#stopAskedAtMs === undefined) continue;
-        this.#progress({ step: step.name });
-        const [record, onBytes] = [this.#recordStep(phase), this.#onBytes(step.name)];
-        try {
-          await completeStep(step, { record, onBytes, failureCode: 'RESTORE_STEP_FAILED' }, signal);
-        } catch (error) {
-          if (step.mayFail?.(asAgentError(error)) !== true) throw error;
-        }
-      }
+      for (const step of await openSteps(phase, this.context)) await this.#runStep(phase, step, signal);
     } catch (error) {
       const { code, message } = asAgentError(error, 'RESTORE_STEP_FAILED');
       event = { type: 'work-failed', phase, failure: { code, message } };
@@ -288,6 +279,18 @@ export class ParticipantRunner {
     if (signal.aborted || this.#closing) return;
     this.#step = {};
     this.#recording = this.#recordResult(event, signal);
+  }
+
+  async #runStep(phase: WorkingPhase, step: Step, signal: AbortSignal): Promise<void> {
+    if (step.alwaysRecheck !== true && this.#doneSteps.has(stepKey(phase, step.name))) return;
+    if (step.onlyAfterStop === true && this.#stopAskedAtMs === undefined) return;
+    this.#progress({ step: step.name });
+    const [record, onBytes] = [this.#recordStep(phase), this.#onBytes(step.name)];
+    try {
+      await completeStep(step, { record, onBytes, failureCode: 'RESTORE_STEP_FAILED' }, signal);
+    } catch (error) {
+      if (step.mayFail?.(asAgentError(error)) !== true) throw error;
+    }
   }
 
   /**

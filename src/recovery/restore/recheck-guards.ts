@@ -2,7 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import type { Generation } from '../../formats/generation.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
-import type { OperationPlan, UndoDecision } from '../../formats/restore-plan.ts';
+import type { OperationPlan, PlanHost, UndoDecision } from '../../formats/restore-plan.ts';
 import { lossOf, type ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
 import { lossText } from '../../health/assessment/loss-text.ts';
 import { successorOf, type Successor } from '../../health/history/successors.ts';
@@ -53,15 +53,7 @@ function requireSameHosts(plan: OperationPlan, facts: readonly HostFacts[]): voi
     if (now?.journalId !== host.journalId) {
       throw new AgentError('GUARD_CHANGED', `${host.agent} was reimaged after the plan was made`);
     }
-    // An etcd that fails without data leaves a database without a log.
-    const isStillLost = host.found === 'absent' && now.isLogMissing === true && now.etcd === undefined;
-    if (!isStillLost && (now.found === 'absent') !== (host.found === 'absent')) {
-      const change =
-        host.found === 'absent'
-          ? 'had no etcd data when the plan was made, but has some now'
-          : 'had etcd data when the plan was made, but has none now';
-      throw new AgentError('GUARD_CHANGED', `${host.agent} ${change}`);
-    }
+    requireSameData(host, now);
     if (now.dataDir !== host.dataDir || now.walDir !== host.walDir) {
       throw new AgentError(
         'GUARD_CHANGED',
@@ -72,6 +64,17 @@ function requireSameHosts(plan: OperationPlan, facts: readonly HostFacts[]): voi
     const problem = now.problems[0];
     if (problem !== undefined) throw new AgentError('GUARD_CHANGED', `${host.agent}: ${problem.message}`);
   }
+}
+
+function requireSameData({ agent, found }: PlanHost, now: HostFacts): void {
+  // An etcd that fails without data leaves a database without a log.
+  const isStillLost = found === 'absent' && now.isLogMissing === true && now.etcd === undefined;
+  if (isStillLost || (now.found === 'absent') === (found === 'absent')) return;
+  const change =
+    found === 'absent'
+      ? 'had no etcd data when the plan was made, but has some now'
+      : 'had etcd data when the plan was made, but has none now';
+  throw new AgentError('GUARD_CHANGED', `${agent} ${change}`);
 }
 
 const WHY_NOT_NEWEST = {

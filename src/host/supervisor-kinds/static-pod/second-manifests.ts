@@ -9,7 +9,7 @@ import { listStaticPods, type StaticPod } from '../../discovery/static-pods.ts';
  * Returns the files from which the kubelet would start one of the supervised pods again: those with the
  * same name of the pod, or with an etcd on the same data.
  */
-export function secondManifestsIn(
+function secondManifestsIn(
   pods: readonly StaticPod[],
   supervised: readonly string[],
   dataDir: string,

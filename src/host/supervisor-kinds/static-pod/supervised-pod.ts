@@ -24,7 +24,7 @@ const DROP_AFTER_EXIT_MS = 4000;
 const KUBELET_START_MS = 3000;
 
 /** Returns the container for which a pod exists. The others are sidecars. */
-export function mainContainerOf(pod: PodManifest): PodContainer | undefined {
+function mainContainerOf(pod: PodManifest): PodContainer | undefined {
   return etcdContainerOf(pod) ?? pod.containers.find(({ name }) => name === pod.name) ?? pod.containers[0];
 }
 

@@ -66,7 +66,7 @@ export function viewOf(seen: LocalState): OperationView {
       lossUnknown: plan.measured.lossUnknown,
       lostAuth: lossOfPlan(plan.measured).lostAuth,
       ...downtimeOf(reports, gate?.servingSinceMs),
-      apiDowntimeMs: coordinator && apiDowntimeOf(plan, reports, without),
+      apiDowntimeMs: apiDowntimeOf(plan, coordinator),
       result: resultOf(gate),
       hooks: hooksView(seen.hooks),
       undoneBy: undoneBy(seen.place),
@@ -167,12 +167,13 @@ function downtimeOf(
   };
 }
 
-/** Returns `undefined` until the API servers of all serving hosts are ready. */
+/** Returns `undefined` until the API servers of all serving hosts are ready. Only the coordinator knows that. */
 function apiDowntimeOf(
   { decided }: OperationPlan,
-  reports: Readonly<Record<string, ParticipantReport>>,
-  without: readonly string[],
+  coordinator: CoordinatorState | undefined,
 ): number | undefined {
+  if (coordinator === undefined) return undefined;
+  const { reports, without } = coordinator;
   const records = servingHosts(decided)
     .filter(({ agent }) => !without.includes(agent))
     .flatMap<ApiServerRecord>(({ agent }) =>

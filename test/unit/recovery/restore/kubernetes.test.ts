@@ -27,9 +27,11 @@ test.each([
   ['--no-bump-revision', kept],
   ['--bump-revision 7 stays below revision 500', raisedTo(500)],
 ])('static pods refuse a plan: %s', (text, decided) => {
-  expect(() => {
+  const refuse = () => {
     refuseReusedRevisions(decided, facts, STATIC_PODS);
-  }).toThrow(expect.objectContaining({ code: 'GUARD_REVISION', message: expect.stringContaining(text) }));
+  };
+  expect(refuse).toThrow(expect.objectContaining({ code: 'GUARD_REVISION' }));
+  expect(refuse).toThrow(text);
 });
 
 test('with static pods, the plan says that the control plane stops, and an undo that kubelets need a restart', () => {
