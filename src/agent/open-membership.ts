@@ -16,7 +16,7 @@ import { ManifestFile } from '../host/supervisor/parked-manifest.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { FenceController } from '../recovery/fence/fence-controller.ts';
-import { LostDataFence } from '../recovery/fence/lost-data-fence.ts';
+import { LostDataFence } from '../recovery/start-guard/lost-data-fence.ts';
 import { quorumOfRunningEtcd } from '../recovery/fence/running-quorum.ts';
 import { JoinRunner } from '../recovery/rejoin/join-runner.ts';
 import { planJoin } from '../recovery/rejoin/plan-join.ts';
@@ -94,9 +94,7 @@ export function openMembership(
     },
   });
   operations.guards.add(() => {
-    if (!joins.isRunning) return;
-    const message = `${config.agent.name} is rejoining its cluster (${joins.unfinished?.plan.id ?? ''})`;
-    throw new AgentError('OPERATION_IN_PROGRESS', message);
+    refuseDuringJoin(config.agent.name, joins);
   });
   opened.onClose('joins', () => joins.close());
   const settle = (signal: AbortSignal) =>
@@ -116,6 +114,12 @@ export function openMembership(
   const view = watchLostData(options, base, { ...running, joins, isBound, fence, wake }, opened);
   joins.resume();
   return { fence: view, joins };
+}
+
+function refuseDuringJoin(agent: string, joins: JoinRunner): void {
+  if (!joins.isRunning) return;
+  const message = `${agent} is rejoining its cluster (${joins.unfinished?.plan.id ?? ''})`;
+  throw new AgentError('OPERATION_IN_PROGRESS', message);
 }
 
 interface Fencing extends Running {

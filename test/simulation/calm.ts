@@ -72,8 +72,7 @@ function playUntilQuiet(world: RestoreWorld): boolean {
   return false;
 }
 
-function round(world: RestoreWorld): void {
-  world.nowMs += ROUND_MS;
+function startAndWork(world: RestoreWorld): void {
   for (const host of world.hosts) {
     host.start();
     if (host.machine.pods !== undefined) host.machine.pods.isKubeletUp = true;
@@ -81,6 +80,11 @@ function round(world: RestoreWorld): void {
     world.work(host);
     world.requireInvariants();
   }
+}
+
+function round(world: RestoreWorld): void {
+  world.nowMs += ROUND_MS;
+  startAndWork(world);
   for (const host of world.hosts) {
     for (const { name } of world.hosts) host.guard(() => host.running?.coordinator?.send(name));
   }

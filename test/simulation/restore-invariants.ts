@@ -179,6 +179,10 @@ export function breachAtEnd({ hosts }: RestoreWorld): string | undefined {
     const breach = wrongEndState(host, end);
     if (breach !== undefined) return `I2: ${host.name} ended ${end ?? 'untouched'} with ${breach}`;
   }
+  return controlPlaneBreach(left, end);
+}
+
+function controlPlaneBreach(left: readonly SimulatedHost[], end: string | undefined): string | undefined {
   const parked = left.find(
     ({ machine: { pods } }) => pods !== undefined && (pods.hasParkedManifests || !pods.runsControlPlane),
   );

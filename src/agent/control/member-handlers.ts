@@ -63,19 +63,24 @@ async function startMember(
   signal: AbortSignal,
 ): Promise<{ readonly pid?: number }> {
   const { supervisor, emptyStart, startMarks, stray, audit } = parts;
-  const holder = (await supervisor.heldBy()) ?? (await supervisor.fencedBy())?.by;
-  if (holder !== undefined && holder !== LOST_DATA)
-    throw new AgentError('OPERATION_IN_PROGRESS', `${holder} keeps etcd stopped`);
+  const isFenced = await isFencedForLostData(supervisor);
   const hasData = (await emptyStart.assess()) === undefined;
   if (newCluster) await allowNewCluster(parts, { hasData, requestedBy }, signal);
   const refusal = (await stray.isStray(signal)) ? strayText('this host') : await emptyStart.reason();
   if (refusal !== undefined) throw new AgentError('DATA_DIR_MISSING', refusal);
   if (!hasData) await startMarks.permitEmptyStart(true);
   await supervisor.start(signal, { mayFoundCluster: newCluster && !hasData });
-  if (holder === LOST_DATA) await supervisor.liftFence(signal);
+  if (isFenced) await supervisor.liftFence(signal);
   if (newCluster) await audit.append({ event: 'member', action: 'new-cluster', stage: 'done', requestedBy });
   const { pid } = await supervisor.state(signal);
   return pid === undefined ? {} : { pid };
+}
+
+/** @throws {AgentError} `OPERATION_IN_PROGRESS` for any other hold or fence. */
+async function isFencedForLostData(supervisor: Parts['supervisor']): Promise<boolean> {
+  const holder = (await supervisor.heldBy()) ?? (await supervisor.fencedBy())?.by;
+  if (holder === undefined || holder === LOST_DATA) return holder === LOST_DATA;
+  throw new AgentError('OPERATION_IN_PROGRESS', `${holder} keeps etcd stopped`);
 }
 
 async function allowNewCluster(

@@ -126,7 +126,7 @@ function repairMember(host: HostEvidence, assessment: ClusterAssessment): Propos
   if (!holdsData(host, assessment))
     return rejoin(host, isWipedHost(host) ? 'the host is wiped' : 'the host has no data of the cluster');
   if (found === 'restarting')
-    return rejoin(host, 'etcd exits again and again. If its log shows damaged data');
+    return rejoin(host, 'etcd is restarting. If it exits again and again, and its log shows damaged data');
   if (found === 'running') return checkHost(host);
   return startMembers([host], `the cluster has quorum, and ${agent} still has its data`);
 }

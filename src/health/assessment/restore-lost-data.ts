@@ -56,7 +56,7 @@ export function restoreLostData(
 }
 
 /** Returns the stopped member with the highest committed revision, if the running cluster does not have it. */
-function findMemberAhead(
+export function findMemberAhead(
   { clusterId, revision }: CurrentMember,
   hosts: readonly HostEvidence[],
 ): { readonly agent: string; readonly revision: number } | undefined {

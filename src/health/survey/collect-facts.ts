@@ -6,6 +6,9 @@ import { mismatchOf } from '../../base/key-mismatch.ts';
 import type { SilentHost } from '../assessment/evidence.ts';
 import { urlsToProbe } from '../assessment/other-members.ts';
 import { withoutOperations } from '../history/merge-generations.ts';
+import { findSnapshotAhead } from '../assessment/find-snapshot-ahead.ts';
+import { quorumOfMember } from '../assessment/member-quorum.ts';
+import { findMemberAhead } from '../assessment/restore-lost-data.ts';
 
 export interface Planner {
   readonly coordinator: string;
@@ -31,6 +34,27 @@ export async function collectFacts(
   agents: readonly string[],
   signal: AbortSignal,
 ): Promise<CollectedFacts> {
+  const first = await askHosts({ call, rejected }, agents, signal);
+  // The hosts answer at different moments, and a cluster that takes writes has moved on meanwhile.
+  const behind = first.facts.filter((host) => seemsBehind(host, first.facts)).map(({ agent }) => agent);
+  const again = (await askHosts({ call, rejected }, behind, signal)).facts;
+  const facts = first.facts.map((host) => again.find(({ agent }) => agent === host.agent) ?? host);
+  const openUrls = await probeMembers(call, facts, signal);
+  return { facts: facts.sort(byAgent), silent: first.silent.sort(byAgent), openUrls };
+}
+
+/** Whether a stopped member or a snapshot has more than this member with quorum. That would be a loss of data. */
+function seemsBehind({ etcd }: HostFacts, hosts: readonly HostFacts[]): boolean {
+  if (etcd === undefined || quorumOfMember(etcd) !== 'yes') return false;
+  const snapshots = hosts.flatMap((host) => host.snapshots);
+  return (findMemberAhead(etcd, hosts) ?? findSnapshotAhead(etcd, snapshots)) !== undefined;
+}
+
+async function askHosts(
+  { call, rejected }: Pick<Planner, 'call' | 'rejected'>,
+  agents: readonly string[],
+  signal: AbortSignal,
+): Promise<{ readonly facts: HostFacts[]; readonly silent: SilentHost[] }> {
   const facts: HostFacts[] = [];
   const silent: SilentHost[] = [];
   await Promise.all(
@@ -55,8 +79,7 @@ export async function collectFacts(
       }
     }),
   );
-  const openUrls = await probeMembers(call, facts, signal);
-  return { facts: facts.sort(byAgent), silent: silent.sort(byAgent), openUrls };
+  return { facts, silent };
 }
 
 /** Release 0.1.0 calls every etcd that does not respond `restarting`. Only a closed port supports that. */

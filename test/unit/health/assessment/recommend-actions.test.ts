@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
 import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
 import { recommendActions } from '../../../../src/health/assessment/recommend-actions.ts';
+import { collectFacts } from '../../../../src/health/survey/collect-facts.ts';
+import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
 import { decidePlan } from '../../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -70,6 +72,20 @@ function planOf(facts: HostFacts[]) {
     ...{ nowMs: 0, agents: facts.map(({ agent }) => agent), facts, silent: [], openUrls: [] },
   });
 }
+
+test('members that answered before another host had newer data are asked again', async () => {
+  const revisions = { h1: [9000, 9006], h2: [9000, 9006] };
+  const snapshots = [sampleManifest({ clusterId: CLUSTER, revision: 9005 })];
+  const call = (agent: string) =>
+    Promise.resolve(
+      agent === 'h1' || agent === 'h2'
+        ? serving(Number(agent[1]), true, revisions[agent].shift())
+        : { ...serving(3, true, 9005), snapshots },
+    );
+  const { signal } = new AbortController();
+  const { facts } = await collectFacts({ call: call as CallAgent, rejected: [] }, ['h1', 'h2', 'h3'], signal);
+  expect(facts.map(({ etcd }) => etcd?.revision)).toEqual([9006, 9006, 9005]);
+});
 
 test('a running cluster that lacks the data of a stopped member needs a restore from it', () => {
   const memberId = '0000000000000003';

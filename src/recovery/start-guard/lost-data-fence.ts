@@ -7,8 +7,8 @@ import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessm
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
-import type { EmptyStartGuard } from '../start-guard/empty-start-guard.ts';
-import type { OwnStray } from '../start-guard/own-stray.ts';
+import type { EmptyStartGuard } from './empty-start-guard.ts';
+import type { OwnStray } from './own-stray.ts';
 
 interface LostDataOptions {
   readonly agent: string;
