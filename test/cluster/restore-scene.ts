@@ -5,7 +5,7 @@ import type { OperationView } from '../../src/formats/operation-view.ts';
 import type { OperationPlan, RestorePlan, UndoPlan } from '../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
 import { startLab, type LabCluster, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
-import { QUICK_NODE } from '../support/quick-node.ts';
+import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 /** For a busy machine. A status costs an agent 10 ms of CPU time, so a shorter interval slows all tests. */

@@ -12,7 +12,7 @@ import {
   type LabHost,
   type LabOptions,
 } from '../support/lab-cluster.ts';
-import { QUICK_NODE } from '../support/quick-node.ts';
+import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { Client } from './client.ts';

@@ -2,7 +2,7 @@ import { delimiter, dirname } from 'node:path';
 import { execa } from 'execa';
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
-import { QUICK_NODE } from '../support/quick-node.ts';
+import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import type { Violation } from './checks.ts';
 import type { Site } from './site.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { LabCluster, startLab, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
 import { etcdThatMayFail, flags } from '../cluster/obstacles.ts';
 import { freePorts } from '../support/free-port.ts';
-import { QUICK_NODE } from '../support/quick-node.ts';
+import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { contentsAt, putKeys } from './cluster-keys.ts';
 import { until } from '../support/until.ts';

@@ -13,7 +13,7 @@ import { RECORDED_ROOT, recordedFilesOf, recordedReleases } from '../../tools/re
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import { freePorts } from '../support/free-port.ts';
 import { LabCluster, type LabHost } from '../support/lab-cluster.ts';
-import { QUICK_NODE } from '../support/quick-node.ts';
+import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { MOUNTED } from '../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
-const QUICK_START = join(import.meta.dirname, '..', 'support', 'quick-start.cjs');
+const QUICK_START = join(import.meta.dirname, '..', 'support', 'quick-node', 'quick-start.cjs');
 
 test('after a new build of the same length, the tests do not run the compiled code of the old one', async () => {
   await using directory = await temporaryDirectory();

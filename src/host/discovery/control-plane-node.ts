@@ -2,14 +2,14 @@ import { dirname, join } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
 import { findManifests, findNeededFiles } from './control-plane-files.ts';
 import type { FoundEtcd } from './found-etcd.ts';
-import { readKubelet, type Kubelet } from './kubelet.ts';
+import { readKubelet, type KubeletSettings } from './kubelet.ts';
 import { pathOf } from './etcd-settings.ts';
 import { otherEtcdManifests } from './static-pods.ts';
 
 /** What a configuration needs to know about a host whose etcd is a static pod. */
 export interface ControlPlaneNode {
   readonly manifest: string;
-  readonly kubelet: Pick<Kubelet, 'unit' | 'healthUrl' | 'rootDir' | 'podLogDir'>;
+  readonly kubelet: Pick<KubeletSettings, 'unit' | 'healthUrl' | 'rootDir' | 'podLogDir'>;
   /** The client certificate that kubeadm makes for checks of etcd. It may take snapshots and change members. */
   readonly client: { readonly certFile: string; readonly keyFile: string } | undefined;
   /** For `snapshots.include`. */

@@ -7,7 +7,7 @@ import { listPrograms, readEtcdProcess, sharesProcessIds, type EtcdProcess } fro
 import { readLongFlags } from './launch.ts';
 
 /** The settings of the kubelet on this host. */
-export interface Kubelet {
+export interface KubeletSettings {
   /** `undefined` if it does not run. The settings are then those of kubeadm's usual files. */
   readonly pid: number | undefined;
   /** Its systemd unit, if it runs as one. */
@@ -29,7 +29,7 @@ const KUBEADM_MANIFESTS = '/etc/kubernetes/manifests';
 const CONTAINERD_SOCKET = '/run/containerd/containerd.sock';
 
 /** Reads the flags and files of the kubelet. Each setting that is not found has the value that kubeadm gives it. */
-export async function readKubelet(): Promise<Kubelet> {
+export async function readKubelet(): Promise<KubeletSettings> {
   const running = await findProcess();
   const argv = running?.argv ?? (await writtenFlags(join(dirname(KUBEADM_CONFIG), 'kubeadm-flags.env')));
   const unit = running?.unit?.name;
@@ -42,7 +42,7 @@ export async function readKubelet(): Promise<Kubelet> {
 
 async function readKubeletSettings(
   flags: ReadonlyMap<string, string>,
-): Promise<Omit<Kubelet, 'pid' | 'unit'>> {
+): Promise<Omit<KubeletSettings, 'pid' | 'unit'>> {
   const configFile = resolve('/', flags.get('config') ?? KUBEADM_CONFIG);
   const files = await readSettings([configFile, ...(await dropIns(flags.get('config-dir')))]);
   const setting = (flag: string, key: string): string | undefined =>

@@ -5,7 +5,7 @@ import { levelOf } from '../../../src/agent/page/level.ts';
 import type { StatusProblem, ProblemId, RepairStep } from '../../../src/formats/problem.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
-import { QUICK_NODE } from '../../support/quick-node.ts';
+import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
 import { scrape } from '../../support/scrape.ts';
 import { PATIENT, type Scene } from '../restore-scene.ts';
 

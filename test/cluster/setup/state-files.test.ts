@@ -11,7 +11,7 @@ import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
-import { QUICK_NODE } from '../../support/quick-node.ts';
+import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
 import { until } from '../../support/until.ts';
 import {
   expectPhaseEverywhere,
