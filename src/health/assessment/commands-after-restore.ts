@@ -31,7 +31,7 @@ export function commandsAfterFinish(
         ? []
         : [`systemctl enable ${shellWord(unit)}  # on ${agent}, where etcd will not start at the next boot`],
     ),
-    ...(place?.kind === 'newest' && canUndo(decided)
+    ...(place?.kind === 'newest' && canUndo({ decided, measured })
       ? [
           `${undoCommand(id)}  # if the cluster is not good; returns to the set-aside data and loses all later writes`,
         ]
@@ -50,11 +50,16 @@ function commandsForLeftOut(decided: OperationPlan['decided']): string[] {
 }
 
 /** False if the restore found too few members with data: the old cluster could not form a quorum again. */
-function canUndo(decided: OperationPlan['decided']): boolean {
+function canUndo({ decided, measured }: Pick<OperationPlan, 'decided' | 'measured'>): boolean {
   if ('undoes' in decided) return true;
   const { hosts, without, supersedes } = decided;
   const members = Math.min(supersedes?.memberIds?.length ?? Infinity, hosts.length + without.length);
-  return hosts.filter(({ found }) => found !== 'absent').length >= majorityOf(members);
+  // An etcd that fails without data leaves files, but no revision.
+  const unreadable = measured.hosts
+    .filter(({ revision }) => revision === undefined)
+    .map(({ agent }) => agent);
+  const withData = hosts.filter(({ agent, found }) => found !== 'absent' && !unreadable.includes(agent));
+  return withData.length >= majorityOf(members);
 }
 
 interface ReleasedHost {

@@ -2,7 +2,14 @@ import { majorityOf } from '../../base/majority.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { historyStatus } from '../history/history-status.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
-import { REJOIN_COMMAND, replaceCommand, START_COMMAND, STATUS_COMMAND, undoCommand } from './commands.ts';
+import {
+  REJOIN_COMMAND,
+  replaceCommand,
+  START_COMMAND,
+  SAVE_COMMAND,
+  STATUS_COMMAND,
+  undoCommand,
+} from './commands.ts';
 import type { OtherCluster } from './current-cluster.ts';
 import {
   hasDataOf,
@@ -99,7 +106,7 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
       return replacement === undefined ? repairMember(host, assessment) : replace(replacement);
     });
   const missing = silent.filter(({ agent }) => !replacements.some(({ agents }) => agents.includes(agent)));
-  const actions = [...repairs, ...recoverHosts(missing, hosts)];
+  const actions = [...saveBeforeExit(serving), ...repairs, ...recoverHosts(missing, hosts)];
   if (actions.length > 0) return actions;
   const unseen = urlsOfOtherMembers(hosts, serving);
   if (unseen.length > 0)
@@ -110,6 +117,15 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
       what: `the cluster has quorum and all members are running (${names(serving)})`,
     },
   ];
+}
+
+/** An etcd whose files were removed serves until it exits. The quorum can end with it. */
+function saveBeforeExit(serving: readonly HostEvidence[]): Proposal[] {
+  const wiped = serving.filter(({ isWiped }) => isWiped === true);
+  const intact = serving.find((host) => !wiped.includes(host));
+  if (wiped.length === 0 || intact === undefined) return [];
+  const what = `take a snapshot now: etcd on ${names(wiped)} still runs, but its files are gone, so it can fail at any moment`;
+  return [{ action: 'restore', hosts: [intact.agent], loss: 'nothing', what, command: SAVE_COMMAND }];
 }
 
 function repairMember(host: HostEvidence, assessment: ClusterAssessment): Proposal {

@@ -1,6 +1,6 @@
 import { majorityOf } from '../../../base/majority.ts';
 import type { OperationPhase, ParticipantPhase } from '../../../formats/restore-journal.ts';
-import type { OperationPlan } from '../../../formats/restore-plan.ts';
+import { isUndo, type OperationPlan } from '../../../formats/restore-plan.ts';
 import {
   commandAfterFailure,
   commandsAfterFinish,
@@ -24,6 +24,8 @@ interface OperationStatus {
   readonly journalProblem?: string;
   /** What happened after the operation finished. */
   readonly place?: Successor;
+  /** Whether the supervisor of this host controls Kubernetes. */
+  readonly hasControlPlane?: boolean;
 }
 
 /** A running coordinator contacts each host every few seconds. */
@@ -37,11 +39,18 @@ const SILENT_MS = 15_000;
 export function nextCommands(status: OperationStatus): string[] {
   const { phase, plan, coordinator } = status;
   const id = plan.decided.operation;
-  if (phase === 'finished') return commandsAfterFinish(plan, status.place);
+  if (phase === 'finished') return [...kubeletCommands(status), ...commandsAfterFinish(plan, status.place)];
   if (phase === 'aborted' || phase === 'rolled-back') return [commandAfterFailure(plan)];
   if (coordinator === undefined) return participantCommands(status, id);
   const commands = coordinatorCommands(coordinator, status, id);
   return [...takeoverElsewhere(status, id), ...commands];
+}
+
+/** An undo lets revisions go back, and the watches of a kubelet then stay silent. */
+function kubeletCommands({ plan, hasControlPlane = false }: OperationStatus): string[] {
+  return hasControlPlane && isUndo(plan)
+    ? ['systemctl restart kubelet  # once on every node, workers too; until then, it misses changes of pods']
+    : [];
 }
 
 /**

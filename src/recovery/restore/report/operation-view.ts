@@ -71,7 +71,12 @@ export function viewOf(seen: LocalState): OperationView {
       hooks: hooksView(seen.hooks),
       undoneBy: undoneBy(seen.place),
     }),
-    next: nextCommands({ phase, plan, ...withoutAbsent(waitingOf(seen)) }),
+    next: nextCommands({
+      phase,
+      plan,
+      hasControlPlane: own.apiServer !== undefined,
+      ...withoutAbsent(waitingOf(seen)),
+    }),
   };
 }
 

@@ -87,6 +87,14 @@ test('members that answered before another host had newer data are asked again',
   expect(facts.map(({ etcd }) => etcd?.revision)).toEqual([9006, 9006, 9005]);
 });
 
+test('a snapshot comes first if the quorum rests on a member whose files are gone', () => {
+  const hosts = [lost(1), { ...serving(2, true), isWiped: true }, serving(3, true)];
+  expect(recommend(hosts)).toMatchObject([
+    { hosts: ['h3'], command: 'lifeboat snapshot save' },
+    { hosts: ['h1'], action: 'rejoin' },
+  ]);
+});
+
 test('a running cluster that lacks the data of a stopped member needs a restore from it', () => {
   const memberId = '0000000000000003';
   const data = {

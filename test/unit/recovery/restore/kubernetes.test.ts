@@ -3,14 +3,16 @@ import { operationText } from '../../../../src/cli/restore/operation-text.ts';
 import type { JournalEntry } from '../../../../src/formats/restore-journal.ts';
 import type { NextStartFacts, ParticipantReport } from '../../../../src/formats/restore-messages.ts';
 import { foldApiServer } from '../../../../src/recovery/restore/api-server-record.ts';
+import { generationOf } from '../../../../src/recovery/restore/gate/expected-identity.ts';
 import {
   kubernetesUndoWarnings,
   kubernetesWarnings,
   refuseReusedRevisions,
 } from '../../../../src/recovery/restore/plan/kubernetes.ts';
 import { openCoordinator } from '../../../../src/recovery/restore/protocol/coordinator-state.ts';
+import { nextCommands } from '../../../../src/recovery/restore/report/next-commands.ts';
 import { viewOf } from '../../../../src/recovery/restore/report/operation-view.ts';
-import { samplePlan } from '../../../support/control-samples.ts';
+import { samplePlan, sampleUndo } from '../../../support/control-samples.ts';
 
 const plan = samplePlan();
 const agents = plan.decided.hosts.map(({ agent }) => agent);
@@ -50,6 +52,23 @@ test('with external etcd, the API servers are the task of the operator', () => {
   ]);
   expect(kubernetesWarnings(kept, facts, external).join()).toContain('systemctl restart kubelet');
   expect(kubernetesWarnings(kept, facts, startsWith({}))).toEqual([]);
+});
+
+test('a finished undo names the restart of the kubelets first', () => {
+  const [first] = nextCommands({ phase: 'finished', plan: sampleUndo(), hasControlPlane: true });
+  expect(first).toMatch(/^systemctl restart kubelet/);
+});
+
+test('no undo is offered if the wiped hosts had only what a failing etcd left', () => {
+  const offersUndo = (revisions: (number | undefined)[]) => {
+    const hosts = agents.map((agent, index) => {
+      return { agent, freeBytes: 0, neededBytes: 0, revision: revisions[index] };
+    });
+    const finished = { ...plan, measured: { ...plan.measured, hosts } };
+    const place = { kind: 'newest', generation: generationOf(plan, plan.measured.at) } as const;
+    return nextCommands({ phase: 'finished', plan: finished, place }).join().includes('restore undo');
+  };
+  expect([offersUndo([7, 7, 7]), offersUndo([7])]).toEqual([true, false]);
 });
 
 type Outcome = 'started' | 'done' | 'failed';
