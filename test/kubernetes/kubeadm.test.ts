@@ -125,6 +125,8 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
 
   test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {
     await site.once(setUp);
+    // The new cluster then gets the ID that the old one had before this restore.
+    await site.once(restoreLostQuorum);
     await recoverFromBucket(site);
     await expectGreen(site);
   });
