@@ -55,7 +55,9 @@ export function withClusterState(text: string, containerName: string, state: 'ne
 
 /** Returns `undefined` if a shell runs etcd, or if etcd has no flags. */
 function firstFlagOf(words: readonly Scalar[]): Scalar | undefined {
-  const program = words.findIndex(({ value }) => /^\S+$/.test(String(value)) && basename(String(value)) === 'etcd');
+  const program = words.findIndex(
+    ({ value }) => /^\S+$/.test(String(value)) && basename(String(value)) === 'etcd',
+  );
   if (program === -1 && !String(words[0]?.value).startsWith('--')) return undefined;
   const next = words[program + 1];
   return String(next?.value).startsWith('-') ? next : undefined;
@@ -92,7 +94,9 @@ function isEmpty(node: unknown): boolean {
 }
 
 function namedIn(list: unknown, name: string): YAMLMap | undefined {
-  return isSeq(list) ? list.items.filter((item) => isMap(item)).find((item) => item.get('name') === name) : undefined;
+  return isSeq(list)
+    ? list.items.filter((item) => isMap(item)).find((item) => item.get('name') === name)
+    : undefined;
 }
 
 /** Sets the value of a key. A new key comes first. */
@@ -124,7 +128,11 @@ function withWord(text: string, word: Scalar, value: string): string {
   const old = String(word.value);
   if (old === value) return text;
   const source = text.slice(...rangeOf(word));
-  return replaced(text, word, source.includes(old) ? source.replace(old, () => value).trimEnd() : JSON.stringify(value));
+  return replaced(
+    text,
+    word,
+    source.includes(old) ? source.replace(old, () => value).trimEnd() : JSON.stringify(value),
+  );
 }
 
 /** Keeps the line break at the end of a block. */

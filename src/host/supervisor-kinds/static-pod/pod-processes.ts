@@ -43,7 +43,8 @@ function ifReadable(read: () => string): string | undefined {
   try {
     return read();
   } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'].includes(systemCodeOf(error) ?? '')) return undefined;
+    if (['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'].includes(systemCodeOf(error) ?? ''))
+      return undefined;
     throw error;
   }
 }
