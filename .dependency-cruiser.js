@@ -17,8 +17,9 @@ export const LAYERS = {
   ],
   mesh: [],
   backup: [
-    ['schedule', 'stores', 'sealing', 'catalog'],
-    ['take', 'peers', 'offsite'],
+    ['schedule', 'stores', 'sealing', 'catalog', 'pieces'],
+    ['archive', 'take'],
+    ['peers', 'offsite', 'points'],
   ],
   health: [['history', 'member-data'], ['assessment'], ['survey'], ['doctor']],
   recovery: [

@@ -355,6 +355,26 @@ export const ERROR_CODES = {
     exitStatus: 1,
     hint: 'Copy the database with `lifeboat snapshot copy` and restore the copy: etcd does not start with a damaged log. Entries that only the log contains are lost.',
   },
+  LOG_DAMAGED: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Choose a time before the damage, or after the next snapshot. Check the disk or the store that has the piece.',
+  },
+  LOG_GAP: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Choose a time before or after the gap. A host that is down can have the missing pieces.',
+  },
+  POINT_UNAVAILABLE: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Choose a time or revision that is covered, or a snapshot: `lifeboat snapshot list`.',
+  },
+  REPLAY_MISMATCH: {
+    retryable: false,
+    exitStatus: 1,
+    hint: 'Do not rely on this part of the log. Restore a snapshot instead, and take a new one: `lifeboat snapshot save`.',
+  },
   STORAGE_TAKEN: {
     retryable: false,
     exitStatus: 1,

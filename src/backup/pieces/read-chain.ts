@@ -1,0 +1,117 @@
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { isSameChain } from './coverage.ts';
+import { damagedLog, digestOf, entriesOf, type BlockMark, type LogEntry } from './log-block.ts';
+import type { LogSource, Piece } from './log-source.ts';
+import { readPiece } from './piece-file.ts';
+
+/** Entries that follow those of the previous run. The mark belongs to the last of them. */
+export interface EntryRun extends BlockMark {
+  readonly entries: readonly LogEntry[];
+}
+
+export interface IndexRange {
+  readonly afterIndex: number;
+  readonly lastIndex: number;
+}
+
+/** How far a read has come. */
+interface Position {
+  index: number;
+  /** Of the entry at `index`. Unknown at the beginning. */
+  digest: string | undefined;
+}
+
+/**
+ * Reads entries of one chain, without a gap. If a piece is damaged, gone or from another history, it
+ * continues with another piece that has the next entry. Keeps one block in memory.
+ *
+ * @throws {AgentError} `LOG_GAP` if no piece has an entry. `details.lastIndex` is the last entry that was read.
+ */
+export async function* readChain(
+  pieces: readonly Piece[],
+  { afterIndex, lastIndex }: IndexRange,
+  signal: AbortSignal,
+): AsyncGenerator<EntryRun> {
+  const position: Position = { index: afterIndex, digest: undefined };
+  const problems: string[] = [];
+  let usable = pieces.filter((piece) => piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex);
+  for (let route = routeOf(usable, afterIndex, lastIndex); position.index < lastIndex;) {
+    if (route.length === 0) throw gapAfter(position.index, problems);
+    announce(route, signal);
+    for (const piece of route) {
+      try {
+        yield* readFrom(piece, position, lastIndex, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        problems.push(`${piece.source.name}, ${piece.name}: ${asAgentError(error).message}`);
+        usable = usable.filter((other) => other !== piece);
+        break;
+      }
+    }
+    route = routeOf(usable, position.index, lastIndex);
+  }
+}
+
+/** Returns pieces that follow each other, as far as they reach. Pure. */
+function routeOf(pieces: readonly Piece[], afterIndex: number, lastIndex: number): Piece[] {
+  const ranks = new Map(pieces.map((piece, rank) => [piece, rank]));
+  const waiting = pieces.toSorted((a, b) => b.firstIndex - a.firstIndex);
+  const route: Piece[] = [];
+  let begun: Piece[] = [];
+  for (let index = afterIndex; index < lastIndex;) {
+    while ((waiting.at(-1)?.firstIndex ?? Infinity) <= index + 1) begun.push(...waiting.splice(-1));
+    const reached = index;
+    begun = begun.filter((piece) => piece.lastIndex > reached);
+    const [best] = begun.sort((a, b) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0));
+    if (best === undefined) break;
+    route.push(best);
+    index = best.lastIndex;
+  }
+  return route;
+}
+
+function announce(route: readonly Piece[], signal: AbortSignal): void {
+  for (const source of new Set<LogSource>(route.map((piece) => piece.source))) {
+    source.readAhead?.(
+      route.filter((piece) => piece.source === source),
+      signal,
+    );
+  }
+}
+
+async function* readFrom(
+  piece: Piece,
+  position: Position,
+  lastIndex: number,
+  signal: AbortSignal,
+): AsyncGenerator<EntryRun> {
+  const endIndex = Math.min(lastIndex, piece.lastIndex);
+  for await (const { header, block } of readPiece(piece.source.read(piece, signal))) {
+    if (!isSameChain(header, piece)) throw damagedLog(`it belongs to cluster ${header.clusterId}`);
+    if (block.lastIndex <= position.index) continue;
+    if (block.firstIndex > position.index + 1) throw damagedLog(`it begins with entry ${block.firstIndex}`);
+    const all = entriesOf(block);
+    const skipped = position.index + 1 - block.firstIndex;
+    const previous = all[skipped - 1];
+    const digest = previous === undefined ? block.previousDigest : digestOf(previous);
+    if (digest !== undefined && position.digest !== undefined && digest !== position.digest)
+      throw damagedLog(`its entry ${position.index} is from another history`);
+    const entries = all.slice(skipped, endIndex + 1 - block.firstIndex);
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    const { afterMs, atMs, revisionAtMost } = block;
+    Object.assign(position, { index: last.index, digest: digestOf(last) });
+    yield { entries, afterMs, ...(last.index === block.lastIndex ? { atMs, revisionAtMost } : {}) };
+    if (last.index === endIndex) return;
+  }
+  throw damagedLog(`it ends before entry ${position.index + 1}`);
+}
+
+const MAX_PROBLEMS = 3;
+
+function gapAfter(lastIndex: number, problems: readonly string[]): AgentError {
+  const why = problems.length === 0 ? '' : `: ${problems.slice(-MAX_PROBLEMS).join('; ')}`;
+  return new AgentError('LOG_GAP', `no usable piece of the log has entry ${lastIndex + 1}${why}`, {
+    details: { lastIndex: `${lastIndex}` },
+  });
+}
