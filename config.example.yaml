@@ -218,6 +218,15 @@ snapshots:
     # Skip a run if the newest verified snapshot already has the revision of the member.
     #skipUnchanged: true
 
+  # Keeps the committed entries of the log of etcd beside the snapshots, so that a restore can go to any
+  # second. `log: {}` turns it on. The log of etcd 3.4 contains passwords.
+  #log:
+  #  windowHours: 24
+  #  # The oldest pieces are removed first, also if etcd needs the space.
+  #  maxSizeMiB: 2048
+  #  # With `offsite`: the seconds between two uploads of new entries.
+  #  everySeconds: 10
+
   # Copies that survive the loss of all hosts. A host uploads its newest verified snapshot when the
   # newest copy of the cluster is older than `everyMinutes`. Use the same settings on all hosts.
   #offsite:

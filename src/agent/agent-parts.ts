@@ -1,7 +1,9 @@
+import type { LogArchive } from '../backup/archive/log-archive.ts';
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import type { KeepPolicy } from '../backup/catalog/keep-rules.ts';
 import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { OffsiteContext } from '../backup/offsite/offsite-context.ts';
+import type { LogSource } from '../backup/pieces/log-source.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import type { RemoteCalls } from '../backup/stores/remote-calls.ts';
 import type { S3Credentials } from '../backup/stores/remote-settings.ts';
@@ -54,6 +56,10 @@ export interface AgentParts {
   readonly supervisor: Supervisor;
   readonly etcd: EtcdClient;
   readonly catalog: Catalog;
+  /** Follows the log of the member. `undefined` without `snapshots.log`. */
+  readonly archive: LogArchive | undefined;
+  /** The pieces of the log on this host, also without `snapshots.log`. */
+  readonly localLog: LogSource;
   readonly history: HistoryStore;
   readonly audit: AuditLog;
   readonly backup: Backup;

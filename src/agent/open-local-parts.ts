@@ -25,6 +25,7 @@ import { logApplier } from '../host/temporary-etcd/apply-log.ts';
 import { stopLeftoverEtcd } from '../recovery/rejoin/join-etcd.ts';
 import { JoinStore } from '../recovery/rejoin/join-store.ts';
 import type { AgentOptions } from './agent-options.ts';
+import { openArchive } from './open-archive.ts';
 import { openStartGuard } from './open-start-guard.ts';
 import { etcdOptions, hookCommand, programSources, retentionSettings } from './settings.ts';
 import type { Ending, ShutdownStack } from './shutdown-stack.ts';
@@ -97,6 +98,7 @@ export async function openLocalParts(
     supervisor,
     etcd,
     ...taking,
+    ...openArchive(config),
     journalId,
     release,
   };

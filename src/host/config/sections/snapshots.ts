@@ -46,6 +46,30 @@ const include = listOrOne(
     'Files and directories that are stored with each snapshot, for example the keys without which its data is useless. At most 256 files, 512 KiB each and 2 MiB in all. Peers get them only over mutual TLS, and the off-site store only encrypted.',
   );
 
+const wholeNumber = (least: number, most: number): z.ZodInt =>
+  z
+    .int('must be a whole number')
+    .min(least, `must be at least ${least}`)
+    .max(most, `must be at most ${most}`);
+
+const log = z
+  .strictObject({
+    windowHours: wholeNumber(1, 24 * 31)
+      .default(24)
+      .describe('How many hours back a restore can go to any second. Older pieces are removed.'),
+    maxSizeMiB: wholeNumber(16, 1 << 20)
+      .default(2048)
+      .describe(
+        'The most space for the pieces on this host, in MiB. The oldest ones are removed first, also if etcd needs the space.',
+      ),
+    everySeconds: wholeNumber(1, 3600)
+      .default(10)
+      .describe('With `snapshots.offsite`: the seconds between two uploads of new entries.'),
+  })
+  .describe(
+    'Keeps the committed entries of the log of etcd beside the snapshots, so that a restore can go to any second. `{}` turns it on. The log of etcd 3.4 contains passwords.',
+  );
+
 export const snapshotsSection = z
   .strictObject({
     directory: absolutePath()
@@ -75,6 +99,7 @@ export const snapshotsSection = z
       ),
     include,
     schedule: schedule.exactOptional(),
+    log: log.exactOptional(),
     offsite: offsiteSection.exactOptional(),
     postSnapshot: postSnapshot.exactOptional(),
   })

@@ -1,0 +1,38 @@
+import type { ChainId } from '../../formats/log-piece.ts';
+import type { LogBlock } from '../pieces/log-block.ts';
+import type { LogSource } from '../pieces/log-source.ts';
+
+/** How far this host has followed the log. Times are milliseconds since 1970. */
+export interface ArchiveState {
+  /** The chain of the member's log. Missing until the agent has read that log. */
+  readonly chain?: ChainId | undefined;
+  /** The last entry of this chain in the pieces. Both are missing if the chain has no piece. */
+  readonly lastIndex?: number | undefined;
+  readonly lastTerm?: number | undefined;
+  /** When the agent appended that entry. Missing after a start, until it appends one. */
+  readonly appendedAtMs?: number | undefined;
+  /** The last time at which the pieces had all entries that the member had committed. */
+  readonly lookedAtMs?: number | undefined;
+  /** Why the last look failed. Missing after a good look. */
+  readonly problem?: string | undefined;
+  readonly etcdVersion?: string | undefined;
+}
+
+/** Follows the log of this host's member, and stores its committed entries as pieces. */
+export interface LogArchive {
+  /** The pieces of this host, with the open one. */
+  readonly source: LogSource;
+  readonly state: ArchiveState;
+
+  /** Resolves after a look that began after this call. A failed look sets `state.problem`, and does not reject. */
+  lookNow(signal: AbortSignal): Promise<void>;
+
+  /** Calls the listener after each block, when it is on the disk. Returns a function that removes the listener. */
+  onAppended(listener: (chain: ChainId, block: LogBlock) => void): () => void;
+
+  /**
+   * Returns the stored blocks of a chain that end after `index`, the oldest first. The first one can also have earlier
+   * entries. Where entries are missing or damaged, it continues with the next stored block: compare the indices.
+   */
+  blocksAfter(chain: ChainId, index: number, signal: AbortSignal): AsyncIterable<LogBlock>;
+}
