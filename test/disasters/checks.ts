@@ -3,10 +3,10 @@ import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
 import type { PlanMeasurement } from '../../src/formats/restore-plan.ts';
 import type { TrueLoss } from './ledger.ts';
 
-// The five checks of CONTRIBUTING.md. Each compares what the product said with what the lab saw. Pure.
+// The first five checks of CONTRIBUTING.md. Each compares what the product said with what the lab saw. Pure.
 
 export interface Violation {
-  readonly check: 1 | 2 | 3 | 4 | 5;
+  readonly check: 1 | 2 | 3 | 4 | 5 | 6 | 7;
   readonly message: string;
 }
 

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 
 export const ROOT_PASSWORD = 'secret';
@@ -49,15 +50,24 @@ export class Gateway {
   }
 
   async callAs<T>(token: string | undefined, url: string, path: string, body: object): Promise<T & Answer> {
-    // A member without a leader then refuses at once.
-    const headers = {
-      'grpc-metadata-hasleader': 'true',
-      ...(token === undefined ? {} : { authorization: token }),
-    };
+    const headers = headersOf(token);
     const content = await this.#send(`${url}/v3/${path}`, { method: 'POST', headers }, JSON.stringify(body));
     const answer = JSON.parse(content) as T & Answer;
     this.highestRevision = Math.max(this.highestRevision, Number(answer.header?.revision ?? 0));
     return answer;
+  }
+
+  /** Returns the messages of a watch until its stream ends. */
+  async *watch<T>(url: string, body: object, signal: AbortSignal): AsyncGenerator<T> {
+    // Logs in, if that is necessary.
+    await this.call(url, 'kv/range', { key: base64('/') });
+    const options = { method: 'POST', headers: headersOf(this.#tokens.get(url)), signal };
+    const response = await this.#open(`${url}/v3/watch`, options, JSON.stringify({ create_request: body }));
+    try {
+      for await (const line of createInterface({ input: response })) yield JSON.parse(line) as T;
+    } finally {
+      response.on('error', () => undefined).destroy();
+    }
   }
 
   async metrics(url: string): Promise<string> {
@@ -65,15 +75,25 @@ export class Gateway {
   }
 
   async #send(url: string, options: RequestOptions, body: string): Promise<string> {
-    const send = this.#tls === undefined ? httpRequest : httpsRequest;
-    const request = send(url, { ...this.#tls, ...options, signal: AbortSignal.timeout(TIMEOUT_MS) });
-    const [response] = (await once(request.end(body), 'response')) as [IncomingMessage];
-    // The response reports later errors.
-    request.on('error', () => undefined);
+    const response = await this.#open(url, { ...options, signal: AbortSignal.timeout(TIMEOUT_MS) }, body);
     const content = await text(response);
     if (response.statusCode !== 200) throw new Error(`${url}: ${content}`);
     return content;
   }
+
+  async #open(url: string, options: RequestOptions, body: string): Promise<IncomingMessage> {
+    const send = this.#tls === undefined ? httpRequest : httpsRequest;
+    const request = send(url, { ...this.#tls, ...options });
+    const [response] = (await once(request.end(body), 'response')) as [IncomingMessage];
+    // The response reports later errors.
+    request.on('error', () => undefined);
+    return response;
+  }
+}
+
+/** A member without a leader refuses such a request at once. */
+function headersOf(token: string | undefined): Record<string, string> {
+  return { 'grpc-metadata-hasleader': 'true', ...(token === undefined ? {} : { authorization: token }) };
 }
 
 export function base64(value: string): string {

@@ -1,6 +1,6 @@
 import { majorityOf } from '../../src/base/majority.ts';
 import { SeededRandom } from '../simulation/seeded-random.ts';
-import type { Scenario, Step } from './scenario.ts';
+import type { LogScenario, Scenario, Step } from './scenario.ts';
 
 type Cluster = Pick<Scenario, 'members' | 'login' | 'hasSmallQuota'>;
 
@@ -25,6 +25,18 @@ export function scenarioOf(seed: number): Scenario {
       host: random.below(cluster.members),
     },
   };
+}
+
+/** Even seeds have authentication. Pure. */
+export function logScenarioOf(
+  seed: number,
+  log: LogScenario['log'],
+  {
+    seconds = 6,
+    points = 4,
+  }: { readonly seconds?: number | undefined; readonly points?: number | undefined } = {},
+): LogScenario {
+  return { seed, log, login: seed % 2 === 0 ? 'password' : 'none', seconds, points };
 }
 
 function historyOf(cluster: Cluster, random: SeededRandom): Step[] {

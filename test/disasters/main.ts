@@ -2,17 +2,24 @@ import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { messageOf } from '../../src/base/agent-error.ts';
+import { median } from '../../tools/bench/paired-rounds.ts';
 import { builtEtcd } from '../../tools/programs/provide-etcd.ts';
 import { LIFEBOAT } from '../support/lab-cluster.ts';
-import { scenarioOf } from './generate.ts';
+import { logScenarioOf, scenarioOf } from './generate.ts';
 import { cleanUp, hasFailed, play, reportOf, type Result } from './play.ts';
-import { scenarioLines } from './scenario.ts';
+import { scenarioLines, type LogScenario, type Scenario } from './scenario.ts';
 
 const USAGE = `npm run disasters -- --seeds 1-30,77 [--etcd 3.6] [--program DIR] [--jobs N] [--list] [--verbose]
-  --etcd     a pinned release (default: the etcd of the other tests)
+  --etcd     pinned releases or \`system\`, separated by commas (default: the etcd of the other tests)
+  --log      play a disaster of the log: all-lost or any-point
+  --seconds  with --log: how long the clients write
+  --points   with --log any-point: the number of random revisions and times
   --program  another built checkout (default: this one)
   --list     print the steps, and play nothing
   --verbose  print the transcript of each run, not only of those that fail`;
+
+/** For the median of the runs on one release. */
+const MOST_LOSS_SECONDS = 3;
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -31,9 +38,24 @@ function resultLine({ scenario, violations, labFailure, ends, seconds }: Result)
   const checks = [...new Set(violations.map(({ check }) => check))].sort();
   const verdict =
     checks.length > 0 ? `VIOLATED ${checks.join(',')}` : labFailure === undefined ? 'ok' : 'LAB FAILURE';
+  return `seed ${scenario.seed}: ${verdict} (${seconds.toFixed(0)} s) ${titleOf(scenario)}: ${ends.join(', ')}`;
+}
+
+function titleOf(scenario: Scenario | LogScenario): string {
+  if ('log' in scenario) return `${scenario.log}, ${scenario.login}`;
   const faults = scenario.disaster.filter((step) => 'hosts' in step).map(({ kind }) => kind);
-  const what = `${scenario.members} members, ${scenario.login}, ${faults.join(' + ')}`;
-  return `seed ${scenario.seed}: ${verdict} (${seconds.toFixed(0)} s) ${what}: ${ends.join(', ')}`;
+  return `${scenario.members} members, ${scenario.login}, ${faults.join(' + ')}`;
+}
+
+/** Prints the loss of the runs that measured one. Returns whether it is within the limit. */
+function sayLoss(results: readonly Result[]): boolean {
+  const losses = results.flatMap(({ lossSeconds }) => lossSeconds ?? []);
+  if (losses.length === 0) return true;
+  const [middle, worst] = [median(losses), Math.max(...losses)];
+  say(
+    `loss in ${losses.length} runs: median ${middle.toFixed(2)} s (limit ${MOST_LOSS_SECONDS} s), worst ${worst.toFixed(2)} s`,
+  );
+  return middle <= MOST_LOSS_SECONDS;
 }
 
 function summaryOf(results: readonly Result[]): string {
@@ -44,7 +66,7 @@ function summaryOf(results: readonly Result[]): string {
   const mean = results.reduce((sum, { seconds }) => sum + seconds, 0) / results.length;
   return [
     `${results.length} runs, ${results.filter(hasFailed).length} failed, ${mean.toFixed(0)} s for each`,
-    ...[1, 2, 3, 4, 5].map(
+    ...[1, 2, 3, 4, 5, 6, 7].map(
       (number) =>
         `seeds that violate check ${number}: ${seeds(({ violations }) => violations.some(({ check }) => check === number))}`,
     ),
@@ -53,31 +75,69 @@ function summaryOf(results: readonly Result[]): string {
 }
 
 async function useEtcd(minor: string): Promise<void> {
+  delete process.env['LIFEBOAT_ETCD_BIN'];
+  if (minor === 'system') return;
   const etcd = await builtEtcd(minor);
   if ('missing' in etcd) throw new Error(`etcd ${etcd.version} is missing: ${etcd.missing}`);
   process.env['LIFEBOAT_ETCD_BIN'] = etcd.directory;
 }
 
-/** Each job takes the next seed when it is free. etcd outlives its agent, so Ctrl-C must end it. */
-async function playAll(
-  seeds: readonly number[],
-  { jobs, program }: { jobs: number; program: string },
-  onResult: (result: Result) => void,
-): Promise<void> {
-  const queue = [...seeds];
-  const lanes = Array.from({ length: jobs }, (): AsyncDisposable[] => []);
+interface Series {
+  readonly scenarios: readonly (Scenario | LogScenario)[];
+  /** For each job, what ends its hosts. */
+  readonly lanes: readonly AsyncDisposable[][];
+  readonly program: string;
+  readonly isVerbose: boolean;
+  readonly interrupted: AbortSignal;
+}
+
+/** etcd outlives its agent, so Ctrl-C must end it. */
+function endOnSignals(lanes: Series['lanes']): AbortSignal {
+  const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM']) {
     process.on(signal, () => {
-      queue.length = 0;
+      interrupted.abort();
       Promise.allSettled(lanes.map(cleanUp)).then(() => process.exit(130), say);
     });
   }
+  return interrupted.signal;
+}
+
+/** Each job takes the next scenario when it is free. `options` repeat a run. */
+async function playAll(series: Series, options: string): Promise<void> {
+  const { scenarios, lanes, program, isVerbose, interrupted } = series;
+  const queue = [...scenarios];
+  const results: Result[] = [];
   await Promise.all(
     lanes.map(async (cleanups) => {
-      for (let seed = queue.shift(); seed !== undefined; seed = queue.shift())
-        onResult(await play(scenarioOf(seed), { program, cleanups }));
+      for (let next = queue.shift(); next !== undefined && !interrupted.aborted; next = queue.shift()) {
+        const result = await play(next, { program, cleanups });
+        results.push(result);
+        say(resultLine(result));
+        if (isVerbose || hasFailed(result)) say(reportOf(result, options).replaceAll(/^/gm, '    '));
+      }
     }),
   );
+  say(summaryOf(results));
+  if (!sayLoss(results) || results.some(hasFailed)) process.exitCode = 1;
+}
+
+function countOf(option: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`--${option} needs a number from 1\n${USAGE}`);
+  return Number(text);
+}
+
+function scenariosOf(
+  values: Partial<Record<'log' | 'seconds' | 'points', string>> & { seeds: string },
+): Series['scenarios'] {
+  const { log } = values;
+  const seeds = seedsOf(values.seeds);
+  if (log === undefined) return seeds.map(scenarioOf);
+  if (log !== 'all-lost' && log !== 'any-point')
+    throw new Error(`--log needs all-lost or any-point\n${USAGE}`);
+  const sizes = { seconds: countOf('seconds', values.seconds), points: countOf('points', values.points) };
+  return seeds.map((seed) => logScenarioOf(seed, log, sizes));
 }
 
 async function main(): Promise<void> {
@@ -85,34 +145,34 @@ async function main(): Promise<void> {
     options: {
       seeds: { type: 'string', default: '' },
       etcd: { type: 'string' },
+      log: { type: 'string' },
+      seconds: { type: 'string' },
+      points: { type: 'string' },
       program: { type: 'string' },
-      jobs: { type: 'string', default: '1' },
+      jobs: { type: 'string' },
       list: { type: 'boolean', default: false },
       verbose: { type: 'boolean', default: false },
     },
   });
-  const seeds = seedsOf(values.seeds);
-  const jobs = Number(values.jobs);
-  if (!Number.isInteger(jobs) || jobs < 1) throw new Error(`--jobs needs a number from 1\n${USAGE}`);
+  const scenarios = scenariosOf(values);
+  const lanes = Array.from({ length: countOf('jobs', values.jobs) ?? 1 }, (): AsyncDisposable[] => []);
   if (values.list) {
-    for (const seed of seeds) say([`seed ${seed}`, ...scenarioLines(scenarioOf(seed))].join('\n  '));
+    for (const one of scenarios) say([`seed ${one.seed}`, ...scenarioLines(one)].join('\n  '));
     return;
   }
-  if (values.etcd !== undefined) await useEtcd(values.etcd);
   const program = values.program === undefined ? LIFEBOAT : resolve(values.program, 'dist', 'main.js');
   await access(program);
-  const options = (['etcd', 'program'] as const).map((name) =>
-    values[name] === undefined ? '' : ` --${name} ${values[name]}`,
-  );
-  const results: Result[] = [];
-  await playAll(seeds, { jobs, program }, (result) => {
-    results.push(result);
-    say(resultLine(result));
-    if (values.verbose || hasFailed(result))
-      say(reportOf(result, options.join('')).replaceAll(/^/gm, '    '));
-  });
-  say(summaryOf(results));
-  if (results.some(hasFailed)) process.exitCode = 1;
+  const series = { scenarios, lanes, program, isVerbose: values.verbose, interrupted: endOnSignals(lanes) };
+  const options = values.program === undefined ? '' : ` --program ${values.program}`;
+  if (values.etcd === undefined) {
+    await playAll(series, options);
+    return;
+  }
+  for (const minor of values.etcd.split(',')) {
+    say(`== etcd ${minor}`);
+    await useEtcd(minor);
+    await playAll(series, ` --etcd ${minor}${options}`);
+  }
 }
 
 try {

@@ -1,19 +1,23 @@
 import { inspect } from 'node:util';
 import type { Violation } from './checks.ts';
 import { History } from './history.ts';
+import { playAllLost } from './log/all-lost.ts';
+import { playAnyPoint } from './log/any-point.ts';
 import { recover } from './operator.ts';
-import { scenarioLines, stepText, type Scenario } from './scenario.ts';
+import { scenarioLines, stepText, type LogScenario, type Scenario } from './scenario.ts';
 import { openSite } from './site.ts';
 import type { Run } from './terminal.ts';
 
 export interface Result {
-  readonly scenario: Scenario;
+  readonly scenario: Scenario | LogScenario;
   readonly violations: readonly Violation[];
   /** Why the lab could not play the scenario to its end. This alone says nothing about the product. */
   readonly labFailure: string | undefined;
   readonly ends: readonly string[];
   readonly transcript: readonly string[];
   readonly seconds: number;
+  /** After `all-lost`: for how long etcd had acknowledged writes that the bucket lacked. */
+  readonly lossSeconds: number | undefined;
 }
 
 interface PlayOptions {
@@ -24,7 +28,10 @@ interface PlayOptions {
 }
 
 /** Plays a scenario on real etcd and real agents. Never throws. */
-export async function play(scenario: Scenario, { program, cleanups = [] }: PlayOptions): Promise<Result> {
+export async function play(
+  scenario: Scenario | LogScenario,
+  { program, cleanups = [] }: PlayOptions,
+): Promise<Result> {
   const startedMs = performance.now();
   const seconds = (): number => (performance.now() - startedMs) / 1000;
   const transcript: string[] = [];
@@ -33,8 +40,13 @@ export async function play(scenario: Scenario, { program, cleanups = [] }: PlayO
   };
   const record: Omit<Run, 'site'> = { violations: [], ends: [], note };
   let labFailure: string | undefined;
+  let lossSeconds: number | undefined;
   try {
-    await playOn({ ...record, site: await openSite(scenario, program, cleanups) }, scenario);
+    const stage = { ...record, program, cleanups };
+    if (!('log' in scenario))
+      await playOn({ ...record, site: await openSite(scenario, program, cleanups) }, scenario);
+    else if (scenario.log === 'all-lost') lossSeconds = await playAllLost(stage, scenario);
+    else await playAnyPoint(stage, scenario);
   } catch (error) {
     labFailure = error instanceof Error ? error.message : String(error);
     note(inspect(error));
@@ -42,7 +54,7 @@ export async function play(scenario: Scenario, { program, cleanups = [] }: PlayO
     await cleanUp(cleanups);
   }
   const violations = [...new Map(record.violations.map((one) => [one.message, one])).values()];
-  return { scenario, violations, labFailure, ends: record.ends, transcript, seconds: seconds() };
+  return { scenario, violations, labFailure, ends: record.ends, transcript, seconds: seconds(), lossSeconds };
 }
 
 export async function cleanUp(cleanups: AsyncDisposable[]): Promise<void> {
@@ -74,6 +86,11 @@ export function reportOf({ scenario, violations, labFailure, transcript }: Resul
     ...transcript,
     ...violations.map(({ check, message }) => `VIOLATED check ${check}: ${message}`),
     ...(labFailure === undefined ? [] : [`LAB FAILURE: ${labFailure}`]),
-    `To repeat it: npm run disasters -- --seeds ${scenario.seed}${options}`,
+    `To repeat it: npm run disasters -- --seeds ${scenario.seed}${logOptionsOf(scenario)}${options}`,
   ].join('\n');
+}
+
+function logOptionsOf(scenario: Scenario | LogScenario): string {
+  if (!('log' in scenario)) return '';
+  return ` --log ${scenario.log} --seconds ${scenario.seconds} --points ${scenario.points}`;
 }

@@ -39,6 +39,18 @@ export interface Scenario {
   readonly operator: Temper;
 }
 
+/** Three members with `snapshots.log`, and 16 clients that write. */
+export interface LogScenario {
+  readonly seed: number;
+  /** `all-lost`: only the bucket remains. `any-point`: the operator goes back to random revisions and times. */
+  readonly log: 'all-lost' | 'any-point';
+  readonly login: 'none' | 'password';
+  /** How long the clients write. `all-lost` ends at a random moment of the second half. */
+  readonly seconds: number;
+  /** The number of random points of `any-point`. */
+  readonly points: number;
+}
+
 export function hostName(index: number): string {
   return `h${index + 1}`;
 }
@@ -53,14 +65,10 @@ export function stepText({ kind, ...rest }: Step): string {
   return [kind, ...details].join(' ');
 }
 
-export function scenarioLines({
-  members,
-  login,
-  hasSmallQuota,
-  history,
-  disaster,
-  operator,
-}: Scenario): string[] {
+export function scenarioLines(scenario: Scenario | LogScenario): string[] {
+  if ('log' in scenario)
+    return [`${scenario.log}, login: ${scenario.login}, ${scenario.seconds} s of writes`];
+  const { members, login, hasSmallQuota, history, disaster, operator } = scenario;
   const { intent, host, savesFirst, disarmsAlarms } = operator;
   return [
     `cluster:  ${members} members, login: ${login}${hasSmallQuota ? ', small quota' : ''}`,

@@ -165,11 +165,16 @@ export class Site implements Parts {
   }
 }
 
+export interface SiteExtras extends Pick<LabOptions, 'configure' | 'etcdFlags' | 'launcher'> {
+  readonly beforeStart?: (hosts: readonly LabHost[]) => Promise<void>;
+}
+
 /** Starts the hosts of a scenario. `cleanups` gets what ends them, also if the start fails. */
 export async function openSite(
-  scenario: Scenario,
+  scenario: Pick<Scenario, 'members' | 'login' | 'hasSmallQuota' | 'disaster'>,
   program: string,
   cleanups: AsyncDisposable[],
+  { beforeStart, configure = (config) => config, etcdFlags = [], ...extras }: SiteExtras = {},
 ): Promise<Site> {
   const scratch = await temporaryDirectory(await scratchParent());
   // A tmpfs can forbid programs.
@@ -183,7 +188,13 @@ export async function openSite(
     await credentials.write(name, true);
     await writeStartScript(join(scripts.path, name), join(scratch.path, name));
   }
+  const withNetwork = withFlags((host) => ({
+    '--listen-peer-urls': network.listenUrlOf(host),
+    '--heartbeat-interval': '100',
+    '--election-timeout': '1000',
+  }));
   const lab = await startLab({
+    ...extras,
     ...credentials.lab,
     hosts: scenario.members,
     directory: scratch.path,
@@ -197,20 +208,18 @@ export async function openSite(
       '4',
       '--quota-backend-bytes',
       String(scenario.hasSmallQuota ? SMALL_QUOTA_BYTES : LARGE_QUOTA_BYTES),
+      ...etcdFlags,
     ],
     overrides: ({ name }) => ({
       etcd: credentials.configOf(name),
       supervisor: { stopTimeoutSeconds: 3, restartBackoff: { firstSeconds: 1, longestSeconds: 3 } },
       restore: { peerGraceSeconds: 20, gateTimeoutSeconds: 30 },
     }),
-    configure: withFlags((host) => ({
-      '--listen-peer-urls': network.listenUrlOf(host),
-      '--heartbeat-interval': '100',
-      '--election-timeout': '1000',
-    })),
+    configure: (config, host) => configure(withNetwork(config, host), host),
   });
   cleanups.push(network, lab);
   const site = new Site({ lab, credentials, network, program });
+  await beforeStart?.(lab.hosts);
   await Promise.all(lab.hosts.map((host) => site.startAgent(host)));
   await site.settle();
   for (const host of lab.hosts) await until(`${host.name} knows its cluster`, () => knowsCluster(host));

@@ -1,0 +1,118 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SeededRandom } from '../../simulation/seeded-random.ts';
+import type { LabHost } from '../../support/lab-cluster.ts';
+import { inflict } from '../faults.ts';
+import type { LogScenario } from '../scenario.ts';
+import type { Run } from '../terminal.ts';
+import { bringBack, leaderOf, moveLeader, othersOf, writeWithoutFollowers } from './leaders.ts';
+import { openLogSite, type Stage } from './log-site.ts';
+import {
+  faultsOf,
+  isRefusal,
+  optionOf,
+  restoreWith,
+  saveBase,
+  seeMember,
+  seePoint,
+  type Point,
+} from './points.ts';
+import { Writers } from './writers.ts';
+
+/** The leader changes after each part of the writes. */
+const PART_SECONDS = 30;
+const FEWEST_PARTS = 3;
+
+interface Play {
+  readonly run: Run;
+  readonly writers: Writers;
+  readonly random: SeededRandom;
+}
+
+/** Writes with changes of the leader, and then goes back to random revisions and times. Makes check 7. */
+export async function playAnyPoint(
+  stage: Stage,
+  { seed, login, seconds, points }: LogScenario,
+): Promise<void> {
+  const run = await openLogSite(stage, { members: 3, login });
+  const { hosts } = run.site.lab;
+  await using writers = await Writers.open(run.site, seed);
+  const play = { run, writers, random: SeededRandom.of(seed, 3) };
+  const { random } = play;
+  await writers.write(50);
+  const base = await saveBase(run, random.pick(hosts));
+  // The first look after the base gives the first time.
+  await writers.during(() => writers.untilWritten(300));
+  const fromMs = Date.now();
+  const parts = Math.max(FEWEST_PARTS, Math.round(seconds / PART_SECONDS));
+  for (let part = 0; part < parts; part += 1) {
+    await writers.during(async () => {
+      await sleep((seconds * 1000) / parts);
+      if (part % 3 !== 1) await changeLeader(play, part % 3 === 0);
+      // Later points then have a choice of bases.
+      if (part % 6 === 5) await saveBase(run, random.pick(hosts));
+    });
+    if (part % 9 === 1) await replaceWrite(play);
+  }
+  const toMs = Date.now();
+  const last = await writers.write();
+
+  const pointOf = (index: number): Point =>
+    index % 2 === 0
+      ? { revision: base.revision + random.below(last - base.revision + 1) }
+      : { timeMs: fromMs + random.below(toMs - fromMs) };
+  for (let index = 0; index < points; index += 1) await checkPoint(play, random.pick(hosts), pointOf(index));
+  await restoreTo(play, pointOf(random.below(2)));
+  stage.ends.push(`${points} points of ${last - base.revision} revisions, ${parts} changes of the leader`);
+}
+
+async function changeLeader(
+  { run: { site, note }, writers, random }: Play,
+  isKilled: boolean,
+): Promise<void> {
+  const leader = await leaderOf(site);
+  note(`the leader ${leader.name} ${isKilled ? 'is killed' : 'hands over'}`);
+  if (!isKilled) {
+    await moveLeader(site, random.pick(othersOf(site, leader)));
+    return;
+  }
+  await inflict(site, 'kill', [leader]);
+  await writers.untilWritten(50);
+  await bringBack(site, [leader]);
+}
+
+/** A leader writes what never commits, and the others replace it. Its own host must not offer that write. */
+async function replaceWrite(play: Play): Promise<void> {
+  const { run, writers } = play;
+  const { site } = run;
+  const before = await writers.catchUp();
+  const leader = await writeWithoutFollowers(site, `/never-committed/${site.client.nextId()}`);
+  const timeMs = Date.now();
+  run.note(`only the log of ${leader.name} has a write after revision ${before}`);
+  await inflict(site, 'kill', [leader]);
+  await bringBack(site, othersOf(site, leader));
+  await writers.write();
+  await checkPoint(play, leader, 'now');
+  await bringBack(site, [leader]);
+  for (const point of [{ timeMs }, { revision: before + 1 }]) await checkPoint(play, leader, point);
+}
+
+async function checkPoint({ run, writers }: Play, host: LabHost, point: Point): Promise<void> {
+  const acknowledged = await writers.catchUp();
+  const seen = await seePoint(run, host, point);
+  await writers.catchUp();
+  const faults = faultsOf(writers.record, point, seen);
+  if (point === 'now' && !isRefusal(seen) && seen.state.revision < acknowledged)
+    faults.push(`--at now has revision ${seen.state.revision}, but the hosts have ${acknowledged}`);
+  run.violations.push(...faults.map((message) => ({ check: 7 as const, message })));
+}
+
+async function restoreTo({ run, writers, random }: Play, point: Point): Promise<void> {
+  const { hosts } = run.site.lab;
+  // The record must not get the events of the new cluster.
+  await writers[Symbol.asyncDispose]();
+  const { decided } = await restoreWith(run, random.pick(hosts), `--discard-current ${optionOf(point)}`);
+  for (const host of hosts) {
+    const faults = faultsOf(writers.record, point, await seeMember(run, host, decided.snapshot.revision));
+    run.violations.push(...faults.map((fault) => ({ check: 7 as const, message: `restored with ${fault}` })));
+  }
+}

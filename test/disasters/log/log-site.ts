@@ -1,0 +1,102 @@
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createIdentity } from '../../../src/host/identity/create-identity.ts';
+import { identityFiles, readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
+import type { LabHost } from '../../support/lab-cluster.ts';
+import { identityOf } from '../../support/lab-identity.ts';
+import { startS3Server } from '../../support/stores/s3-server.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { History } from '../history.ts';
+import type { LogScenario } from '../scenario.ts';
+import { openSite, type SiteExtras } from '../site.ts';
+import type { Run } from '../terminal.ts';
+
+/** A run that has no hosts yet. */
+export interface Stage extends Omit<Run, 'site'> {
+  /** The main.js under test. */
+  readonly program: string;
+  /** Gets what ends the hosts and the bucket. */
+  readonly cleanups: AsyncDisposable[];
+}
+
+/** A real bucket, and what the operator keeps outside of the cluster. */
+export interface Bucket {
+  /** The section `snapshots.offsite`. */
+  readonly offsite: object;
+  readonly identityFile: string;
+  /** An object is a file in it. */
+  readonly directory: string;
+  /** While this is set, the bucket closes each connection. */
+  isAway: boolean;
+}
+
+export interface LogSiteOptions extends Pick<SiteExtras, 'etcdFlags' | 'launcher'> {
+  readonly members: 1 | 3;
+  readonly login: LogScenario['login'];
+  readonly bucket?: Bucket;
+  /** From `agentsOf`: these hosts are new, and have the recovery kit of a lost cluster. */
+  readonly formerAgents?: string;
+}
+
+export async function openBucket({ cleanups }: Stage): Promise<Bucket> {
+  const server = await startS3Server();
+  const keys = await temporaryDirectory();
+  const proxy = await new TcpProxy({
+    targetPort: server.port,
+    faultOf: () => (bucket.isAway ? { cutAfterBytes: 0 } : undefined),
+  }).listen();
+  cleanups.push(server, keys, proxy);
+  const identity = await generateX25519Identity();
+  const bucket: Bucket = {
+    offsite: {
+      s3: { ...server.settings, endpoint: proxy.url },
+      encryptTo: [await identityToRecipient(identity)],
+    },
+    identityFile: join(keys.path, 'backup.key'),
+    directory: server.bucketDirectory,
+    isAway: false,
+  };
+  await writeFile(bucket.identityFile, identity);
+  return bucket;
+}
+
+/** Starts hosts with `snapshots.log` that know each other by their keys, as after `init` and `join`. */
+export async function openLogSite(stage: Stage, options: LogSiteOptions): Promise<Run> {
+  const { members, login, bucket, formerAgents, ...extras } = options;
+  const cluster = { members, login, hasSmallQuota: false, disaster: [] };
+  const site = await openSite(cluster, stage.program, stage.cleanups, {
+    ...extras,
+    configure: ({ mesh = {}, snapshots, ...config }) => ({
+      ...config,
+      mesh: { listen: mesh['listen'] },
+      snapshots: { ...snapshots, log: { everySeconds: 1 }, offsite: bucket?.offsite },
+    }),
+    beforeStart: (hosts) => makeKeys(hosts, formerAgents),
+  });
+  await site.untilLinked();
+  const run = { ...stage, site };
+  if (login === 'password' && formerAgents === undefined)
+    await new History(run).play({ kind: 'enable-auth' });
+  return run;
+}
+
+/** Returns the list of agents in the recovery file of a host. */
+export async function agentsOf(host: LabHost): Promise<string> {
+  return await readFile(identityFiles(identityOf(host).stateDir).caFile, 'utf8');
+}
+
+async function makeKeys(hosts: readonly LabHost[], formerAgents: string | undefined): Promise<void> {
+  const lists = await Promise.all(
+    hosts.map(async (host) => {
+      const self = identityOf(host);
+      await mkdir(self.stateDir, { recursive: true, mode: 0o700 });
+      await createIdentity({ ...self, ...(formerAgents === undefined ? {} : { formerAgents }) });
+      return (await readIdentity(self.stateDir))?.agents ?? [];
+    }),
+  );
+  const own = hosts.flatMap(({ name }, index) => lists[index]?.filter((agent) => agent.name === name) ?? []);
+  const former = lists[0]?.filter(({ name }) => !hosts.some((host) => host.name === name)) ?? [];
+  for (const host of hosts) await writeAgents(identityOf(host).stateDir, [...own, ...former]);
+}
