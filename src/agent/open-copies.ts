@@ -1,5 +1,6 @@
 import { keepFetchingCopies, newestSnapshots, type PeerCopyOptions } from '../backup/peers/fetch-copies.ts';
 import { serveIncludedFiles } from '../backup/peers/included-transfer.ts';
+import { serveLog } from '../backup/peers/serve-log.ts';
 import { AgentError } from '../base/agent-error.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
@@ -7,14 +8,17 @@ import type { PeerMethods } from './peer-methods.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 import { unlessRestoring } from './unless-restoring.ts';
 
-type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'history' | 'mesh' | 'operations'> & {
+type Parts = Pick<
+  AgentParts,
+  'archive' | 'catalog' | 'clock' | 'history' | 'localLog' | 'mesh' | 'operations'
+> & {
   readonly methods: PeerMethods;
 };
 
-/** Offers the newest snapshots of this host to its peers, and fetches copies of theirs. */
+/** Offers the newest snapshots and the log of this host to its peers, and fetches copies of their snapshots. */
 export function openCopies(
   { config, log }: Pick<AgentOptions, 'config' | 'log'>,
-  { catalog, clock, history, mesh, methods, operations }: Parts,
+  { archive, catalog, clock, history, localLog, mesh, methods, operations }: Parts,
   opened: ShutdownStack,
 ): void {
   const options: PeerCopyOptions = {
@@ -27,7 +31,10 @@ export function openCopies(
     ...{ catalog, mesh, clock, log },
   };
   const usesTls = config.mesh.tls !== undefined;
+  const pieces = serveLog(archive?.source ?? localLog, catalog);
+  opened.onClose('reads of the log', () => pieces.close());
   methods.serve({
+    ...pieces.methods,
     'snapshot.newest': async () => ({ snapshots: await newestSnapshots(options) }),
     'snapshot.files': (_peer, request) => serveIncludedFiles({ catalog, usesTls }, request),
   });

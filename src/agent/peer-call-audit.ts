@@ -8,6 +8,7 @@ import type { AuditLog } from '../host/audit/audit-log.ts';
  */
 const RECORDED = new Set<PeerMethod>([
   'host.changes',
+  'log.read',
   'member.add',
   'member.copy',
   'member.promote',
