@@ -1,3 +1,4 @@
+import type { PointContext } from '../backup/points/point-context.ts';
 import { orTimeout } from '../base/time-limit.ts';
 import type { EtcdClient } from '../etcd/client/client.ts';
 import { memberBuilder } from '../etcd/data-directory/member-builder.ts';
@@ -10,7 +11,7 @@ import type { OperationsOptions } from '../recovery/restore/operations-options.t
 import { TestRestores } from '../recovery/test-restore/test-restores.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { LocalParts } from './open-local-parts.ts';
-import { hostIdentity, loginSettings, settingsCheck } from './settings.ts';
+import { hostIdentity, loginSettings, programSources, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 /** Time limit for reading the version of the running member. */
@@ -51,6 +52,26 @@ export async function openTestRestores(
       'removed leftovers of an interrupted test restore',
     );
   return testRestores;
+}
+
+/** Returns what `replayLog` and `makePointSnapshot` need on this host. */
+export function pointContextOf(
+  {
+    config,
+    environment,
+    threadProgram,
+    log,
+  }: Pick<AgentOptions, 'config' | 'environment' | 'threadProgram' | 'log'>,
+  { catalog, verifications, clock, etcd }: Pick<LocalParts, 'catalog' | 'verifications' | 'clock' | 'etcd'>,
+): PointContext {
+  return {
+    ...{ catalog, threadProgram, clock, log },
+    verifier: verifications.urgent,
+    agent: config.agent.name,
+    launch: programSources(config, environment.path),
+    runningVersion: (signal) => versionOf(etcd, signal),
+    stallMs: config.snapshots.stallSeconds * 1000,
+  };
 }
 
 /** Creates the test restore that runs as part of a restore. The restore has already verified the snapshot file. */

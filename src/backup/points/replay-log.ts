@@ -1,0 +1,99 @@
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AgentError } from '../../base/agent-error.ts';
+import { copyFileDurably } from '../../base/files/copy-file.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { replayEntries } from '../../host/temporary-etcd/replay-entries.ts';
+import type { Replayed, ReplayOptions } from '../../host/temporary-etcd/replay-types.ts';
+import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
+import type { OnPointProgress, PointContext } from './point-context.ts';
+
+export interface LogReplay extends Omit<ReplayOptions, 'onIndex'> {
+  /** A verified snapshot in the catalog of this host. */
+  readonly base: SnapshotManifest;
+  readonly onProgress?: OnPointProgress | undefined;
+}
+
+/** Disposing removes the file, unless the caller has moved it. */
+export interface ReplayedLog extends Replayed, AsyncDisposable {
+  /** On the file system of the catalog. It has the members of the base, and no trailer. */
+  readonly database: string;
+}
+
+/**
+ * Applies entries of the log to a copy of a snapshot, in a temporary etcd.
+ *
+ * @throws {AgentError} `POINT_UNAVAILABLE` if etcd cannot run, or if the target is before the base or
+ *   after the entries; `REPLAY_MISMATCH`; `SNAPSHOT_HASH_MISMATCH`; `NO_SPACE`; the errors of `runs`.
+ *   No file and no process is left then.
+ */
+export async function replayLog(
+  context: PointContext,
+  { base, onProgress = () => undefined, ...options }: LogReplay,
+  signal: AbortSignal,
+): Promise<ReplayedLog> {
+  const { catalog } = context;
+  using _lock = catalog.use(base.id);
+  await catalog.requireSpace(base.sizeBytes);
+  const root = scratchRoot(catalog.directory);
+  const scratch = await openScratch(root, 0);
+  try {
+    const database = join(scratch.path, 'db');
+    await copyBase(context, { base, to: database, onProgress }, signal);
+    const replayed = await replayEntries(
+      context,
+      {
+        ...options,
+        ...{ database, membersFrom: catalog.pathOf(base.id), scratchRoot: root },
+        etcdVersion: await context.runningVersion(signal),
+        requireSpace: (bytes) => catalog.requireSpace(bytes),
+        onIndex: (index) => {
+          onProgress({ phase: replayPhase(base, options, index) });
+        },
+      },
+      signal,
+    );
+    return { ...replayed, database, [Symbol.asyncDispose]: () => scratch[Symbol.asyncDispose]() };
+  } catch (error) {
+    await scratch[Symbol.asyncDispose]();
+    // The hint of that code is about test restores.
+    if (!(error instanceof AgentError) || error.code !== 'TEST_RESTORE_UNAVAILABLE') throw error;
+    throw new AgentError('POINT_UNAVAILABLE', `cannot replay the log: ${error.message}`, { cause: error });
+  }
+}
+
+interface BaseToCopy {
+  readonly base: SnapshotManifest;
+  readonly to: string;
+  readonly onProgress: OnPointProgress;
+}
+
+/**
+ * Copies a stored snapshot and compares its SHA-256. The result gets a new hash, which must not hide
+ * damage from the time in the catalog.
+ *
+ * @throws {AgentError} `SNAPSHOT_HASH_MISMATCH`, and the errors of `copyFileDurably`.
+ */
+export async function copyBase(
+  { catalog }: Pick<PointContext, 'catalog'>,
+  { base, to, onProgress }: BaseToCopy,
+  signal: AbortSignal,
+): Promise<void> {
+  const onBytes = (bytes: number): void => {
+    onProgress({ phase: `copying ${base.id}`, bytes, totalBytes: base.sizeBytes });
+  };
+  const { sha256 } = await copyFileDurably(catalog.pathOf(base.id), to, { signal, hash: true, onBytes });
+  if (sha256 === base.sha256) return;
+  await rm(to);
+  const problem = `SHA-256 is ${sha256 ?? ''}, expected ${base.sha256}`;
+  throw await catalog.markFailed(base.id, new AgentError('SNAPSHOT_HASH_MISMATCH', problem));
+}
+
+function replayPhase(
+  { consistentIndex = 0 }: SnapshotManifest,
+  { target }: Pick<LogReplay, 'target'>,
+  index: number,
+): string {
+  const total = target !== 'end' && 'index' in target ? ` of ${target.index - consistentIndex}` : '';
+  return `replaying the log: ${index - consistentIndex}${total} entries`;
+}

@@ -1,0 +1,73 @@
+import type { Clock } from '../../base/clock.ts';
+import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { ProgramSources } from '../discovery/etcd-to-run.ts';
+
+export interface ReplayContext {
+  readonly launch: ProgramSources;
+  readonly threadProgram: ThreadProgram;
+  /** etcd fails after this time without activity. */
+  readonly stallMs: number;
+  readonly clock: Clock;
+}
+
+export interface ReplayEntry {
+  readonly index: number;
+  readonly term: number;
+  /** See `requestForNewCluster`. */
+  readonly request: Buffer | undefined;
+}
+
+/** Entries that follow those of the previous run. `readChain` yields such runs. */
+export interface ReplayRun {
+  readonly entries: readonly ReplayEntry[];
+  /** At this time, the committed log ended with the last entry. */
+  readonly atMs?: number | undefined;
+  /** The revision after the last entry is at most this. */
+  readonly revisionAtMost?: number | undefined;
+  /** The entries are from the end of a member's own log. A later leader can have replaced them. */
+  readonly mayBeUncommitted?: boolean | undefined;
+}
+
+/**
+ * Where a replay ends. With a revision, it ends with the write that made this revision: later entries
+ * with the same revision, such as a new lease or user, are not applied. `end` is the end of the runs.
+ */
+export type ReplayTarget = { readonly index: number } | { readonly revision: number } | 'end';
+
+/** The state of the database after a round. */
+export interface ReplayedRound {
+  /** No process uses the file until the hook returns. Only read it. */
+  readonly database: string;
+  /** The revision before this round. The file has every change after it. */
+  readonly afterRevision: number;
+  readonly revision: number;
+  /** The last entry that was applied. */
+  readonly index: number;
+}
+
+export interface ReplayOptions {
+  /** From the entry after the base on. Earlier entries are skipped. Read only as far as needed. */
+  readonly runs: AsyncIterable<ReplayRun>;
+  readonly target: ReplayTarget;
+  /** Called with the last entry that was applied, several times in a second. */
+  readonly onIndex?: ((index: number) => void) | undefined;
+  /**
+   * Called after each round. With this hook, each round compacts the earlier rounds, in place of the
+   * compactions of the log. So the result is of no use as a snapshot.
+   */
+  readonly onRound?: ((round: ReplayedRound) => Promise<void>) | undefined;
+  /** The size of the entries of one round. Default: by the size of the database. */
+  readonly roundBytes?: number | undefined;
+}
+
+export interface Replayed {
+  /** The last entry in the database. */
+  readonly index: number;
+  /** 0 if no entry was applied and the base has no term. */
+  readonly term: number;
+  readonly revision: number;
+  /** The revision before the first run with `mayBeUncommitted`. Missing if no such entry was applied. */
+  readonly committedRevision?: number | undefined;
+  /** The time of the run with the last entry, or else of the last run with a time. */
+  readonly atMs?: number | undefined;
+}
