@@ -11,6 +11,7 @@ import {
   sizeBytes,
   snapshotId,
 } from './identifiers.ts';
+import { atRisk, logStatus } from './log-status.ts';
 import { auditHead, restoreKeysNote } from './audit-record.ts';
 import { clusterStatus } from './cluster-status.ts';
 import { doctorCheck, doctorReport } from './doctor-report.ts';
@@ -143,6 +144,10 @@ export const agentStatus = z.object({
       ...storeFindings.shape,
     })
     .optional(),
+  /** What would be lost if all disks failed now, as far as this host knows. */
+  atRisk: atRisk.optional(),
+  /** Missing without `snapshots.log`. */
+  log: logStatus.optional(),
   schedule: scheduleStatus.optional(),
   /** Test restores. */
   testRestores: z.object({ schedule: scheduleStatus.optional(), running: z.boolean() }).optional(),

@@ -89,7 +89,8 @@ export function timesOf({ afterMs, firstMs, lastMs }: PieceSummary): TimeRange |
   return { fromMs: followsPause ? firstMs : Math.min(afterMs, firstMs), toMs: lastMs };
 }
 
-function joined(ranges: readonly TimeRange[]): TimeRange[] {
+/** Returns the ranges without overlaps, the oldest first. */
+export function joined(ranges: readonly TimeRange[]): TimeRange[] {
   const all: { fromMs: number; toMs: number }[] = [];
   for (const { fromMs, toMs } of ranges.toSorted((a, b) => a.fromMs - b.fromMs)) {
     const last = all.at(-1);
