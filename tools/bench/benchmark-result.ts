@@ -22,6 +22,8 @@ export interface BenchmarkRun {
 export interface BenchmarkResult {
   readonly name: string;
   readonly pairs: readonly Pair[];
+  /** Set if the pairs are no times. */
+  readonly unit?: 'MiB';
   /** The median of the rounds' ratios must not be above it. */
   readonly limit: number;
   readonly cpu?: CpuComparison;

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isWithinLimits, type BenchmarkResult } from './benchmark-result.ts';
 import type { ValueSizes } from './fill-database.ts';
+import { benchmarkLog, benchmarkLogMemory } from './log-benchmark.ts';
 import { parseOptions, USAGE, type BenchOptions } from './options.ts';
 import { formatJson, formatTable } from './report.ts';
 import { benchmarkPage } from './page-benchmark.ts';
@@ -22,7 +23,7 @@ function say(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
-function benchmarksOf({ sizeMib, rounds }: BenchOptions): Record<string, Benchmark> {
+function benchmarksOf({ sizeMib, rounds, seconds, writes }: BenchOptions): Record<string, Benchmark> {
   const save = (name: string, mib: number): Benchmark => {
     return (directory) => benchmarkSave({ name, sizeMib: mib, rounds, directory, say });
   };
@@ -41,6 +42,8 @@ function benchmarksOf({ sizeMib, rounds }: BenchOptions): Record<string, Benchma
     upload: (directory) => benchmarkUpload({ sizeMib, rounds, directory, say }),
     'upload-busy': (directory) => benchmarkBusyUpload({ sizeMib, rounds, directory, say }),
     restore: (directory) => benchmarkRestore({ sizeMib, rounds, directory, say }),
+    log: (directory) => benchmarkLog({ rounds, seconds, directory, say }),
+    'log-memory': (directory) => benchmarkLogMemory({ writes, directory, say }),
   };
 }
 

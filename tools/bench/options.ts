@@ -4,6 +4,10 @@ export interface BenchOptions {
   /** Size of the database, in MiB; the large one has four times as much. */
   readonly sizeMib: number;
   readonly rounds: number;
+  /** Of each round of `log`. */
+  readonly seconds: number;
+  /** In the long log of `log-memory`. The short one has a tenth. */
+  readonly writes: number;
   /** Only this benchmark. */
   readonly only?: string;
   readonly jsonFile?: string;
@@ -11,15 +15,18 @@ export interface BenchOptions {
   readonly isStrict: boolean;
 }
 
-const FULL = { sizeMib: 1024, rounds: 5 } as const;
-const QUICK = { sizeMib: 128, rounds: 3 } as const;
+const FULL = { sizeMib: 1024, rounds: 5, seconds: 60, writes: 1_000_000 } as const;
+const QUICK = { sizeMib: 128, rounds: 3, seconds: 20, writes: 200_000 } as const;
 
 export const USAGE = `npm run bench -- [options]
   --only NAME    snapshot-save, snapshot-save-no-wait, snapshot-save-large, snapshot-verify,
-                 snapshot-verify-small, restore-stage, page, upload, upload-busy or restore
+                 snapshot-verify-small, restore-stage, page, upload, upload-busy, restore, log or
+                 log-memory
   --size-mib N   size of the database (default ${FULL.sizeMib}; the large one has four times as much)
   --rounds N     paired rounds (default ${FULL.rounds})
-  --quick        ${QUICK.sizeMib} MiB and ${QUICK.rounds} rounds
+  --seconds N    log: the length of a round (default ${FULL.seconds})
+  --writes N     log-memory: writes in the long log (default ${FULL.writes}; the short one has a tenth)
+  --quick        ${QUICK.sizeMib} MiB, ${QUICK.rounds} rounds, ${QUICK.seconds} seconds and ${QUICK.writes} writes
   --json FILE    also write the results there
   --strict       exit with 1 when a limit is missed
 `;
@@ -33,6 +40,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       json: { type: 'string' },
       'size-mib': { type: 'string' },
       rounds: { type: 'string' },
+      seconds: { type: 'string' },
+      writes: { type: 'string' },
       quick: { type: 'boolean' },
       strict: { type: 'boolean' },
     },
@@ -41,6 +50,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   return {
     sizeMib: count('--size-mib', values['size-mib'], defaults.sizeMib),
     rounds: count('--rounds', values.rounds, defaults.rounds),
+    seconds: count('--seconds', values.seconds, defaults.seconds),
+    writes: count('--writes', values.writes, defaults.writes),
     isStrict: values.strict ?? false,
     ...(values.only === undefined ? {} : { only: values.only }),
     ...(values.json === undefined ? {} : { jsonFile: values.json }),
@@ -49,6 +60,6 @@ export function parseOptions(args: readonly string[]): BenchOptions {
 
 function count(option: string, text: string | undefined, otherwise: number): number {
   if (text === undefined) return otherwise;
-  if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
+  if (/^[1-9]\d{0,7}$/.test(text)) return Number(text);
   throw new Error(`${option} takes a whole number above 0, not ${JSON.stringify(text)}`);
 }

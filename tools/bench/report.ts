@@ -39,12 +39,14 @@ export function formatTable(results: readonly BenchmarkResult[]): string {
 
 function rowOf(result: BenchmarkResult): string[] {
   const ratios = ratiosOf(result);
+  const figure = (values: number[]): string =>
+    result.unit === 'MiB' ? mebibytes(median(values)) : seconds(values);
   const range = `${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)}`;
   return [
     result.name,
     String(result.pairs.length),
-    seconds(result.pairs.map(({ oursMs }) => oursMs)),
-    seconds(result.pairs.map(({ theirsMs }) => theirsMs)),
+    figure(result.pairs.map(({ oursMs }) => oursMs)),
+    figure(result.pairs.map(({ theirsMs }) => theirsMs)),
     `${medianRatioOf(result).toFixed(2)} (${range})`,
     `≤ ${result.limit.toFixed(2)}`,
     ...cpuCells(result),

@@ -1,0 +1,49 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connectEtcd, type EtcdClient } from '../../src/etcd/client/client.ts';
+import { objectValue } from './object-values.ts';
+
+const KEYS = 1000;
+const KEY_BYTES = 64;
+const VALUE_BYTES = 256;
+const WRITES_PER_COMPACTION = 10_000;
+const CLIENTS = 64;
+
+/** Puts the same keys again and again through all members, and compacts regularly. */
+export class SameKeysLoad implements Disposable {
+  /** The highest one that etcd acknowledged. */
+  revision = 0;
+  readonly #members: readonly EtcdClient[];
+  readonly #signal = new AbortController().signal;
+  #written = 0;
+
+  constructor(endpoints: readonly string[]) {
+    this.#members = endpoints.map((endpoint) => connectEtcd({ endpoint, requestTimeoutMs: 60_000 }));
+  }
+
+  /** @param perSecond - Default: as fast as etcd can. */
+  async write(count: number, perSecond = Infinity): Promise<void> {
+    const startedMs = performance.now();
+    let next = 0;
+    const client = async (): Promise<void> => {
+      for (let index = next++; index < count; index = next++) {
+        const waitMs = startedMs + (index * 1000) / perSecond - performance.now();
+        if (waitMs > 0) await sleep(waitMs);
+        await this.#put((this.#written += 1));
+      }
+    };
+    await Promise.all(Array.from({ length: CLIENTS }, client));
+  }
+
+  [Symbol.dispose](): void {
+    for (const member of this.#members) member.close();
+  }
+
+  async #put(number: number): Promise<void> {
+    const member = this.#members[number % this.#members.length];
+    if (member === undefined) throw new Error('the load needs a member');
+    const key = `/load/${number % KEYS}/`.padEnd(KEY_BYTES, 'k');
+    const { revision } = await member.put({ key, value: objectValue(VALUE_BYTES) }, this.#signal);
+    this.revision = Math.max(this.revision, revision);
+    if (number % WRITES_PER_COMPACTION === 0) await member.compact({ revision }, this.#signal);
+  }
+}
