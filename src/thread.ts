@@ -3,8 +3,9 @@ import { FILE_JOBS } from './base/files/copy-in-thread.ts';
 import { serveThreadJob } from './base/threads/serve-thread-job.ts';
 import { MEMBER_JOBS } from './etcd/data-directory/build-member.ts';
 import { API_SERVER_JOBS } from './etcd/kubernetes/api-servers.ts';
+import { REPLAY_JOBS } from './host/temporary-etcd/drive-etcd.ts';
 
 serveThreadJob(
-  { ...MEMBER_JOBS, ...COPY_JOBS, ...FILE_JOBS, ...API_SERVER_JOBS },
+  { ...MEMBER_JOBS, ...COPY_JOBS, ...FILE_JOBS, ...API_SERVER_JOBS, ...REPLAY_JOBS },
   async () => (await import('./backup/catalog/verification-jobs.ts')).VERIFICATION_JOBS,
 );

@@ -9,6 +9,7 @@ import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts
 import { copyRequests, type UnappliedEntries } from '../wal/copy-requests.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
 import type { LogPosition } from '../wal/record-data.ts';
+import { readRequests } from '../wal/request-file.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase } from './change-database.ts';
 import { readDowngrade } from './downgrade.ts';
@@ -27,6 +28,8 @@ export interface MemberToBuild {
   readonly raiseRevisionTo?: number | undefined;
   /** Entries that etcd applies to the snapshot at its first start. */
   readonly log?: UnappliedEntries | undefined;
+  /** A file for `readRequests`. At its first start, etcd applies the first `committed` of them. */
+  readonly requests?: { readonly path: string; readonly committed: number } | undefined;
 }
 
 /** Facts about the new database. They do not include the entries of `MemberToBuild.log`. */
@@ -52,6 +55,7 @@ async function buildMember({
   cluster,
   raiseRevisionTo,
   log,
+  requests,
 }: MemberToBuild): Promise<BuiltMember> {
   const { clusterId, members } = identifyCluster(cluster);
   const memberId = members.find((member) => member.name === name)?.id;
@@ -65,7 +69,10 @@ async function buildMember({
   );
   await mkdir(walDir, { recursive: true, mode: 0o700 });
   let logEnd: LogPosition | undefined;
-  await writeLog(walDir, { memberId, clusterId, members }, async (add) => {
+  await writeLog(walDir, { memberId, clusterId, members, committed: requests?.committed }, async (add) => {
+    let position = 0;
+    for await (const payloads of requests === undefined ? [] : readRequests(requests.path))
+      for (const payload of payloads) add({ position: (position += 1), payload });
     // An abort ends the thread.
     if (log !== undefined) logEnd = await copyRequests(log, add, new AbortController().signal);
   });

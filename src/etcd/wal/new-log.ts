@@ -20,6 +20,8 @@ export interface FirstMember {
 export interface NewLog extends LogIdentity {
   /** Sorted by ID. */
   readonly members: readonly FirstMember[];
+  /** The position of the last committed request. Default: that of the last one. */
+  readonly committed?: number | undefined;
 }
 
 /** A request that etcd applies to the database at its first start. */
@@ -57,10 +59,10 @@ export function requestRecord({ members }: Pick<NewLog, 'members'>, request: New
   return { type: 'entry', data: encodeEntry(payload === undefined ? entry : { ...entry, payload }) };
 }
 
-/** Returns the records at the end of a new log. They commit all entries. */
-export function lastRecords({ members }: Pick<NewLog, 'members'>, requests: number): NewRecord[] {
+/** Returns the records at the end of a new log. They commit the entries. */
+export function lastRecords({ members, committed }: Pick<NewLog, 'members' | 'committed'>, requests: number): NewRecord[] {
   const ids = members.map(({ id }) => id);
-  const commitIndex = members.length + requests;
+  const commitIndex = members.length + (committed ?? requests);
   return [
     { type: 'state', data: encodeState({ term: FIRST_TERM, votedFor: ids[0] ?? '', commitIndex }) },
     { type: 'snapshot', data: encodeSnapshotMark({ index: members.length, term: FIRST_TERM }, ids) },

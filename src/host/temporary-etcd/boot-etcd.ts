@@ -17,6 +17,8 @@ interface BootOptions {
   /** If it does not exist, etcd starts a new cluster. */
   readonly dataDir: string;
   readonly limits?: EtcdLimits;
+  /** They follow those of `etcdFlags`, and win over them. */
+  readonly flags?: readonly string[];
   readonly clock: Clock;
 }
 
@@ -50,7 +52,7 @@ export async function bootEtcd(options: BootOptions): Promise<TemporaryEtcd> {
   const logFile = join(directory, 'etcd.log');
   const startedAtMs = clock.now();
   const child = await spawnDetached({
-    command: [...launcher, program, ...etcdFlags(dataDir, options.limits)],
+    command: [...launcher, program, ...etcdFlags(dataDir, options.limits), ...(options.flags ?? [])],
     cwd: directory,
     logFile,
   });

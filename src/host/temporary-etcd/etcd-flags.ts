@@ -1,14 +1,18 @@
 import type { EtcdLimits } from '../../formats/restore-messages.ts';
+import { isAtLeast, parseRelease } from '../discovery/etcd-release.ts';
 
-/** The only member of a temporary cluster. Its peer URL is never used. */
+/** The only running member of a temporary cluster. Its peer URL is never used. */
 export const TEMPORARY_MEMBER = { name: 'temporary', peerUrl: 'http://localhost:2380' } as const;
+
+/** The second voter of a replay. etcd calls it, so its address is a socket that never exists. */
+export const ABSENT_MEMBER = { name: 'absent', peerUrl: 'unix://absent:1' } as const;
 
 /**
  * Client socket, relative to etcd's working directory because socket addresses are short. etcd 3.4
  * requires the form HOST:PORT also for Unix sockets (etcd-io/etcd: pkg/types/urls.go).
  */
 export const CLIENT_SOCKET = 'client:1';
-const PEER_SOCKET = 'peer:1';
+export const PEER_SOCKET = 'peer:1';
 
 /**
  * etcd maps its whole quota into memory, and does not start if that fails (etcd:
@@ -40,5 +44,19 @@ export function etcdFlags(
     ...(maxTxnOps === undefined ? [] : [`--max-txn-ops=${maxTxnOps}`]),
     '--heartbeat-interval=50',
     '--election-timeout=500',
+  ];
+}
+
+/** Returns the flags that a replay adds to `etcdFlags`. */
+export function replayFlags(version: string): string[] {
+  const release = parseRelease(version);
+  const canSkipSync = release !== undefined && (isAtLeast(release, 3, 5) || release.patch >= 16);
+  return [
+    // See `driveEtcd`.
+    '--snapshot-count=1',
+    // etcd's default. It also decides the shortest time to live that a new lease gets.
+    '--election-timeout=1000',
+    // Each ended lease and each change of a user would wait for the disk. The agent syncs the result.
+    ...(canSkipSync ? ['--unsafe-no-fsync'] : []),
   ];
 }

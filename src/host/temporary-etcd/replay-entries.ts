@@ -1,9 +1,160 @@
-import type { ReplayContext, Replayed, ReplayOptions } from './replay-types.ts';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
+import { runInThread } from '../../base/threads/run-in-thread.ts';
+import { membershipKeeper } from '../../etcd/data-directory/member-builder.ts';
+import { compactionRequest } from '../../etcd/wal/encode-request.ts';
+import { encodeRequests } from '../../etcd/wal/request-file.ts';
+import { WAL_BYTES } from '../../etcd/wal/segments.ts';
+import type { REPLAY_JOBS } from './drive-etcd.ts';
+import { findPrograms, type EtcdPrograms } from './find-programs.ts';
+import { nextStop, revisionOf, Round, type Stop } from './replay-round.ts';
+import type { ReplayContext, Replayed, ReplayOptions, ReplayTarget } from './replay-types.ts';
+import { RunReader } from './run-reader.ts';
+import { runRound } from './run-round.ts';
+import { openScratch } from './scratch.ts';
 
-export function replayEntries(
-  _context: ReplayContext,
-  _replay: ReplayOptions & Record<string, unknown>,
-  _signal: AbortSignal,
-): Promise<Replayed> {
-  return Promise.reject(new Error('the replay is not available yet'));
+export interface Replay extends ReplayOptions {
+  /** A copy of the base. It is replaced by the database with the entries. */
+  readonly database: string;
+  /** The database whose members and versions the result gets. etcd may be writing to it. */
+  readonly membersFrom: string;
+  /** A directory on the file system of `database`, see `scratchRoot`. */
+  readonly scratchRoot: string;
+  /** The version of the member, if it responds. */
+  readonly etcdVersion: string | undefined;
+  /** Called before each round with the space that it can take. */
+  readonly requireSpace?: (bytes: number) => Promise<unknown>;
+}
+
+/** etcd needs about five times the size of a round. Each round starts etcd, which takes longer with a large database. */
+const ROUND_BYTES = { min: 32 << 20, max: 128 << 20, shareOfDatabase: 1 / 8 } as const;
+/** The new log, and pages of the database that are half full. */
+const SPACE_PER_BYTE = 3;
+
+/**
+ * Applies entries to a database in a temporary etcd, because only etcd knows the effect of each request.
+ * etcd keeps its whole log in memory, so it gets the entries in rounds.
+ *
+ * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE` if etcd cannot run; `POINT_UNAVAILABLE`;
+ *   `REPLAY_MISMATCH`; the errors of `runs` and `BuildMember`. Then `database` is missing or incomplete.
+ */
+export async function replayEntries(context: ReplayContext, replay: Replay, signal: AbortSignal): Promise<Replayed> {
+  const { database, target } = replay;
+  const job = { job: 'read-base', params: { path: database } };
+  const base = (await runInThread(context.threadProgram, job, { signal })) as Base;
+  let state: Replayed = { index: base.consistentIndex ?? 0, term: base.term ?? 0, revision: base.revision };
+  await using runs = new RunReader(replay.runs, state.index, target);
+  await using scratch = await openScratch(replay.scratchRoot, WAL_BYTES);
+  const { min, max, shareOfDatabase } = ROUND_BYTES;
+  const maxBytes = replay.roundBytes ?? Math.min(max, Math.max(min, base.sizeBytes * shareOfDatabase));
+  let programs: EtcdPrograms | undefined;
+  while (distanceTo(target, state) > 0 && (await runs.peek()) !== undefined) {
+    programs ??= await findPrograms(context.launch, replay.etcdVersion, signal);
+    const afterRevision = state.revision;
+    state = await applyRound({ context, replay, programs, runs, maxBytes, scratch: scratch.path }, state, signal);
+    replay.onIndex?.(state.index);
+    await replay.onRound?.({ database, afterRevision, revision: state.revision, index: state.index });
+  }
+  signal.throwIfAborted();
+  requireTarget(target, state, runs);
+  const logEnd = { index: state.index, term: state.term };
+  await membershipKeeper(context.threadProgram)({ database, from: replay.membersFrom, logEnd }, signal);
+  return state;
+}
+
+type Base = ReturnType<(typeof REPLAY_JOBS)['read-base']>;
+
+interface Replaying {
+  readonly context: ReplayContext;
+  readonly replay: Replay;
+  readonly programs: EtcdPrograms;
+  readonly runs: RunReader;
+  readonly maxBytes: number;
+  readonly scratch: string;
+}
+
+async function applyRound(replaying: Replaying, before: Replayed, signal: AbortSignal): Promise<Replayed> {
+  const { context, replay, programs, runs, scratch } = replaying;
+  const { database, target } = replay;
+  const mayBeUncommitted = (await runs.peek())?.mayBeUncommitted === true;
+  const requestFile = join(scratch, 'requests');
+  const round = await collect(replaying, { requestFile, mayBeUncommitted, revision: before.revision }, signal);
+  const wanted = revisionOf(target);
+  if (runs.failure !== undefined && wanted === undefined) throw runs.failure.error;
+  await replay.requireSpace?.(WAL_BYTES + SPACE_PER_BYTE * round.sizeBytes);
+  const { stops } = round;
+  const { stop, revision } = await runRound(
+    context,
+    {
+      ...{ programs, scratch, database, requestFile, revision: wanted },
+      positions: stops.map(({ position }) => position),
+      firstStop: round.beginsWithJump ? 0 : nextStop(-1, distanceTo(target, before), stops.length),
+      // The next start would load all that is not compacted yet. At the end of the log, a cluster waits.
+      finishesCompaction: round.isFull || target !== 'end',
+    },
+    signal,
+  );
+  const { index, term, atMs = before.atMs } = requireMark(stops[stop], revision);
+  const { committedRevision = mayBeUncommitted ? before.revision : undefined } = before;
+  return { index, term, revision, atMs, committedRevision };
+}
+
+interface RoundToCollect {
+  readonly requestFile: string;
+  /** A round has only one kind of runs, so that the last committed revision is known. */
+  readonly mayBeUncommitted: boolean;
+  /** Before the round. */
+  readonly revision: number;
+}
+
+/** Writes the requests of the next round to a file. */
+async function collect(
+  { replay: { target, onRound }, runs, maxBytes }: Replaying,
+  { requestFile, mayBeUncommitted, revision }: RoundToCollect,
+  signal: AbortSignal,
+): Promise<Round> {
+  const round = new Round({ target, maxBytes, skipsCompactions: onRound !== undefined });
+  try {
+    await using file = await open(requestFile, 'ax', 0o600);
+    if (onRound !== undefined) await file.appendFile(encodeRequests(round.addOwn(compactionRequest(revision))));
+    while (!round.isFull) {
+      signal.throwIfAborted();
+      const run = await runs.peek();
+      if (run === undefined || (run.mayBeUncommitted === true) !== mayBeUncommitted) break;
+      runs.take();
+      await file.appendFile(encodeRequests(round.add(run)));
+    }
+    await file.appendFile(encodeRequests(round.addStop()));
+    return round;
+  } catch (error) {
+    throw withFileSystemCode(error);
+  }
+}
+
+/** Returns how many revisions or entries are missing. Negative after the target. */
+function distanceTo(target: ReplayTarget, { index, revision }: Replayed): number {
+  if (target === 'end') return Infinity;
+  return 'index' in target ? target.index - index : target.revision - revision;
+}
+
+function requireMark(stop: Stop | undefined, revision: number): Stop {
+  if (stop === undefined) throw new Error('a round has no stop');
+  if (revision <= (stop.revisionAtMost ?? revision)) return stop;
+  throw new AgentError(
+    'REPLAY_MISMATCH',
+    `after entry ${stop.index} of the log, the replay is at revision ${revision}, but the cluster was at ${stop.revisionAtMost ?? 0} or below`,
+  );
+}
+
+function requireTarget(target: ReplayTarget, state: Replayed, { failure }: RunReader): void {
+  const distance = distanceTo(target, state);
+  if (distance > 0 && failure !== undefined) throw failure.error;
+  if (distance === 0 || target === 'end') return;
+  const wanted = 'index' in target ? `entry ${target.index}` : `revision ${target.revision}`;
+  const found = distance > 0 ? 'the log ends' : 'the snapshot is already';
+  throw new AgentError(
+    'POINT_UNAVAILABLE',
+    `cannot reach ${wanted}: ${found} at entry ${state.index}, revision ${state.revision}`,
+  );
 }

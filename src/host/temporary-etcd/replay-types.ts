@@ -49,7 +49,7 @@ export interface ReplayOptions {
   /** From the entry after the base on. Earlier entries are skipped. Read only as far as needed. */
   readonly runs: AsyncIterable<ReplayRun>;
   readonly target: ReplayTarget;
-  /** Called with the last entry that was applied, several times in a second. */
+  /** Called after each round with the last entry that was applied. */
   readonly onIndex?: ((index: number) => void) | undefined;
   /**
    * Called after each round. With this hook, each round compacts the earlier rounds, in place of the
