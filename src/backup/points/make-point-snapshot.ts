@@ -1,6 +1,17 @@
+import { randomBytes } from 'node:crypto';
+import { rename, stat } from 'node:fs/promises';
+import { AgentError } from '../../base/agent-error.ts';
+import type { IncludedFiles } from '../../formats/included-files.ts';
+import { pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { ReplayRun, ReplayTarget } from '../../host/temporary-etcd/replay-types.ts';
+import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
+import { isVerified } from '../catalog/grade.ts';
+import { appendTrailer } from '../take/pinned-copy.ts';
+import { cutSnapshot } from './cut-snapshot.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
+import { pointManifest, type MadePoint } from './point-manifest.ts';
+import { replayLog } from './replay-log.ts';
 
 export type PointToMake = {
   /** A verified snapshot in the catalog of this host. */
@@ -14,10 +25,153 @@ export type PointToMake = {
   | { readonly cutAt: number }
 );
 
-export function makePointSnapshot(
-  _context: PointContext,
-  _point: PointToMake,
-  _signal: AbortSignal,
+/** A database without a trailer, and what is known about it. */
+interface Written extends Pick<MadePoint, 'madeFrom' | 'atMs' | 'logEnd' | 'note'> {
+  readonly revision: number;
+  readonly expected?: Pick<SoundKeyspace, 'keyCount' | 'hashKv'>;
+}
+
+/**
+ * Stores a point in time as an ordinary verified snapshot. Returns the stored one if this host has made
+ * the same point before, and the base if it is cut at its own revision.
+ *
+ * @throws {AgentError} `SNAPSHOT_UNVERIFIED`, `REPLAY_MISMATCH`, and the errors of `replayLog` and
+ *   `cutSnapshot`. Nothing is stored then.
+ */
+export async function makePointSnapshot(
+  context: PointContext,
+  point: PointToMake,
+  signal: AbortSignal,
 ): Promise<SnapshotManifest> {
-  return Promise.reject(new Error('points in time are not available yet'));
+  const { catalog, agent, clock, log } = context;
+  const { base, onProgress = () => undefined } = point;
+  if (!isVerified(base))
+    throw new AgentError(
+      'SNAPSHOT_UNVERIFIED',
+      `a point in time needs a verified snapshot, but ${base.id} has the grade ${base.grade}`,
+    );
+  if ('cutAt' in point && point.cutAt === base.revision) return base;
+  const known = await findStored(context, madeFromOf(point));
+  if (known !== undefined) return known;
+  using _lock = catalog.use(base.id);
+  const draft = await catalog.createDraft();
+  try {
+    const { revision, expected, ...written } = await write(
+      context,
+      { ...point, onProgress },
+      draft.path,
+      signal,
+    );
+    // The end of a log is known only now.
+    const stored = await findStored(context, written.madeFrom);
+    if (stored !== undefined) return stored;
+    const file = await hashAndVerify(context, { path: draft.path, onProgress }, signal);
+    requireExpected(file.keyspace, revision, expected);
+    const manifest = pointManifest({
+      ...written,
+      ...file,
+      base,
+      agent,
+      nowMs: clock.now(),
+      random: randomBytes(3),
+    });
+    await draft.publish(manifest, await includedFilesOf(context, base, manifest));
+    log.info({ id: manifest.id, madeFrom: written.madeFrom }, 'made the snapshot of a point in time');
+    return manifest;
+  } finally {
+    await draft.discard();
+  }
+}
+
+/** Returns a text that is the same only for the same data. */
+function madeFromOf(point: PointToMake): string | undefined {
+  if ('cutAt' in point) return cutText(point.base, point.cutAt);
+  const { base, target } = point;
+  return target === 'end' ? undefined : replayText(base, target);
+}
+
+function cutText({ id }: SnapshotManifest, revision: number): string {
+  return `snapshot ${id}, cut back to revision ${revision}`;
+}
+
+function replayText({ id }: SnapshotManifest, target: Exclude<ReplayTarget, 'end'>): string {
+  const end = 'index' in target ? `entry ${target.index}` : `revision ${target.revision}`;
+  return `snapshot ${id} and the log up to ${end}`;
+}
+
+async function findStored(
+  { catalog }: PointContext,
+  madeFrom: string | undefined,
+): Promise<SnapshotManifest | undefined> {
+  if (madeFrom === undefined) return undefined;
+  return (await catalog.list()).find((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom);
+}
+
+async function write(
+  context: PointContext,
+  point: PointToMake & { readonly onProgress: OnPointProgress },
+  to: string,
+  signal: AbortSignal,
+): Promise<Written> {
+  const { base, atMs, onProgress } = point;
+  if ('cutAt' in point) {
+    const revision = point.cutAt;
+    const cut = await cutSnapshot(context, { base, revision, to, onProgress }, signal);
+    return { ...cut, revision, atMs, madeFrom: cutText(base, revision) };
+  }
+  const { runs, target } = point;
+  await using replayed = await replayLog(context, { base, runs, target, onProgress }, signal);
+  await rename(replayed.database, to);
+  const { index, term, revision, committedRevision } = replayed;
+  const madeFrom = replayText(base, target === 'end' ? { index } : target);
+  const written = { revision, madeFrom, atMs: atMs ?? replayed.atMs ?? Date.parse(base.takenAt) };
+  if (committedRevision === undefined) return written;
+  // Another leader can have written other entries with the same indices.
+  const logEnd = { term, index, committedRevision };
+  return { ...written, logEnd, madeFrom: `${madeFrom}, from a member in term ${term}` };
+}
+
+async function hashAndVerify(
+  { verifier, threadProgram, stallMs, clock }: PointContext,
+  { path, onProgress }: { readonly path: string; readonly onProgress: OnPointProgress },
+  signal: AbortSignal,
+): Promise<Pick<MadePoint, 'sha256' | 'sizeBytes' | 'keyspace'>> {
+  const { size: bodyBytes } = await stat(path);
+  const reporting = (phase: string) => (bytes: number) => {
+    onProgress({ phase, bytes, totalBytes: bodyBytes });
+  };
+  const hashing = { threadProgram, stallMs, clock, signal, onBytes: reporting('hashing') };
+  const { sha256, sizeBytes } = await appendTrailer({ path, bodyBytes }, hashing);
+  const verification = await verifier.verifyKeyspace(path, { signal, onBytes: reporting('verifying') });
+  return { sha256, sizeBytes, keyspace: requireSound('the new snapshot', verification) };
+}
+
+function requireExpected(
+  { facts, keyCount, hashKv }: SoundKeyspace,
+  revision: number,
+  expected: Written['expected'],
+): void {
+  const describe = (at: number, state = { keyCount, hashKv }): string =>
+    `revision ${at} with ${state.keyCount} keys and HashKV ${state.hashKv.hash}`;
+  const [found, wanted] = [describe(facts.revision), describe(revision, expected)];
+  if (found !== wanted)
+    throw new AgentError('REPLAY_MISMATCH', `the new snapshot has ${found}, expected ${wanted}`);
+}
+
+/** Files that cannot be read do not fail the snapshot, as for any other one. */
+async function includedFilesOf(
+  { catalog, log }: PointContext,
+  base: SnapshotManifest,
+  { sha256 }: SnapshotManifest,
+): Promise<IncludedFiles | undefined> {
+  try {
+    const files = await catalog.includedFiles(base.id);
+    return files && { ...files, snapshotSha256: sha256 };
+  } catch (error) {
+    log.warn(
+      { err: error, base: base.id },
+      'the snapshot of a point in time lacks the included files of its base',
+    );
+    return undefined;
+  }
 }

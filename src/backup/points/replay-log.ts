@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { replayEntries } from '../../host/temporary-etcd/replay-entries.ts';
 import type { Replayed, ReplayOptions } from '../../host/temporary-etcd/replay-types.ts';
@@ -33,6 +34,8 @@ export async function replayLog(
   signal: AbortSignal,
 ): Promise<ReplayedLog> {
   const { catalog } = context;
+  if (isPointSnapshot(base) && base.consistentIndex === undefined)
+    throw new AgentError('POINT_UNAVAILABLE', `snapshot ${base.id} was cut back, so no log continues it`);
   using _lock = catalog.use(base.id);
   await catalog.requireSpace(base.sizeBytes);
   const root = scratchRoot(catalog.directory);

@@ -14,7 +14,9 @@ export type BucketChange =
   /** Adds or replaces entries. Only for a small bucket, because it is written as one page. */
   | { readonly action: 'put'; readonly entries: readonly Pair[] }
   /** Adds an entry after the last one. Copies only one page of each level. */
-  | { readonly action: 'append'; readonly entry: Pair };
+  | { readonly action: 'append'; readonly entry: Pair }
+  /** Removes the entries from a key on. Copies at most two pages of each level. */
+  | { readonly action: 'cut'; readonly from: Buffer };
 
 export type Pair = Pick<Entry, 'key' | 'value'>;
 
@@ -37,6 +39,7 @@ export interface DatabaseChanges {
 /** The limits for a bucket that is written as one page. Those of etcd have a few entries. */
 const MAX_ENTRIES = 10_000;
 const MAX_BYTES = 16 << 20;
+const LEAF_ENTRIES = 100;
 
 /**
  * Computes the new pages for changed buckets. Writes nothing.
@@ -105,7 +108,9 @@ class AddedPages {
 function contentOf(change: BucketChange, bucket: Bucket | undefined, added: AddedPages): PageContent {
   switch (change.action) {
     case 'replace':
-      return { entries: sorted(withPairs(new Map(), change.entries)) };
+      return treeOf(sorted(withPairs(new Map(), change.entries)), added);
+    case 'cut':
+      return bucket === undefined ? { entries: [] } : cutRoot({ bucket, added, from: change.from });
     case 'put':
       return {
         entries: sorted(
@@ -117,6 +122,15 @@ function contentOf(change: BucketChange, bucket: Bucket | undefined, added: Adde
         ? { entries: [{ ...change.entry, isBucket: false }] }
         : appendTo({ bucket, added, entry: change.entry }, readRoot(bucket), 0);
   }
+}
+
+/** The count of a page has 16 bits, so many entries need several leaves. */
+function treeOf(all: readonly Entry[], added: AddedPages): PageContent {
+  if (all.length <= MAX_ENTRIES) return { entries: all };
+  const children = all.flatMap(({ key }, at) =>
+    at % LEAF_ENTRIES === 0 ? [{ key, page: added.add({ entries: all.slice(at, at + LEAF_ENTRIES) }) }] : [],
+  );
+  return { children };
 }
 
 function keyText(key: Buffer): string {
@@ -158,18 +172,57 @@ function appendTo(appending: Appending, page: TreePage, level: number): PageCont
   if (page.isLeaf) {
     if (last >= 0 && page.key(last).compare(entry.key) >= 0)
       throw damagedPage(page.id, 'its last key is not smaller than the new one');
-    const present = Array.from({ length: page.count }, (_, index) => ({
-      key: page.key(index),
-      value: page.value(index),
-      isBucket: page.isBucket(index),
-    }));
-    return { entries: [...present, { ...entry, isBucket: false }] };
+    return { entries: [...entriesIn(page), { ...entry, isBucket: false }] };
   }
   if (level === MAX_DEPTH) throw damagedPage(page.id, `it is a branch ${MAX_DEPTH} levels below the root`);
   const below = appendTo(appending, bucket.file.readPage(page.child(last)), level + 1);
-  const children = Array.from({ length: page.count }, (_, index): Child => {
-    return { key: page.key(index), page: page.child(index) };
-  });
   const key = page.key(last);
-  return { children: [...children.slice(0, last), { key, page: added.add(below) }] };
+  return { children: [...childrenIn(page).slice(0, last), { key, page: added.add(below) }] };
+}
+
+interface Cutting {
+  readonly bucket: Bucket;
+  readonly added: AddedPages;
+  readonly from: Buffer;
+}
+
+function cutRoot(cutting: Cutting): PageContent {
+  return cutPages(cutting, [readRoot(cutting.bucket)], 0);
+}
+
+/**
+ * Returns one page with what neighbouring pages have before the key. bbolt panics on a branch with one
+ * child, so each level joins its last two pages, and a root with one child gives way to it.
+ */
+function cutPages(cutting: Cutting, pages: readonly TreePage[], level: number): PageContent {
+  const { bucket, added, from } = cutting;
+  const isKept = ({ key }: { readonly key: Buffer }): boolean => key.compare(from) < 0;
+  if (pages.every((page) => page.isLeaf)) return { entries: pages.flatMap(entriesIn).filter(isKept) };
+  if (level === MAX_DEPTH)
+    throw damagedPage(pages[0]?.id ?? 0, `it is a branch ${MAX_DEPTH} levels below the root`);
+  const children = pages.flatMap(childrenIn).filter(isKept);
+  const joined = children.splice(-2);
+  const below = cutPages(
+    cutting,
+    joined.map(({ page }) => bucket.file.readPage(page)),
+    level + 1,
+  );
+  const key = joined[0]?.key;
+  if (key === undefined || children.length === 0) return below;
+  return { children: [...children, { key, page: added.add(below) }] };
+}
+
+function entriesIn(page: TreePage): Entry[] {
+  return Array.from({ length: page.count }, (_, index) => ({
+    key: page.key(index),
+    value: page.value(index),
+    isBucket: page.isBucket(index),
+  }));
+}
+
+function childrenIn(page: TreePage): Child[] {
+  return Array.from({ length: page.count }, (_, index) => ({
+    key: page.key(index),
+    page: page.child(index),
+  }));
 }

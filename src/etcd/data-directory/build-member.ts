@@ -6,12 +6,14 @@ import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile } from '../bbolt/page-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
+import { readLeases } from '../mvcc/stored-leases.ts';
 import { copyRequests, type UnappliedEntries } from '../wal/copy-requests.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
 import type { LogPosition } from '../wal/record-data.ts';
 import { readRequests } from '../wal/request-file.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase } from './change-database.ts';
+import { cutDatabase } from './cut-database.ts';
 import { readDowngrade } from './downgrade.ts';
 import { keepMembership, type MembershipToKeep } from './keep-membership.ts';
 import { databaseOf, memberDirOf, snapDirOf, walDirOf } from './paths.ts';
@@ -91,6 +93,11 @@ export const MEMBER_JOBS = {
   'build-member': (member: MemberToBuild) => buildMember(member),
   'keep-membership': (membership: MembershipToKeep) => {
     keepMembership(membership);
+  },
+  'cut-database': cutDatabase,
+  'read-lease-ids': ({ path }: { readonly path: string }) => {
+    using file = openPageFile(path);
+    return [...readLeases(file).keys()];
   },
   'read-downgrade': ({ path }: { readonly path: string }) => {
     using file = openPageFile(path);

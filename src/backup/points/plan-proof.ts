@@ -1,0 +1,62 @@
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { canBeLatest } from '../catalog/grade.ts';
+import { isSameChain, MAX_LOOK_DISTANCE_MS, stretchesOf, type Stretch } from '../pieces/coverage.ts';
+
+// Chooses the snapshot and the pieces from which a replay must reach a tested snapshot. Pure.
+
+export interface ProofPlan<P extends PieceSummary> {
+  readonly base: SnapshotManifest;
+  readonly stretch: Stretch<P>;
+}
+
+/** @returns Why there is nothing to prove, as a clause. */
+export function planProof<P extends PieceSummary>(
+  tested: SnapshotManifest,
+  snapshots: readonly SnapshotManifest[],
+  pieces: readonly P[],
+): ProofPlan<P> | string {
+  if (!isInLog(tested)) return 'the snapshot is not a state that the members agreed on';
+  const chain = chainAt(tested, pieces);
+  const index = indexOf(tested);
+  const stretch = stretchesOf(chain).find(
+    ({ firstIndex, lastIndex }) => firstIndex <= index && index <= lastIndex,
+  );
+  if (stretch === undefined) return 'this host has no pieces that lead to the snapshot';
+  // An older snapshot can be from an earlier cluster with the same ID.
+  const beginMs = Math.min(...chain.map(beginOf)) - MAX_LOOK_DISTANCE_MS;
+  const [base] = snapshots
+    .filter((one) => isInLog(one) && one.clusterId === tested.clusterId)
+    .filter((one) => indexOf(one) >= stretch.firstIndex - 1 && indexOf(one) < index)
+    .filter((one) => timeOf(one) >= beginMs && timeOf(one) <= timeOf(tested))
+    .sort((a, b) => indexOf(b) - indexOf(a));
+  return base === undefined ? 'no earlier snapshot has all pieces up to this one' : { base, stretch };
+}
+
+/** One cluster ID can have several histories. A snapshot belongs to the last one that began before it. */
+function chainAt<P extends PieceSummary>(tested: SnapshotManifest, pieces: readonly P[]): P[] {
+  const [last] = pieces
+    .filter(
+      (piece) =>
+        piece.clusterId === tested.clusterId && beginOf(piece) <= timeOf(tested) + MAX_LOOK_DISTANCE_MS,
+    )
+    .sort((a, b) => beginOf(b) - beginOf(a));
+  return last === undefined ? [] : pieces.filter((piece) => isSameChain(piece, last));
+}
+
+function isInLog(manifest: SnapshotManifest): boolean {
+  return canBeLatest(manifest) && !isPointSnapshot(manifest) && manifest.logEnd === undefined;
+}
+
+function beginOf({ afterMs, firstMs }: PieceSummary): number {
+  return afterMs ?? firstMs ?? Infinity;
+}
+
+export function indexOf({ consistentIndex = 0 }: SnapshotManifest): number {
+  return consistentIndex;
+}
+
+export function timeOf({ takenAt }: SnapshotManifest): number {
+  return Date.parse(takenAt);
+}

@@ -1,0 +1,62 @@
+import { MADE_FOR_POINT } from '../../formats/point-snapshot.ts';
+import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
+import { MANIFEST_VERSION, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { SoundKeyspace } from '../catalog/check-structure.ts';
+import { verifiedFacts } from '../catalog/database-facts.ts';
+import { makeSnapshotId } from '../catalog/snapshot-id.ts';
+import { authRecords } from '../catalog/state-beside-keys.ts';
+
+export interface MadePoint extends Pick<SnapshotManifest, 'sha256' | 'sizeBytes' | 'logEnd' | 'note'> {
+  readonly base: SnapshotManifest;
+  readonly madeFrom: string;
+  readonly keyspace: SoundKeyspace;
+  /** `undefined` if only the base tells that the point is not later than it. */
+  readonly atMs: number | undefined;
+  readonly agent: string;
+  readonly nowMs: number;
+  readonly random: Buffer;
+}
+
+/** Returns the manifest for the snapshot of a point in time. Pure. */
+export function pointManifest(made: MadePoint): SnapshotManifest {
+  const { base, madeFrom, keyspace, atMs, nowMs, random, ...file } = made;
+  const facts = verifiedFacts(keyspace);
+  const takenAtMs = atMs ?? Date.parse(base.takenAt);
+  const at = new Date(nowMs).toISOString();
+  const verified = { grade: 'hashed', at } as const;
+  const manifest: SnapshotManifest = {
+    version: MANIFEST_VERSION,
+    id: makeSnapshotId({ atMs: takenAtMs, agent: file.agent, revision: facts.revision, random }),
+    ...file,
+    // See `undatedKind`.
+    kind: atMs === undefined ? 'copied' : 'streamed',
+    hasTrailer: true,
+    grade: 'hashed',
+    verifications: [
+      { ...verified, by: MADE_FOR_POINT + madeFrom },
+      ...authRecords(keyspace.facts.auth, verified),
+    ],
+    ...facts,
+    ...identityOf(base),
+    takenAt: new Date(takenAtMs).toISOString(),
+    // Earlier releases know no points in time. They take an import for no state of the running cluster, either.
+    method: 'import',
+    trigger: 'import',
+  };
+  const found = contradictionOf(base);
+  return withContradiction(manifest, found === undefined ? undefined : { found, at });
+}
+
+function identityOf({
+  clusterId,
+  memberId,
+  memberName,
+  etcdVersion,
+}: SnapshotManifest): Partial<SnapshotManifest> {
+  return {
+    ...(clusterId === undefined ? {} : { clusterId }),
+    ...(memberId === undefined ? {} : { memberId }),
+    ...(memberName === undefined ? {} : { memberName }),
+    ...(etcdVersion === undefined ? {} : { etcdVersion }),
+  };
+}

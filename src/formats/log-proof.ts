@@ -1,0 +1,33 @@
+import * as z from 'zod';
+import { isoTime } from './identifiers.ts';
+import type { SnapshotManifest, SnapshotVerification } from './snapshot-manifest.ts';
+
+/** Whether the log leads from the previous snapshot to a tested one. */
+export const logProof = z.object({
+  /** `passed`, `failed`, or `skipped` if nothing was compared. Later releases can add values. */
+  outcome: z.string().max(32),
+  at: isoTime,
+  /** Never has a key or a value. */
+  message: z.string().max(4096),
+});
+export type LogProof = z.infer<typeof logProof>;
+
+/** The outcome is the text of a verification, because a manifest cannot get a new field. Never change it. */
+const RECORD = /^proof of the log (passed|failed): (.*)$/s;
+
+/** A failed proof says nothing against the snapshot, so the grade is the same for both outcomes. */
+export function proofRecord({ outcome, message }: LogProof): Omit<SnapshotVerification, 'at'> {
+  return { grade: 'hashed', by: `proof of the log ${outcome}: ${message}` };
+}
+
+/** Returns the last proof that passed or failed on this host. Retention keeps the last tested snapshot. */
+export function lastLogProof(manifests: readonly SnapshotManifest[]): LogProof | undefined {
+  return manifests
+    .flatMap(({ receivedFrom, verifications }) => (receivedFrom === undefined ? verifications : []))
+    .flatMap(({ at, by = '' }) => {
+      const [, outcome, message = ''] = RECORD.exec(by) ?? [];
+      return outcome === undefined ? [] : [{ outcome, at, message }];
+    })
+    .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
+    .at(-1);
+}
