@@ -6,11 +6,14 @@ import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile } from '../bbolt/page-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
+import { readLeases } from '../mvcc/stored-leases.ts';
 import { copyRequests, type UnappliedEntries } from '../wal/copy-requests.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
 import type { LogPosition } from '../wal/record-data.ts';
+import { readRequests } from '../wal/request-file.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase } from './change-database.ts';
+import { cutDatabase } from './cut-database.ts';
 import { readDowngrade } from './downgrade.ts';
 import { keepMembership, type MembershipToKeep } from './keep-membership.ts';
 import { databaseOf, memberDirOf, snapDirOf, walDirOf } from './paths.ts';
@@ -27,6 +30,8 @@ export interface MemberToBuild {
   readonly raiseRevisionTo?: number | undefined;
   /** Entries that etcd applies to the snapshot at its first start. */
   readonly log?: UnappliedEntries | undefined;
+  /** A file for `readRequests`. At its first start, etcd applies the first `committed` of them. */
+  readonly requests?: { readonly path: string; readonly committed: number } | undefined;
 }
 
 /** Facts about the new database. They do not include the entries of `MemberToBuild.log`. */
@@ -52,6 +57,7 @@ async function buildMember({
   cluster,
   raiseRevisionTo,
   log,
+  requests,
 }: MemberToBuild): Promise<BuiltMember> {
   const { clusterId, members } = identifyCluster(cluster);
   const memberId = members.find((member) => member.name === name)?.id;
@@ -65,7 +71,10 @@ async function buildMember({
   );
   await mkdir(walDir, { recursive: true, mode: 0o700 });
   let logEnd: LogPosition | undefined;
-  await writeLog(walDir, { memberId, clusterId, members }, async (add) => {
+  await writeLog(walDir, { memberId, clusterId, members, committed: requests?.committed }, async (add) => {
+    let position = 0;
+    for await (const payloads of requests === undefined ? [] : readRequests(requests.path))
+      for (const payload of payloads) add({ position: (position += 1), payload });
     // An abort ends the thread.
     if (log !== undefined) logEnd = await copyRequests(log, add, new AbortController().signal);
   });
@@ -84,6 +93,11 @@ export const MEMBER_JOBS = {
   'build-member': (member: MemberToBuild) => buildMember(member),
   'keep-membership': (membership: MembershipToKeep) => {
     keepMembership(membership);
+  },
+  'cut-database': cutDatabase,
+  'read-lease-ids': ({ path }: { readonly path: string }) => {
+    using file = openPageFile(path);
+    return [...readLeases(file).keys()];
   },
   'read-downgrade': ({ path }: { readonly path: string }) => {
     using file = openPageFile(path);
