@@ -1,0 +1,278 @@
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { execa } from 'execa';
+import { describe, expect, test } from 'vitest';
+import { RUNS_ALL } from '../support/all-cases.ts';
+import { LIFEBOAT, type LabHost } from '../support/lab-cluster.ts';
+import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
+import { whyNoS3Server } from '../support/stores/s3-server.ts';
+import { until } from '../support/until.ts';
+import { inflict } from './faults.ts';
+import {
+  beginRecord,
+  compactAll,
+  crashListOf,
+  expectEqual,
+  expectEqualOrGap,
+  expectEqualSoon,
+  expectGap,
+  padLog,
+  shareScene,
+  untilFollowed,
+  type Place,
+} from './log/fault-scene.ts';
+import { bringBack, leaderOf, othersOf } from './log/leaders.ts';
+import { isRefusal, restoreWith, saveBase, seePoint } from './log/points.ts';
+import { Writers } from './log/writers.ts';
+import type { Run } from './terminal.ts';
+
+const noServer = whyNoS3Server();
+const REASON = noServer === undefined ? '' : ` (${noServer})`;
+const BUCKET_AWAY_SECONDS = RUNS_ALL ? 300 : 5;
+/** A member sends a raft snapshot to a follower that lacks more entries than this. */
+const KEPT_ENTRIES = 5000;
+const SEGMENT_MEGABYTES = 64;
+
+describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => {
+  const begin = shareScene(1);
+
+  test('goes on, on the host and in the bucket, after the agent was killed at each step', async () => {
+    const { run, inBucket, onHost, writers } = await begin();
+    const host = run.site.lab.host(0);
+    await untilFollowed(run, host);
+    await rm(crashListOf(host), { force: true });
+    await restartAgent(run, host);
+    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+    const points = new Set((await readFile(crashListOf(host), 'utf8')).match(/^log[/-].*/gm));
+    expect([...points].join()).toMatch(/^(?=.*log\/)(?=.*log-upload\/)/);
+
+    for (const point of points) {
+      run.note(`kill at ${point}`);
+      await run.site.lab.stopAgent(host, 'SIGKILL');
+      expect([point, await writers.during(() => runAgentUntil(host, point))]).toEqual([point, 'SIGKILL']);
+      await run.site.startAgent(host);
+      await writers.write(20);
+      await untilFollowed(run, host);
+    }
+    const revision = await writers.write();
+    await expectEqual(writers, onHost(host), { revision });
+    await expectEqualSoon(writers, inBucket, { revision });
+  });
+
+  test(`reaches the bucket without a gap after that was away for ${BUCKET_AWAY_SECONDS} s, which the status shows`, async () => {
+    const { run, bucket, inBucket, writers } = await begin();
+    bucket.isAway = true;
+    const timeMs = Date.now() + BUCKET_AWAY_SECONDS * 500;
+    try {
+      await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000));
+      const { atRisk } = await run.site.lab.ask(run.site.lab.host(0), 'status', {});
+      expect(atRisk?.what).toBe('writes');
+      expect(atRisk?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);
+    } finally {
+      bucket.isAway = false;
+    }
+    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+    await expectEqual(writers, inBucket, { timeMs });
+  });
+
+  test('is refused after a changed byte or a missing piece, unless the other place has the entries', async () => {
+    const { run, bucket, inBucket, onHost, writers } = await begin();
+    const host = run.site.lab.host(0);
+    const writePiece = async (): Promise<{ revision: number; stored: string[]; local: string[] }> => {
+      const revision = await writers.write();
+      await expectEqualSoon(writers, inBucket, { revision });
+      // A new agent closes the open piece.
+      await restartAgent(run, host);
+      await untilFollowed(run, host);
+      const stored = await filesIn(bucket.directory, /^log\//);
+      return { revision, stored, local: await filesIn(join(host.directory, 'state'), /\.piece$/) };
+    };
+    const [first, second, { revision }] = [await writePiece(), await writePiece(), await writePiece()];
+    const inBoth: Place = (point) => seePoint(run, host, point, bucket);
+
+    for (const damage of [changeByte, rm]) {
+      await whileDamaged(
+        second.stored.filter((file) => !first.stored.includes(file)),
+        damage,
+        async () => {
+          await expectGap(inBucket, { revision });
+          await expectEqualOrGap(writers, inBucket, 'now');
+          await expectEqual(writers, inBucket, { revision: first.revision });
+        },
+      );
+      await whileDamaged(
+        second.local.filter((file) => !first.local.includes(file)),
+        damage,
+        async () => {
+          expect(isRefusal(await onHost(host)({ revision }))).toBe(true);
+          await expectEqual(writers, inBoth, { revision });
+        },
+      );
+    }
+  });
+
+  test('begins anew after a restore, and continues the old one after the undo', async () => {
+    const scene = await begin();
+    const { run, inBucket, onHost } = scene;
+    const host = run.site.lab.host(0);
+    const old = scene.writers;
+    const kept = await old.write();
+    const discarded = await old.write();
+    await untilFollowed(run, host);
+    await old[Symbol.asyncDispose]();
+
+    const { decided } = await restoreWith(run, host, `--discard-current --revision ${kept}`);
+    await using early = await Writers.open(run.site, 1);
+    const earlyRevision = await early.write();
+    await compactAll(run, early);
+    await expectEqualOrGap(early, onHost(host), { revision: earlyRevision });
+    await using restored = await beginRecord(scene);
+    const inRestored = { revision: await restored.write() };
+    await expectEqual(restored, onHost(host), inRestored);
+    await expectEqualSoon(restored, inBucket, inRestored);
+    for (const writers of [early, restored]) await writers[Symbol.asyncDispose]();
+
+    await restoreWith(run, host, `--undo ${decided.operation}`);
+    await using undone = await Writers.open(run.site, 2);
+    const revision = await undone.write();
+    await compactAll(run, undone);
+    await expectEqual(old, onHost(host), { revision: discarded });
+    await expectEqual(undone, onHost(host), { revision });
+    await expectEqualSoon(undone, inBucket, { revision });
+    // The discarded cluster has the higher revisions.
+    await expectEqual(undone, inBucket, 'now');
+  });
+
+  test('shows the gap of a purged segment with both ends, and goes on after it', async () => {
+    const { run, bucket, inBucket, onHost, writers } = await begin();
+    const host = run.site.lab.host(0);
+    const before = await writers.write();
+    await expectEqualSoon(writers, inBucket, { revision: before });
+    await run.site.lab.stopAgent(host, 'SIGKILL');
+    await writers.write();
+    const missed = { timeMs: Date.now(), revision: await writers.write() };
+    const segments = await filesIn(host.dataDir, /^member\/wal\/.*\.wal$/);
+    await padLog(run, SEGMENT_MEGABYTES + 1, 1_000_000);
+    await padLog(run, 200, 1);
+    await compactAll(run, writers);
+    await until(
+      'the purge',
+      async () => !(await filesIn(host.dataDir, /\.wal$/)).some((file) => segments.includes(file)),
+    );
+    await run.site.startAgent(host);
+    await saveBase(run, host, bucket);
+    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+
+    for (const place of [onHost(host), inBucket]) {
+      const message = await expectGap(place, { timeMs: missed.timeMs });
+      const times = (message.match(/\d{4}-\d\d-\d\dT[\d:.]+Z/g) ?? []).map((text) => Date.parse(text));
+      expect(
+        [times.some((ms) => ms < missed.timeMs), times.some((ms) => ms > missed.timeMs)],
+        message,
+      ).toEqual([true, true]);
+      await expectGap(place, { revision: missed.revision });
+      await expectEqual(writers, place, { revision: before });
+    }
+    const { log } = await run.site.lab.ask(host, 'status', {});
+    const covers = log?.covered?.map(
+      ({ from, to }) => Date.parse(from) <= missed.timeMs && missed.timeMs <= Date.parse(to),
+    );
+    expect(new Set(covers)).toEqual(new Set([false]));
+  });
+});
+
+describe.skipIf(noServer !== undefined)(`the log of three members${REASON}`, () => {
+  const begin = shareScene(3);
+
+  test('reaches the bucket without a gap when the agent that uploads it is killed', async () => {
+    const { run, inBucket, writers } = await begin();
+    const { lab } = run.site;
+    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+    const { log } = await lab.ask(lab.host(0), 'status', {});
+    const uploaders = lab.hosts.filter(({ name }) => name === log?.uploader);
+    expect(uploaders).toHaveLength(1);
+    try {
+      await writers.during(() => inflict(run.site, 'stop-agent', uploaders));
+      await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+    } finally {
+      for (const host of uploaders) await run.site.startAgent(host);
+      await run.site.untilLinked();
+    }
+  });
+
+  test('has a gap on a follower that received a raft snapshot, which the other hosts fill', async () => {
+    const { run, inBucket, onHost, writers } = await begin();
+    const { site } = run;
+    const [follower = site.lab.host(0)] = othersOf(site, await leaderOf(site));
+    await saveBase(run, follower);
+    await inflict(site, 'kill', [follower]);
+    const missed = { revision: await writers.write() };
+    await padLog(run, KEPT_ENTRIES + 300, 1);
+    await compactAll(run, writers);
+    await bringBack(site, [follower]);
+    expect(await site.client.gateway.metrics(follower.clientUrl)).toMatch(
+      /^etcd_network_snapshot_receive_success\S* [1-9]/m,
+    );
+    const later = { revision: await writers.write() };
+    await compactAll(run, writers);
+    for (const point of [missed, later]) await expectEqual(writers, onHost(follower), point);
+    await expectEqualSoon(writers, inBucket, later);
+
+    await inflict(site, 'stop-agent', othersOf(site, follower));
+    try {
+      expect(isRefusal(await onHost(follower)(missed))).toBe(true);
+      await saveBase(run, follower);
+      await expectEqualSoon(writers, onHost(follower), { revision: await writers.write() });
+    } finally {
+      for (const host of othersOf(site, follower)) await site.startAgent(host);
+    }
+  });
+});
+
+async function restartAgent({ site }: Run, host: LabHost): Promise<void> {
+  await site.lab.stopAgent(host, 'SIGKILL');
+  await site.startAgent(host);
+}
+
+/** Returns the signal that ended the agent: SIGABRT if it did not reach the point. Neither stops its etcd. */
+async function runAgentUntil({ configFile }: LabHost, point: string): Promise<string | undefined> {
+  const { signal } = await execa(QUICK_NODE, [LIFEBOAT, 'agent', '--config', configFile], {
+    env: { LIFEBOAT_CRASH_AT: point },
+    stdio: 'ignore',
+    reject: false,
+    timeout: 60_000,
+    killSignal: 'SIGABRT',
+  });
+  return signal;
+}
+
+/** @param pattern - For the path below the directory. */
+async function filesIn(directory: string, pattern: RegExp): Promise<string[]> {
+  const entries = await readdir(directory, { recursive: true, withFileTypes: true });
+  const paths = entries
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
+  return paths.filter((path) => pattern.test(path.slice(directory.length + 1)));
+}
+
+async function changeByte(file: string): Promise<void> {
+  const bytes = await readFile(file);
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 20) ^ 1, bytes.length - 20);
+  await writeFile(file, bytes);
+}
+
+async function whileDamaged(
+  files: readonly string[],
+  damage: (file: string) => Promise<void>,
+  check: () => Promise<void>,
+): Promise<void> {
+  expect(files).not.toEqual([]);
+  const originals = await Promise.all(files.map(async (file) => [file, await readFile(file)] as const));
+  try {
+    for (const file of files) await damage(file);
+    await check();
+  } finally {
+    for (const [file, bytes] of originals) await writeFile(file, bytes);
+  }
+}
