@@ -1,5 +1,6 @@
 import { Command, CommanderError, Option } from 'commander';
 import { AgentError, asAgentError } from '../base/agent-error.ts';
+import { addChangesCommand } from './changes/command.ts';
 import { addCompletionCommand } from './completion/command.ts';
 import { addIdsCommand } from './completion/ids.ts';
 import { addExamples } from './examples.ts';
@@ -102,6 +103,7 @@ export function buildProgram(
   addStatusCommand(program, run);
   addDoctorCommand(program, run);
   addSnapshotCommands(program, run);
+  addChangesCommand(program, run);
   addRestoreCommands(program, run);
   addMemberCommands(program, run);
   addAuditCommands(program, run);

@@ -106,6 +106,11 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
       'snapshot restore-files latest --kit recovery-h1.yaml --identity-file backup.key',
     ],
   ],
+  changes: [
+    ['List the writes of the last hour to some keys', 'changes --prefix /app --since 1h'],
+    ['Find the deletion of a Kubernetes namespace', 'changes --namespace shop --since 12h --limit 20'],
+    ['List the writes of one minute', 'changes --since 2026-11-23T14:30:00Z --until 2026-11-23T14:31:00Z'],
+  ],
   'restore plan': [
     ['Plan a restore from the newest verified snapshot', 'restore plan'],
     ['Plan a restore from a file', 'restore plan --file /mnt/backup/etcd.db'],

@@ -1,0 +1,158 @@
+import { chooseRevisions, snapshotsOfHistory } from '../../backup/changes/choose-revisions.ts';
+import { WriteTimes } from '../../backup/changes/log-marks.ts';
+import { HistoryWalk, replaysOf, type HistoryFile } from '../../backup/changes/walk-history.ts';
+import { isSameChain } from '../../backup/pieces/coverage.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import type { PointContext } from '../../backup/points/point-context.ts';
+import { asAgentError } from '../../base/agent-error.ts';
+import { limitGarbage } from '../../base/limit-garbage.ts';
+import { orTimeout } from '../../base/time-limit.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
+import type { ChangeRecord, ChangesQuery, ChangesResult, KeyChange } from '../../formats/changes.ts';
+import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { AgentParts } from '../agent-parts.ts';
+import { gatherLog } from '../gather-log.ts';
+import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
+
+const STATUS_TIMEOUT_MS = 3000;
+/** etcd writes puts to its database after 100 ms. */
+const COMMIT_WAIT_MS = 300;
+/** In JSON, a byte of a key takes up to six. A `data` line has at most 512 KiB. */
+const RECORD_BYTES = 64 << 10;
+const CHANGE_BYTES = 8;
+
+export function changesHandler(
+  parts: AgentParts,
+  points: PointContext,
+): Pick<ControlHandlers, 'changes.list'> {
+  return { 'changes.list': (query, context) => listChanges(parts, points, query, context) };
+}
+
+async function listChanges(
+  parts: AgentParts,
+  points: PointContext,
+  query: ChangesQuery,
+  { signal, onProgress, sendData }: ControlContext,
+): Promise<ChangesResult> {
+  const problems: string[] = [];
+  const onProblem = (problem: string): void => void problems.push(problem);
+  const { clusterId, member, runningRevision } = await findMember(parts, points, onProblem, signal);
+  const pieces = await findPieces(parts, onProblem, signal);
+  const snapshots = snapshotsOfHistory(await parts.catalog.list(), clusterId);
+  const stored = snapshots.map((manifest) => fileOf(parts, manifest));
+  const files = member === undefined ? stored : [member, ...stored];
+  const replays = replaysOf(pieces, snapshots);
+  const { afterRevision, lastRevision } = await chooseRevisions({ pieces, snapshots }, query, signal);
+  const knownRevision = runningRevision ?? Math.max(0, ...files.map(({ revision }) => revision));
+  const possibleRevision =
+    runningRevision ?? Math.max(knownRevision, ...replays.map((r) => r.revisionAtMost));
+  const send = (record: ChangeRecord): Promise<void> => sendData(Buffer.from(JSON.stringify(record)));
+  await using times = new WriteTimes(pieces, signal);
+  await new HistoryWalk(
+    points,
+    {
+      ...{ files, replays, afterRevision, prefixes: query.prefixes, onProblem, onProgress },
+      lastRevision: Math.min(lastRevision, possibleRevision),
+      onChanges: (changes) => sendChanges(changes, times, send),
+      onGap: async (gap) => {
+        // The log has only an upper bound of its last revision.
+        if (gap.firstRevision <= knownRevision || gap.lastRevision < possibleRevision) await send({ gap });
+      },
+    },
+    signal,
+  ).run();
+  const restorable = [
+    ...stored.map(({ snapshot, compactRevision, revision }) => ({
+      snapshot,
+      firstRevision: Math.max(0, compactRevision),
+      lastRevision: revision,
+    })),
+    ...replays.map(({ base, revisionAtMost }) => ({
+      firstRevision: base.revision,
+      lastRevision: revisionAtMost,
+    })),
+  ];
+  return { followsLog: parts.archive !== undefined, restorable, problems };
+}
+
+interface Member {
+  readonly clusterId: string | undefined;
+  readonly member?: HistoryFile;
+  readonly runningRevision?: number | undefined;
+}
+
+/** Leaves out a member with the data of another cluster, such as a fenced one. */
+async function findMember(
+  { config, etcd, history, stray, clock }: AgentParts,
+  { verifier }: PointContext,
+  onProblem: (problem: string) => void,
+  signal: AbortSignal,
+): Promise<Member> {
+  const status = await etcd.status(orTimeout(signal, STATUS_TIMEOUT_MS)).catch(() => undefined);
+  const own = status ?? (await localIdentity(config.etcd, signal));
+  const { clusterId = own?.clusterId } = history.record;
+  if (own === undefined || own.clusterId !== clusterId || (await stray.isStray(signal))) {
+    onProblem('this host has no data of the present cluster, so the newest writes can be missing');
+    return { clusterId };
+  }
+  const runningRevision = status?.revision;
+  const [name, path] = ['the database of the member', databaseOf(config.etcd.dataDir)];
+  try {
+    let facts = await verifier.readFacts(path, signal);
+    if (facts.revision < (runningRevision ?? 0)) {
+      await clock.sleep(COMMIT_WAIT_MS, signal);
+      facts = await verifier.readFacts(path, signal);
+    }
+    const { compactRevision, revision } = facts;
+    return { clusterId, runningRevision, member: { name, path, compactRevision, revision } };
+  } catch (error) {
+    signal.throwIfAborted();
+    onProblem(`cannot read ${name}: ${asAgentError(error).message}`);
+    return { clusterId, runningRevision };
+  }
+}
+
+async function findPieces(
+  parts: AgentParts,
+  onProblem: (problem: string) => void,
+  signal: AbortSignal,
+): Promise<readonly Piece[]> {
+  const { archive } = parts;
+  await archive?.lookNow(signal);
+  const { chains, silent } = await gatherLog(parts, {}, signal);
+  if (archive !== undefined)
+    for (const { name, problem } of silent) onProblem(`cannot read the log of ${name}: ${problem}`);
+  const own = archive?.state.chain;
+  const current = chains.filter(({ relation }) => relation === 'current');
+  const chain = current.find(({ pieces }) => own === undefined || pieces.every((p) => isSameChain(p, own)));
+  return chain?.pieces ?? [];
+}
+
+function fileOf({ catalog }: AgentParts, manifest: SnapshotManifest): HistoryFile {
+  const { id, compactRevision = -1 } = manifest;
+  const revision = committedRevisionOf(manifest);
+  return { name: id, snapshot: id, path: catalog.pathOf(id), compactRevision, revision };
+}
+
+async function sendChanges(
+  changes: readonly KeyChange[],
+  times: WriteTimes,
+  send: (record: ChangeRecord) => Promise<void>,
+): Promise<void> {
+  let record: { atMs: number | undefined; changes: KeyChange[] } = { atMs: undefined, changes: [] };
+  let sizeBytes = 0;
+  for (const change of changes) {
+    const [revision, , key] = change;
+    const atMs = await times.of(revision);
+    if (atMs !== record.atMs || sizeBytes >= RECORD_BYTES) {
+      if (record.changes.length > 0) await send(record);
+      [record, sizeBytes] = [{ atMs, changes: [] }, 0];
+    }
+    record.changes.push(change);
+    sizeBytes += CHANGE_BYTES + key.length;
+  }
+  if (record.changes.length > 0) await send(record);
+  limitGarbage();
+}

@@ -1,0 +1,141 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { MAX_LOOK_DISTANCE_MS, stretchesOf } from '../pieces/coverage.ts';
+import type { Piece } from '../pieces/log-source.ts';
+import { readChain, type EntryRun } from '../pieces/read-chain.ts';
+
+// The times of writes, from the marks in the pieces of one chain.
+
+/** One look at the log. The writes up to `revisionAtMost` that no earlier look found can be from it. */
+export interface Mark {
+  readonly index: number;
+  readonly revisionAtMost: number;
+  /** None of its writes is older. Missing after a gap. */
+  readonly afterMs: number | undefined;
+  readonly atMs: number;
+}
+
+/** Writes are listed with whole seconds. */
+export const SECOND_MS = 1000;
+
+/**
+ * Returns the time of the writes of a look, in whole seconds. One second earlier, none of them was committed,
+ * so that time is a state before them also by the marks of another host. Pure.
+ */
+export function timeOfMark({ afterMs, atMs }: Pick<Mark, 'afterMs' | 'atMs'>): number | undefined {
+  if (afterMs === undefined || atMs - afterMs > MAX_LOOK_DISTANCE_MS) return undefined;
+  return Math.floor(Math.min(atMs, afterMs + SECOND_MS) / SECOND_MS) * SECOND_MS;
+}
+
+/** Finds the times of writes. Reads only the pieces that have them. */
+export class WriteTimes {
+  readonly #pieces: readonly Piece[];
+  readonly #signal: AbortSignal;
+  #marks: AsyncGenerator<Mark> | undefined;
+  #mark: Mark | undefined;
+  #hasEnded = false;
+  /** The ends of the pieces that were not passed yet, the oldest last. */
+  readonly #ends: Piece[];
+
+  constructor(pieces: readonly Piece[], signal: AbortSignal) {
+    this.#pieces = pieces;
+    this.#signal = signal;
+    this.#ends = pieces
+      .filter(({ revisionAtMost }) => revisionAtMost !== undefined)
+      .sort((a, b) => b.lastIndex - a.lastIndex);
+  }
+
+  /** @param revision - Not lower than in the previous call. */
+  async of(revision: number): Promise<number | undefined> {
+    while (!this.#hasEnded && (this.#mark?.revisionAtMost ?? 0) < revision) {
+      const next = await (await this.#marksTowards(revision)).next();
+      this.#hasEnded = next.done === true;
+      this.#mark = next.done === true ? undefined : next.value;
+    }
+    return this.#mark && timeOfMark(this.#mark);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#marks?.return(undefined);
+  }
+
+  async #marksTowards(revision: number): Promise<AsyncGenerator<Mark>> {
+    let passedIndex = 0;
+    while ((this.#ends.at(-1)?.revisionAtMost ?? Infinity) < revision)
+      passedIndex = this.#ends.pop()?.lastIndex ?? 0;
+    if (this.#marks !== undefined && passedIndex <= (this.#mark?.index ?? 0)) return this.#marks;
+    await this.#marks?.return(undefined);
+    return (this.#marks = marksAfter(this.#pieces, passedIndex, this.#signal));
+  }
+}
+
+/** What the log knows about the revision at some time. */
+export interface RevisionAround {
+  /** Of the last look before. */
+  readonly before: number | undefined;
+  /** Whether the log goes on after that time. */
+  readonly goesOn: boolean;
+}
+
+/**
+ * Finds the last look before a time.
+ *
+ * @param isLater - Decides for the looks around `timeMs`.
+ */
+export async function revisionAround(
+  pieces: readonly Piece[],
+  { timeMs, isLater }: { readonly timeMs: number; readonly isLater: (mark: Mark) => boolean },
+  signal: AbortSignal,
+): Promise<RevisionAround> {
+  const passed = pieces
+    .filter(({ lastMs = Infinity, revisionAtMost }) => lastMs < timeMs && revisionAtMost !== undefined)
+    .sort((a, b) => a.lastIndex - b.lastIndex)
+    .at(-1);
+  let before = passed?.revisionAtMost;
+  for await (const mark of marksAfter(pieces, passed?.lastIndex ?? 0, signal)) {
+    if (isLater(mark)) return { before, goesOn: true };
+    before = mark.revisionAtMost;
+  }
+  return { before, goesOn: false };
+}
+
+/** Yields the looks after an entry, the oldest first. Continues after gaps and damaged pieces. */
+async function* marksAfter(
+  pieces: readonly Piece[],
+  index: number,
+  signal: AbortSignal,
+): AsyncGenerator<Mark> {
+  const position = { index };
+  for (let triedIndex = -1; ; triedIndex = Math.max(triedIndex, position.index)) {
+    const stretch = stretchesOf(
+      pieces.filter(({ firstIndex, lastIndex }) => lastIndex > position.index && firstIndex > triedIndex + 1),
+    ).at(0);
+    if (stretch === undefined) return;
+    const afterIndex = Math.max(position.index, stretch.firstIndex - 1);
+    // After a gap, nothing tells which revisions are from the gap and which from the first look.
+    const followsGap = afterIndex > position.index && afterIndex > 0;
+    position.index = afterIndex;
+    try {
+      const runs = readChain(stretch.pieces, { afterIndex, lastIndex: stretch.lastIndex }, signal);
+      yield* marksOf(runs, position, followsGap);
+    } catch (error) {
+      if (!(error instanceof AgentError) || error.code !== 'LOG_GAP') throw error;
+    }
+  }
+}
+
+async function* marksOf(
+  runs: AsyncIterable<EntryRun>,
+  position: { index: number },
+  followsGap: boolean,
+): AsyncGenerator<Mark> {
+  let begun: Pick<Mark, 'afterMs'> | undefined = followsGap ? { afterMs: undefined } : undefined;
+  let previousMs: number | undefined;
+  for await (const { entries, afterMs, atMs, revisionAtMost } of runs) {
+    position.index += entries.length;
+    // A look can have several blocks, and only the last has a mark.
+    begun ??= { afterMs: afterMs ?? previousMs };
+    if (atMs === undefined || revisionAtMost === undefined) continue;
+    yield { ...begun, index: position.index, atMs, revisionAtMost };
+    [begun, previousMs] = [undefined, atMs];
+  }
+}

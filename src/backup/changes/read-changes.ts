@@ -1,0 +1,107 @@
+import type { RunJob } from '../../base/threads/serve-thread-job.ts';
+import type { PageFile } from '../../etcd/bbolt/page-file.ts';
+import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
+import { readObject } from '../../etcd/kubernetes/stored-object.ts';
+import { valueOfChange } from '../../etcd/kubernetes/visit-changes.ts';
+import { readCompactionState } from '../../etcd/mvcc/compaction-state.ts';
+import { etcdBucket } from '../../etcd/mvcc/etcd-bucket.ts';
+import { keyspacePages, type ChangePlace, type KeyspaceEntry } from '../../etcd/mvcc/keyspace-entries.ts';
+import type { KeyChange } from '../../formats/changes.ts';
+
+export interface ChangesToRead {
+  readonly path: string;
+  readonly from: ChangePlace;
+  /** The file must have this revision. */
+  readonly lastRevision: number;
+  /** Latin-1 text. */
+  readonly prefixes: readonly string[];
+  readonly maxKeyBytes: number;
+  /** The batch ends when its changes take about so much memory. */
+  readonly batchBytes: number;
+}
+
+export interface ChangeBatch {
+  readonly changes: KeyChange[];
+  /** Where the next batch begins. */
+  next: ChangePlace;
+}
+
+/** The file has only some of the changes up to this revision. */
+export interface Compacted {
+  readonly compactRevision: number;
+}
+
+/** The memory of a change beside its key. */
+const CHANGE_BYTES = 120;
+const PROTOBUF_MARK = 'k8s\0';
+
+export const CHANGE_JOBS = { 'read-changes': readChanges } as const satisfies Record<string, RunJob>;
+
+/**
+ * Reads the next changes of keys from a database. etcd may be writing to it. Blocks the thread.
+ *
+ * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`, `FILE_UNREADABLE`.
+ */
+export function readChanges(wanted: ChangesToRead): ChangeBatch | Compacted {
+  const { path, from } = wanted;
+  const batch = readLiveFile(path, (file) => {
+    const found: ChangeBatch = { changes: [], next: from };
+    try {
+      fillBatch(file, wanted, found);
+    } catch (error) {
+      // The changes before a page that etcd has reused are right.
+      if (found.next === from || file.isUnchanged()) throw error;
+    }
+    return found;
+  });
+  // Afterwards, because a compaction can begin during the read.
+  const { compactRevision } = readLiveFile(path, (file) => {
+    const state = readCompactionState(etcdBucket(file, 'meta'));
+    file.requireUnchanged();
+    return state;
+  });
+  return compactRevision >= from.modRevision ? { compactRevision } : batch;
+}
+
+function fillBatch(file: PageFile, wanted: ChangesToRead, batch: ChangeBatch): void {
+  const { from, lastRevision, prefixes, maxKeyBytes, batchBytes } = wanted;
+  let sizeBytes = 0;
+  for (const change of changesFrom(file, from)) {
+    const { modRevision, sub, bytes, head } = change;
+    // Changes are numbered without a gap, so a gap is the sign of a reused page.
+    if (!follows(change, batch.next)) file.requireUnchanged();
+    batch.next = { modRevision, sub };
+    if (modRevision > lastRevision || sizeBytes >= batchBytes) return;
+    const key = bytes.toString('latin1', head.keyStart, Math.min(head.keyEnd, head.keyStart + maxKeyBytes));
+    batch.next = { modRevision, sub: sub + 1 };
+    if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
+    batch.changes.push([modRevision, kindOf(change), key]);
+    sizeBytes += CHANGE_BYTES + key.length;
+  }
+  file.requireUnchanged();
+  batch.next = { modRevision: lastRevision + 1, sub: 0 };
+}
+
+function* changesFrom(file: PageFile, from: ChangePlace): Generator<KeyspaceEntry> {
+  const history = { from, lastRevision: Number.MAX_SAFE_INTEGER - 1 };
+  for (const changes of keyspacePages(etcdBucket(file, 'key'), history)) {
+    for (const change of changes) {
+      if ((change.modRevision - from.modRevision || change.sub - from.sub) >= 0) yield change;
+    }
+  }
+}
+
+function follows({ modRevision, sub }: ChangePlace, next: ChangePlace): boolean {
+  if (modRevision === next.modRevision) return sub === next.sub;
+  return modRevision === next.modRevision + 1 && sub === 0 && next.sub > 0;
+}
+
+function kindOf(change: KeyspaceEntry): KeyChange[1] {
+  if (change.isTombstone) return 'delete';
+  const value = valueOfChange(change);
+  // Parsing all JSON would take much longer.
+  const canBeDoomed =
+    value.toString('latin1', 0, PROTOBUF_MARK.length) === PROTOBUF_MARK ||
+    value.includes('deletionTimestamp');
+  return canBeDoomed && readObject(value)?.isInDeletion === true ? 'doom' : 'put';
+}

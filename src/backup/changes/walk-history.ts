@@ -1,0 +1,187 @@
+import { asAgentError } from '../../base/agent-error.ts';
+import { runInThread } from '../../base/threads/run-in-thread.ts';
+import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
+import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/changes.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { stretchesOf } from '../pieces/coverage.ts';
+import type { Piece } from '../pieces/log-source.ts';
+import { readChain, type EntryRun } from '../pieces/read-chain.ts';
+import { highestRevisionOf } from '../points/log-chains.ts';
+import type { OnPointProgress, PointContext } from '../points/point-context.ts';
+import { replayLog } from '../points/replay-log.ts';
+import type { ChangeBatch, ChangesToRead, Compacted } from './read-changes.ts';
+
+/** A file with all changes after `compactRevision`, up to `revision`. */
+export interface HistoryFile {
+  readonly name: string;
+  readonly path: string;
+  /** Its ID, if it is in the catalog. */
+  readonly snapshot?: string;
+  readonly compactRevision: number;
+  readonly revision: number;
+}
+
+/** Entries without a gap, and a snapshot from which a replay can begin. */
+export interface Replay {
+  readonly base: SnapshotManifest;
+  readonly pieces: readonly Piece[];
+  readonly lastIndex: number;
+  readonly revisionAtMost: number;
+}
+
+export interface HistoryToWalk {
+  /** The first file that has a change is read. */
+  readonly files: readonly HistoryFile[];
+  readonly replays: readonly Replay[];
+  readonly afterRevision: number;
+  readonly lastRevision: number;
+  readonly prefixes: readonly string[];
+  readonly onChanges: (changes: readonly KeyChange[]) => Promise<void>;
+  readonly onGap: (gap: HistoryGap) => Promise<void>;
+  readonly onProblem: (problem: string) => void;
+  readonly onProgress: OnPointProgress;
+}
+
+const BATCH_BYTES = 4 << 20;
+
+/** Returns the possible replays, the one with the newest base first. Pure. */
+export function replaysOf(pieces: readonly Piece[], snapshots: readonly SnapshotManifest[]): Replay[] {
+  return stretchesOf(pieces)
+    .flatMap(({ firstIndex, ...stretch }) => {
+      const revisionAtMost = highestRevisionOf(stretch);
+      return snapshots
+        .filter(({ logEnd }) => logEnd === undefined)
+        .filter(({ consistentIndex: index = -1 }) => index >= firstIndex - 1 && index < stretch.lastIndex)
+        .map((base) => ({ ...stretch, base, revisionAtMost }));
+    })
+    .sort((a, b) => b.base.revision - a.base.revision);
+}
+
+/**
+ * Reports the changes of keys in the order of their revisions, and the revisions that no source has. Only
+ * applying an entry tells its effect, so it replays the log where all files are compacted.
+ */
+export class HistoryWalk {
+  readonly #context: PointContext;
+  readonly #history: HistoryToWalk;
+  readonly #signal: AbortSignal;
+  #files: readonly HistoryFile[];
+  #replays: readonly Replay[];
+  #next: ChangePlace;
+
+  constructor(context: PointContext, history: HistoryToWalk, signal: AbortSignal) {
+    this.#context = context;
+    this.#history = history;
+    this.#signal = signal;
+    this.#files = history.files;
+    this.#replays = history.replays;
+    this.#next = { modRevision: history.afterRevision + 1, sub: 0 };
+  }
+
+  async run(): Promise<void> {
+    while (this.#next.modRevision <= this.#history.lastRevision) {
+      const next = this.#next.modRevision;
+      const file = this.#files.find((each) => each.compactRevision < next && next <= each.revision);
+      const replay = this.#replays.find((each) => each.base.revision < next && next <= each.revisionAtMost);
+      if (file !== undefined) await this.#readFile(file);
+      else if (replay !== undefined) await this.#replay(replay);
+      else await this.#skipGap();
+    }
+  }
+
+  async #readFile(file: HistoryFile): Promise<void> {
+    this.#history.onProgress({ phase: `reading ${file.name}` });
+    const compacted = await this.#attempt(file.name, async () => {
+      using _lock = file.snapshot === undefined ? undefined : this.#context.catalog.use(file.snapshot);
+      return await this.#read(file.path, file.revision);
+    });
+    // etcd compacts its own file while a slow reader waits.
+    this.#files = this.#files.flatMap((each) => {
+      if (each !== file) return [each];
+      return compacted === undefined ? [] : [{ ...file, ...compacted }];
+    });
+  }
+
+  async #read(path: string, revision: number): Promise<Compacted | undefined> {
+    const { prefixes, onChanges } = this.#history;
+    const lastRevision = Math.min(revision, this.#history.lastRevision);
+    while (this.#next.modRevision <= lastRevision) {
+      const limits = { maxKeyBytes: MAX_KEY_BYTES, batchBytes: BATCH_BYTES };
+      const params: ChangesToRead = { path, from: this.#next, lastRevision, prefixes, ...limits };
+      const batch = (await runInThread(
+        this.#context.threadProgram,
+        { job: 'read-changes', params },
+        { signal: this.#signal },
+      )) as ChangeBatch | Compacted;
+      if ('compactRevision' in batch) return batch;
+      this.#next = batch.next;
+      await onChanges(batch.changes);
+    }
+    return undefined;
+  }
+
+  async #replay(replay: Replay): Promise<void> {
+    const { base } = replay;
+    const lastRevision = this.#lastBefore(this.#files.map(({ compactRevision }) => compactRevision));
+    await this.#attempt(`the log after ${base.id}`, async () => {
+      await using _replayed = await replayLog(
+        this.#context,
+        {
+          ...{ base, runs: this.#runsOf(replay, lastRevision), target: 'end' },
+          onProgress: this.#history.onProgress,
+          onRound: async ({ database, revision }) => {
+            await this.#read(database, revision);
+          },
+        },
+        this.#signal,
+      );
+    });
+    // If it ended too early, an older base would end at the same entry.
+    const hasFailed = this.#next.modRevision <= lastRevision;
+    this.#replays = this.#replays.filter(
+      (each) => !hasFailed || each.pieces !== replay.pieces || each.base.revision >= this.#next.modRevision,
+    );
+  }
+
+  /** Ends at a damaged piece without an error, so that the entries before it are applied. */
+  async *#runsOf({ base, pieces, lastIndex }: Replay, lastRevision: number): AsyncGenerator<EntryRun> {
+    const range = { afterIndex: base.consistentIndex ?? 0, lastIndex };
+    try {
+      for await (const run of readChain(pieces, range, this.#signal)) {
+        if (this.#next.modRevision > lastRevision) return;
+        yield run;
+      }
+    } catch (error) {
+      this.#note('the log', error);
+    }
+  }
+
+  async #skipGap(): Promise<void> {
+    const lastRevision = this.#lastBefore([
+      ...this.#files.map(({ compactRevision }) => compactRevision),
+      ...this.#replays.map(({ base }) => base.revision),
+    ]);
+    await this.#history.onGap({ firstRevision: this.#next.modRevision, lastRevision });
+    this.#next = { modRevision: lastRevision + 1, sub: 0 };
+  }
+
+  /** Returns the last revision before another source begins. */
+  #lastBefore(beginnings: readonly number[]): number {
+    const later = beginnings.filter((revision) => revision >= this.#next.modRevision);
+    return Math.min(this.#history.lastRevision, ...later);
+  }
+
+  async #attempt<T>(source: string, work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work();
+    } catch (error) {
+      this.#note(source, error);
+      return undefined;
+    }
+  }
+
+  #note(source: string, error: unknown): void {
+    this.#signal.throwIfAborted();
+    this.#history.onProblem(`cannot read ${source}: ${asAgentError(error).message}`);
+  }
+}

@@ -1,0 +1,41 @@
+import { shellWord } from '../../base/shell-word.ts';
+import { DEFAULT_PREFIX, parseObjectKey } from '../../etcd/kubernetes/object-key.ts';
+import { shownName } from '../../etcd/kubernetes/resources.ts';
+import type { ChangesResult } from '../../formats/changes.ts';
+import type { DeletionRun } from './find-deletions.ts';
+
+export interface WayBackOptions extends Pick<ChangesResult, 'restorable'> {
+  /** Set if the operator named one. */
+  readonly etcdPrefix: string | undefined;
+}
+
+/** Returns the namespace to restore. `undefined` if a prefix selects the deleted keys more exactly. Pure. */
+export function namespaceOf(
+  { namespace, prefix, isTermination }: DeletionRun,
+  etcdPrefix: string,
+): string | undefined {
+  const isOneResource = parseObjectKey(`${prefix}x`, etcdPrefix)?.namespace === namespace;
+  return isOneResource && !isTermination ? undefined : namespace;
+}
+
+/** Returns the commands that bring the keys of a deletion back, as they were just before it. Pure. */
+export function wayBack(run: DeletionRun, { restorable, etcdPrefix }: WayBackOptions): string[] {
+  const revision = run.firstRevision - 1;
+  const namespace = namespaceOf(run, etcdPrefix ?? DEFAULT_PREFIX);
+  const ownPrefix = etcdPrefix === undefined ? [] : ['--etcd-prefix', shownName(etcdPrefix)];
+  const keys =
+    namespace === undefined
+      ? ['--prefix', shownName(run.prefix)]
+      : ['--namespace', shownName(namespace), ...ownPrefix];
+  const command = (...snapshot: string[]): string =>
+    [
+      'lifeboat snapshot restore-keys',
+      ...snapshot,
+      ...keys.map(shellWord),
+      `--revision ${revision} --missing`,
+    ].join(' ');
+  const source = restorable.find((each) => each.firstRevision <= revision && revision <= each.lastRevision);
+  // Only the member has this revision, until etcd compacts it.
+  if (source === undefined) return ['lifeboat snapshot save', command('latest')];
+  return [source.snapshot === undefined ? command() : command(source.snapshot)];
+}
