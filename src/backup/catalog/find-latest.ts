@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest, isVerified } from './grade.ts';
@@ -12,7 +13,13 @@ import { canBeLatest, isVerified } from './grade.ts';
 export function findLatest(newestFirst: readonly SnapshotManifest[], place: string): SnapshotManifest {
   const latest = newestFirst.find(canBeLatest);
   if (latest !== undefined) return latest;
-  const disputed = newestFirst.find(isVerified);
+  const verified = newestFirst.filter(isVerified);
+  const [point, disputed] = [verified[0], verified.find((manifest) => !isPointSnapshot(manifest))];
+  if (point !== undefined && disputed === undefined)
+    throw new AgentError(
+      'SNAPSHOT_UNKNOWN',
+      `all verified snapshots ${place} are points in time. Name one, such as ${point.id}`,
+    );
   throw new AgentError(
     'SNAPSHOT_UNKNOWN',
     disputed === undefined

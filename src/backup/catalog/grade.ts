@@ -1,3 +1,4 @@
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { Grade, SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
 
@@ -8,9 +9,9 @@ export function isVerified(manifest: Pick<SnapshotManifest, 'grade'>): boolean {
   return manifest.grade === 'hashed' || manifest.grade === 'booted';
 }
 
-/** Returns true if the agent may choose the snapshot by itself: it is verified, and not disputed. */
+/** Returns true if the agent may choose the snapshot by itself: it is verified, not disputed, and no point in time. */
 export function canBeLatest(manifest: SnapshotManifest): boolean {
-  return isVerified(manifest) && !isDisputed(manifest);
+  return isVerified(manifest) && !isDisputed(manifest) && !isPointSnapshot(manifest);
 }
 
 /** Sorts the grade of the more thorough verification first. */

@@ -1,4 +1,5 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { isPointSnapshot, pointRecordOf } from '../../formats/point-snapshot.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest, isVerified } from './grade.ts';
@@ -24,12 +25,17 @@ export interface RetentionRule {
 const HIGHEST_REVISION = 'highest revision of its cluster';
 export const HAS_LOST_DATA = 'has data that its cluster has lost';
 
+const RECENT_POINT = 'recent point in time';
+const POINTS = { count: 5, withinMs: 24 * 3_600_000 } as const;
+
 /**
  * Decides for each snapshot of a host whether to keep it, in the order of the list. `applyKeepRules`
  * describes the rules. Beyond them, these always stay:
  *
  * - pinned and imported snapshots, and those that `findEndedHistory` returned. They are not counted.
  * - the highest revision of each cluster, because no other snapshot contains its data.
+ *
+ * Points in time have their own rule: see `decidePoints`.
  *
  * Of the snapshots from other hosts, only the newest `keepReceived` and pinned ones stay. So a peer
  * can neither push out the snapshots of this host, nor fill its disk.
@@ -40,11 +46,13 @@ export function decideRetention(
   newestFirst: readonly SnapshotManifest[],
   { keep, keepReceived, protect = new Set() }: RetentionRule,
 ): KeepDecision[] {
-  const own = newestFirst.filter((manifest) => !isReceived(manifest));
-  const received = newestFirst.filter(isReceived);
+  const taken = newestFirst.filter((manifest) => !isPointSnapshot(manifest));
+  const own = taken.filter((manifest) => !isReceived(manifest));
+  const received = taken.filter(isReceived);
   const inUse = [...protect].map((id) => [id, 'in use'] as const);
   const highest = [...findHighest(own)].map((id) => [id, HIGHEST_REVISION] as const);
   const decisions = [
+    ...decidePoints(newestFirst.filter(isPointSnapshot), own.find(canBeLatest), protect),
     ...applyKeepRules(own, keep, {
       uncounted: reasonsOf(own, uncountedReason),
       counted: new Map([...highest, ...inUse]),
@@ -57,6 +65,30 @@ export function decideRetention(
   ];
   const byId = new Map(decisions.map((decision) => [decision.manifest.id, decision]));
   return newestFirst.flatMap(({ id }) => byId.get(id) ?? []);
+}
+
+/**
+ * An operator makes a point in time to use it soon, and can make it again. So only the last few stay, until
+ * the newest snapshot is a day younger than they are.
+ */
+function decidePoints(
+  points: readonly SnapshotManifest[],
+  newest: SnapshotManifest | undefined,
+  protect: ReadonlySet<string>,
+): KeepDecision[] {
+  const madeMs = (point: SnapshotManifest): number =>
+    Date.parse(pointRecordOf(point)?.madeAt ?? point.takenAt);
+  const fromMs = newest === undefined ? -Infinity : Date.parse(newest.takenAt) - POINTS.withinMs;
+  return points
+    .toSorted((a, b) => madeMs(b) - madeMs(a))
+    .map((manifest, rank) => {
+      const reasons = [
+        pinnedReason(manifest),
+        protect.has(manifest.id) ? 'in use' : undefined,
+        rank < POINTS.count && madeMs(manifest) >= fromMs ? RECENT_POINT : undefined,
+      ].filter((reason) => reason !== undefined);
+      return { manifest, isKept: reasons.length > 0, reasons };
+    });
 }
 
 /** Returns the IDs of the snapshots to remove: those from other hosts first, then the oldest first. */
@@ -81,7 +113,8 @@ export function chooseForRoom(
   const dispensable = fewest.filter(({ manifest, reasons }) =>
     reasons.every((reason) => isDispensable(manifest, reason, hasOwn)),
   );
-  const isLast = ({ manifest, isKept }: KeepDecision): boolean => isKept && !isReceived(manifest);
+  const isLast = ({ manifest, isKept }: KeepDecision): boolean =>
+    isKept && !isReceived(manifest) && !isPointSnapshot(manifest);
   const others = idsToRemove(dispensable.filter((decision) => !isLast(decision)));
   const sizes = new Map(newestFirst.map(({ id, sizeBytes }) => [id, sizeBytes]));
   const chosen: string[] = [];
@@ -96,6 +129,7 @@ export function chooseForRoom(
 
 /** Whether a reason to keep a snapshot does not count if there is no space for a new one. */
 function isDispensable(manifest: SnapshotManifest, reason: string, hasOwn: boolean): boolean {
+  if (reason === RECENT_POINT) return hasOwn;
   if (!isReceived(manifest)) return reason === NEWEST_BOOTED;
   return hasOwn && [NEWEST_BOOTED, NEWEST_VERIFIED, 'last'].includes(reason);
 }

@@ -21,7 +21,7 @@ const COMMIT_TIMEOUT_MS = 10_000;
 /**
  * Whether the newest verified snapshot of this agent has the state of the member: its keys, and also its
  * users, roles, leases and alarms, which do not raise the revision, and the included files. Returns false
- * if that is unknown. Ignores imported snapshots, because their cluster is unknown.
+ * if that is unknown. Ignores imported snapshots and points in time, because they are not from the member.
  *
  * @param saved - The last snapshot since the start of the agent.
  */
@@ -32,7 +32,7 @@ export async function isUnchanged(
 ): Promise<boolean> {
   const { catalog, settings, clock } = context;
   const newest = (await catalog.list()).find(
-    (manifest) => isVerified(manifest) && manifest.agent === settings.agent && manifest.kind !== 'imported',
+    (manifest) => isVerified(manifest) && manifest.agent === settings.agent && manifest.trigger !== 'import',
   );
   // A new snapshot replaces a wrong date, and its age is known. The member of a disputed one can be repaired.
   if (newest === undefined || isInFuture(newest, clock.now()) || !canBeLatest(newest)) return false;

@@ -1,6 +1,7 @@
 import { formatCount } from '../../base/units.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { EtcdAccess } from '../../formats/host-vitals.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import { SAVE_COMMAND } from './commands.ts';
 import type { ClusterAssessment } from './assess-cluster.ts';
@@ -75,6 +76,7 @@ export function saveSurvivor(
     (snapshot) =>
       snapshot.agent === agent &&
       snapshot.kind !== 'imported' &&
+      !isPointSnapshot(snapshot) &&
       snapshot.grade !== 'failed' &&
       Date.parse(snapshot.takenAt) >= silentSinceMs,
   );
