@@ -14,7 +14,6 @@ import type { Log } from '../base/log/log.ts';
 import { readRelease } from '../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../etcd/client/client.ts';
 import { reportsDefragmentation } from '../etcd/client/defragmentation.ts';
-import { memberBuilder, membershipKeeper } from '../etcd/data-directory/member-builder.ts';
 import { directoriesOf } from '../etcd/data-directory/paths.ts';
 import { HistoryStore } from '../health/history/history-store.ts';
 import { AuditLog } from '../host/audit/audit-log.ts';
@@ -79,8 +78,7 @@ export async function openLocalParts(
   opened.onClose('supervisor', (ending) => supervisor.close({ leaveEtcd: mayLeaveEtcd(ending) }));
   const applyLog = logApplier({
     launch: programSources(config, environment.path),
-    buildMember: memberBuilder(threadProgram),
-    keepMembership: membershipKeeper(threadProgram),
+    threadProgram,
     stallMs: config.snapshots.stallSeconds * 1000,
     clock,
   });

@@ -33,6 +33,7 @@ export async function openTestRestores(
       catalog,
       verifier,
       buildMember: memberBuilder(threadProgram),
+      points: { ...pointContextOf({ config, environment, threadProgram, log }, base), verifier },
       agent: config.agent.name,
       launch,
       login: loginSettings(config, supervisor),

@@ -3,7 +3,10 @@ import { startSchedule, type Schedule } from '../backup/schedule/start-schedule.
 import { FIRST_TEST_RESTORE_RECORD } from '../formats/first-shape.ts';
 import type { AgentParts } from './agent-parts.ts';
 
-type Parts = Pick<AgentParts, 'config' | 'catalog' | 'testRestores' | 'operations' | 'clock' | 'log'>;
+type Parts = Pick<
+  AgentParts,
+  'archive' | 'config' | 'catalog' | 'testRestores' | 'operations' | 'clock' | 'log'
+>;
 
 /** Starts the schedule of test restores. Returns `undefined` if none is configured. */
 export async function scheduleTestRestores(parts: Parts): Promise<Schedule | undefined> {
@@ -33,7 +36,7 @@ export async function scheduleTestRestores(parts: Parts): Promise<Schedule | und
         );
         return 'skipped';
       }
-      await testRestores.run({ id: newest.id }, signal);
+      await testRestores.run({ id: newest.id, archive: parts.archive }, signal);
       return 'done';
     },
   });

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { agentName, failure, revision, sizeBytes, snapshotId } from './identifiers.ts';
 import { includeProblem } from './included-files.ts';
+import { logProof } from './log-proof.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 
 // The results of `lifeboat snapshot …` on the control socket.
@@ -91,6 +92,8 @@ export const testRestoreResult = z.object({
    * `file`: read from the database file after the stop of etcd, because authentication is enabled.
    */
   readFrom: z.enum(['etcd', 'file']),
+  /** Missing if this host does not follow the log. A failed proof does not fail the snapshot. */
+  logProof: logProof.exactOptional(),
   durationMs: z.number().nonnegative(),
 });
 export type TestRestoreResult = z.infer<typeof testRestoreResult>;

@@ -229,7 +229,7 @@ export function testRestoreHandlers(parts: AgentParts): Pick<ControlHandlers, 's
       const { boundBy } = operations;
       if (boundBy !== undefined)
         throw new AgentError('OPERATION_IN_PROGRESS', `restore ${boundBy} is running on this host`);
-      return resultOf(await testRestores.run({ id }, signal, onProgress));
+      return resultOf(await testRestores.run({ id, archive: parts.archive }, signal, onProgress));
     },
   };
 }
@@ -240,11 +240,13 @@ function resultOf({
   booted,
   durationMs,
   loginProblem,
+  logProof,
 }: TestRestoreReport): TestRestoreResult {
   const { revision, keyCount, hash } = booted.served;
   const served = { revision, keyCount, hash };
   return {
     ...{ manifest, etcdVersion, served, readFrom: booted.readFrom, durationMs },
+    ...(logProof === undefined ? {} : { logProof }),
     ...(loginProblem === undefined ? {} : { warnings: [`${loginProblem.message}. ${loginProblem.hint}`] }),
   };
 }

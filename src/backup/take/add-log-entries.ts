@@ -44,8 +44,8 @@ export async function addLogEntries(
   if (mismatch !== undefined) return { note: mismatch };
   if (lastIndex === afterIndex) return { logEnd: { term: lastTerm, index: lastIndex, committedRevision } };
   try {
-    const { logEnd, mayLackLeases } = await applyEntries(context, copy, afterIndex, signal);
-    return { logEnd: { ...logEnd, committedRevision }, ...(mayLackLeases ? { note: EXPIRED_LEASES } : {}) };
+    const { logEnd } = await applyEntries(context, copy, afterIndex, signal);
+    return { logEnd: { ...logEnd, committedRevision } };
   } catch (error) {
     signal.throwIfAborted();
     context.log.warn({ err: error }, 'cannot add the entries of the log to the copied database');
@@ -72,9 +72,6 @@ async function applyEntries(
   };
   return await applyLog(toApply, signal);
 }
-
-const EXPIRED_LEASES =
-  'Leases with a short time to live expired while the log was applied. Their keys are missing.';
 
 /** Returns a note if the log is from another cluster. Its entries would change the wrong keys. */
 function findMismatch({ members }: Membership, wal: CopyToComplete['wal']): string | undefined {

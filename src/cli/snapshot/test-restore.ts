@@ -26,8 +26,11 @@ const READ_FROM = {
   file: 'read from the database file, because authentication is enabled',
 } as const;
 
+const FAILED_PROOF =
+  'The snapshot is good, but the proof of the log failed. Do not rely on points in time between the two snapshots.';
+
 export function testRestoreText(result: TestRestoreResult, paint: Paint): string[] {
-  const { manifest, etcdVersion, served, readFrom, durationMs, warnings = [] } = result;
+  const { manifest, etcdVersion, served, readFrom, durationMs, logProof, warnings = [] } = result;
   const { revision, keyCount, hash } = served;
   return [
     `${paint('green', 'passed')}  ${manifest.id}`,
@@ -37,10 +40,13 @@ export function testRestoreText(result: TestRestoreResult, paint: Paint): string
         ['revision', formatCount(revision)],
         ['keys', `${formatCount(keyCount)}, ${READ_FROM[readFrom]}`],
         ['hashkv', String(hash)],
+        ['log', logProof && `proof ${logProof.outcome}: ${logProof.message}`],
         ['size', formatBytes(manifest.sizeBytes)],
         ['took', formatDuration(durationMs)],
       ]),
     ),
-    ...warnings.map((warning) => `  ${paint('yellow', '!')} ${warning}`),
+    ...[...warnings, ...(logProof?.outcome === 'failed' ? [FAILED_PROOF] : [])].map(
+      (warning) => `  ${paint('yellow', '!')} ${warning}`,
+    ),
   ];
 }

@@ -7,9 +7,7 @@ import { openPageFile } from '../bbolt/page-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
 import { readLeases } from '../mvcc/stored-leases.ts';
-import { copyRequests, type UnappliedEntries } from '../wal/copy-requests.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
-import type { LogPosition } from '../wal/record-data.ts';
 import { readRequests } from '../wal/request-file.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase } from './change-database.ts';
@@ -28,17 +26,12 @@ export interface MemberToBuild {
   readonly cluster: NewCluster;
   /** See `RestoredContent`. */
   readonly raiseRevisionTo?: number | undefined;
-  /** Entries that etcd applies to the snapshot at its first start. */
-  readonly log?: UnappliedEntries | undefined;
   /** A file for `readRequests`. At its first start, etcd applies the first `committed` of them. */
   readonly requests?: { readonly path: string; readonly committed: number } | undefined;
 }
 
-/** Facts about the new database. They do not include the entries of `MemberToBuild.log`. */
-export interface BuiltMember extends KeyspaceFacts {
-  /** The last entry that was copied from `MemberToBuild.log`. */
-  readonly logEnd?: LogPosition;
-}
+/** Facts about the new database. They do not include `MemberToBuild.requests`. */
+export type BuiltMember = KeyspaceFacts;
 
 /**
  * Makes a snapshot the data directory of a restored member, for etcd 3.4 and later. Changes the file in place: writes a few
@@ -48,7 +41,7 @@ export interface BuiltMember extends KeyspaceFacts {
  *
  * @returns The facts about the new database, read from the file.
  * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`, `FILE_UNREADABLE`; `PLAN_MISMATCH` for a member that
- *   is not in the cluster; the errors of `copyRequests` and of the file system. Then the data directory is incomplete: do not start etcd on it.
+ *   is not in the cluster; the errors of the file system. Then the data directory is incomplete: do not start etcd on it.
  */
 async function buildMember({
   dataDir,
@@ -56,7 +49,6 @@ async function buildMember({
   name,
   cluster,
   raiseRevisionTo,
-  log,
   requests,
 }: MemberToBuild): Promise<BuiltMember> {
   const { clusterId, members } = identifyCluster(cluster);
@@ -70,17 +62,14 @@ async function buildMember({
     file.writeFile(encodeRaftSnapshot(members)),
   );
   await mkdir(walDir, { recursive: true, mode: 0o700 });
-  let logEnd: LogPosition | undefined;
   await writeLog(walDir, { memberId, clusterId, members, committed: requests?.committed }, async (add) => {
     let position = 0;
     for await (const payloads of requests === undefined ? [] : readRequests(requests.path))
       for (const payload of payloads) add({ position: (position += 1), payload });
-    // An abort ends the thread.
-    if (log !== undefined) logEnd = await copyRequests(log, add, new AbortController().signal);
   });
   for (const directory of [memberDirOf(dataDir), dataDir]) await syncDirectory(directory);
   using restored = openPageFile(database);
-  return { ...readKeyspaceFacts(restored), ...(logEnd === undefined ? {} : { logEnd }) };
+  return readKeyspaceFacts(restored);
 }
 
 function changeFile(path: string, content: Parameters<typeof changeDatabase>[1]): void {

@@ -18,7 +18,7 @@ const MAX_DATABASE_BYTES = 256 * 1024 ** 2;
  * Returns the revision at the end of a member's log. Only etcd knows whether a deletion or a transaction changes a key, so
  * a temporary etcd applies the log to a copy of the database. Leaves nothing behind.
  *
- * @returns No `end` if the database is too large, or if a lease expired meanwhile.
+ * @returns No `end` if the database is too large.
  * @throws {AgentError} The errors of `copyUnchanged` and `ApplyLog`.
  */
 export async function replayLog(
@@ -36,8 +36,6 @@ export async function replayLog(
   const { consistentIndex: afterIndex = 0 } = await verifier.readFacts(database, signal);
   const log = { directory: files.wal, afterIndex };
   const toApply = { database, memberDatabase, log, scratchRoot: root, etcdVersion: undefined };
-  const { logEnd, mayLackLeases } = await applyLog(toApply, signal);
-  if (mayLackLeases) return {};
-  const { revision } = await verifier.readFacts(database, signal);
+  const { logEnd, revision } = await applyLog(toApply, signal);
   return { end: { ...logEnd, revision } };
 }

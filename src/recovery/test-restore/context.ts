@@ -1,5 +1,6 @@
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { Verifier } from '../../backup/catalog/verifier.ts';
+import type { PointContext } from '../../backup/points/point-context.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { LoginSettings } from '../../etcd/client/read-login.ts';
@@ -12,6 +13,8 @@ export interface TestRestoreContext {
   readonly catalog: Catalog;
   readonly verifier: Pick<Verifier, 'verifyKeyspace' | 'checkLogin'>;
   readonly buildMember: BuildMember;
+  /** For the proof of the log. */
+  readonly points: PointContext;
   readonly agent: string;
   /** How etcd is started on this host. */
   readonly launch: ProgramSources;

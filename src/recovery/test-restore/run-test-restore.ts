@@ -1,8 +1,11 @@
+import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import { requireSound } from '../../backup/catalog/check-structure.ts';
 import { findLoginProblem } from '../../backup/catalog/find-login-problem.ts';
+import { proveLog } from '../../backup/points/prove-log.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { PASSED_GATE } from '../../formats/gate-rehearsal.ts';
+import type { LogProof } from '../../formats/log-proof.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isUntested } from '../../host/discovery/etcd-release.ts';
 import { type EtcdPrograms, findPrograms } from '../../host/temporary-etcd/find-programs.ts';
@@ -20,6 +23,8 @@ export interface TestRestoreRequest {
   readonly allowNewerSnapshot?: boolean;
   /** Default: the limits of the member on this host, and no alarms. */
   readonly conditions?: Conditions;
+  /** With it, the test also proves the log that leads to the snapshot. */
+  readonly archive?: Pick<LogArchive, 'source' | 'lookNow'> | undefined;
 }
 
 export interface TestRestoreReport {
@@ -29,6 +34,7 @@ export interface TestRestoreReport {
   readonly booted: BootedSnapshot;
   /** Why this agent could not log in to a cluster that is restored from the snapshot. */
   readonly loginProblem?: AgentError;
+  readonly logProof?: LogProof;
   readonly durationMs: number;
 }
 
@@ -36,7 +42,7 @@ export interface TestRestoreReport {
  * Tests that a stored snapshot can be restored. Verifies the file, restores it into a scratch
  * directory, starts a temporary etcd on the result, and compares revision, key count and HashKV. On
  * success, the snapshot gets the grade `booted`. A rejected login does not change the grade, because
- * the data is intact. Removes all files of the test.
+ * the data is intact. Nor does a failed proof of the log. Removes all files of the test.
  *
  * @throws {AgentError} `SNAPSHOT_UNBOOTABLE`, `SNAPSHOT_DAMAGED` or the errors of `Catalog.verify`
  *   after giving the snapshot the grade `failed`. Other errors, such as `TEST_RESTORE_UNAVAILABLE`,
@@ -70,15 +76,16 @@ export async function runTestRestore(
     grade: 'booted',
     by: `test restore on etcd ${programs.etcd.version}: ${COMPARED[booted.readFrom]}`,
   });
-  const durationMs = Math.max(0, clock.now() - startedMs);
-  log.info({ id, durationMs }, 'test restore passed');
+  log.info({ id, durationMs: Math.max(0, clock.now() - startedMs) }, 'test restore passed');
   const loginProblem = await checkLogin(context, id, signal);
+  const logProof = await checkLog(context, { ...request, tested: verified, onProgress }, signal);
   return {
     manifest: verified,
     etcdVersion: programs.etcd.version,
     booted,
-    durationMs,
+    durationMs: Math.max(0, clock.now() - startedMs),
     ...loginProblem,
+    ...logProof,
   };
 }
 
@@ -97,6 +104,22 @@ async function checkLogin(
   if (loginProblem === undefined) return {};
   log.warn({ id, err: loginProblem }, 'a restore from this snapshot would fail: the agent cannot log in');
   return { loginProblem };
+}
+
+interface LogToCheck extends Pick<TestRestoreRequest, 'archive'> {
+  readonly tested: SnapshotManifest;
+  readonly onProgress: OnTestRestoreProgress;
+}
+
+async function checkLog(
+  { points }: TestRestoreContext,
+  { archive, tested, onProgress }: LogToCheck,
+  signal: AbortSignal,
+): Promise<Pick<TestRestoreReport, 'logProof'>> {
+  if (archive === undefined) return {};
+  // The snapshot can be newer than the last look.
+  await archive.lookNow(signal);
+  return { logProof: await proveLog(points, { tested, source: archive.source, onProgress }, signal) };
 }
 
 /** Finds a damaged file before the restore, because etcd reports it less clearly. */

@@ -72,8 +72,6 @@ test('an entry of the log becomes a verified snapshot, once', async () => {
   expect((await its.context.catalog.verify(point.id, NEVER)).grade).toBe('hashed');
   expect((await make()).id).toBe(point.id);
   expect(await its.leftovers()).toEqual([]);
-  await using restored = await startRestored(its.context.catalog.pathOf(point.id), { skipHashCheck: false });
-  expect(await restored.ctl('get', 'first', '--print-value-only')).toBe('value of first');
 });
 
 test('a revision ends with its write, also without marks and with a gap after it', async () => {
@@ -90,6 +88,8 @@ test('a revision ends with its write, also without marks and with a gap after it
   expect(dataOf(point)).toEqual(dataOf(middle));
   expect(point.consistentIndex).toBe(middle.consistentIndex);
   expect((await factsOf(point)).facts.auth).toEqual((await factsOf(middle)).facts.auth);
+  await using restored = await startRestored(its.context.catalog.pathOf(point.id), { skipHashCheck: false });
+  expect(await restored.ctl('get', 'first', '--print-value-only')).toBe('value of first');
   const next = { base: point, runs: runsAfter(point, piece), target: 'end' } as const;
   expect(dataOf(await makePointSnapshot(its.context, next, NEVER))).toEqual(dataOf(last));
 });

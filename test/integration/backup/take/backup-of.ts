@@ -3,7 +3,6 @@ import { createBackup, type Backup, type BackupOptions } from '../../../../src/b
 import { systemClock } from '../../../../src/base/clock.ts';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
 import { reportsDefragmentation } from '../../../../src/etcd/client/defragmentation.ts';
-import { memberBuilder, membershipKeeper } from '../../../../src/etcd/data-directory/member-builder.ts';
 import { logApplier } from '../../../../src/host/temporary-etcd/apply-log.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import type { RunningEtcd } from '../../../support/etcd/etcd-process.ts';
@@ -40,8 +39,7 @@ export async function backupOf(
     verifier: testVerifier,
     applyLog: logApplier({
       launch: { etcdPath: etcdBinary('etcd'), searchPath: process.env['PATH'] ?? '' },
-      buildMember: memberBuilder(bundledThread),
-      keepMembership: membershipKeeper(bundledThread),
+      threadProgram: bundledThread,
       stallMs: 30_000,
       clock: systemClock,
     }),

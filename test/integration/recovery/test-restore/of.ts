@@ -18,18 +18,22 @@ export function testRestoreContext(
   catalog: Catalog,
   changes: Partial<TestRestoreContext> = {},
 ): TestRestoreContext {
-  return {
+  const shared = {
     catalog,
     verifier: testVerifier,
     agent: 'host-a',
     launch: { etcdPath: etcdBinary('etcd'), searchPath: process.env['PATH'] ?? '' },
-    buildMember: memberBuilder(bundledThread),
     runningVersion: () => Promise.resolve(undefined),
-    limits: () => Promise.resolve({}),
     stallMs: 30_000,
-    login: {},
     clock: systemClock,
     log: silentLog,
+  };
+  return {
+    ...shared,
+    points: { ...shared, threadProgram: bundledThread },
+    buildMember: memberBuilder(bundledThread),
+    limits: () => Promise.resolve({}),
+    login: {},
     ...changes,
   };
 }
