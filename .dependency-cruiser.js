@@ -20,6 +20,7 @@ export const LAYERS = {
     ['schedule', 'stores', 'sealing', 'catalog', 'pieces'],
     ['archive', 'take'],
     ['peers', 'offsite', 'points'],
+    ['changes'],
   ],
   health: [['history', 'member-data'], ['assessment'], ['survey'], ['doctor']],
   recovery: [

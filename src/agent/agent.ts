@@ -9,6 +9,7 @@ import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
 import { BackgroundSaves } from './control/background-saves.ts';
+import { changesHandler } from './control/changes-handler.ts';
 import { statusHandlers, summaryMethods } from './control/cluster-handlers.ts';
 import { distrustHandler } from './control/distrust-handler.ts';
 import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
@@ -33,7 +34,7 @@ import { openMembership } from './open-membership.ts';
 import { openOffsite } from './open-offsite.ts';
 import { openRestores } from './open-restores.ts';
 import { openSignerList } from './open-signers.ts';
-import { openTestRestores } from './open-test-restores.ts';
+import { openTestRestores, pointContextOf } from './open-test-restores.ts';
 import { watchCluster } from './record-members.ts';
 import { scheduleSnapshots } from './scheduled-snapshots.ts';
 import { scheduleTestRestores, stopForRestores } from './scheduled-test-restores.ts';
@@ -131,6 +132,7 @@ async function open(
       ...doctorHandlers(parts, options.environment),
       ...memberHandlers(parts),
       ...idHandlers(parts),
+      ...changesHandler(parts, pointContextOf(options, local)),
       ...auditHandlers(parts),
       ...inviteHandler(parts),
       ...distrustHandler(parts),

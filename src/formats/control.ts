@@ -13,6 +13,7 @@ import {
 } from './identifiers.ts';
 import { atRisk, logStatus } from './log-status.ts';
 import { auditHead, restoreKeysNote } from './audit-record.ts';
+import { CHANGES_METHODS } from './changes.ts';
 import { clusterStatus } from './cluster-status.ts';
 import { doctorCheck, doctorReport } from './doctor-report.ts';
 import { releaseParams, releaseResult } from './host-release.ts';
@@ -262,6 +263,7 @@ export const CONTROL_METHODS = {
     result: z.object({ id: snapshotId, freedBytes: sizeBytes }),
   },
   ...OFFSITE_METHODS,
+  ...CHANGES_METHODS,
   /** Removes the snapshots that no rule keeps. With `dryRun`, only returns the decisions. */
   'snapshot.prune': {
     params: z.strictObject({ dryRun: z.boolean(), requestedBy: z.string().max(256) }),

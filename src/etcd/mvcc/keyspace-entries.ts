@@ -24,6 +24,8 @@ export interface KeyspaceEntry extends ChangePlace {
 interface History {
   /** Excludes later changes. */
   readonly lastRevision: number;
+  /** Reads forwards from the page with this change. */
+  readonly from?: ChangePlace;
   /** Reads from the newest change to the oldest. */
   readonly isBackwards?: boolean;
 }
@@ -34,9 +36,9 @@ interface History {
  * @throws {AgentError} `SNAPSHOT_DAMAGED`; `FILE_UNREADABLE`.
  */
 export function* keyspacePages(bucket: Bucket, history: History): Generator<Iterable<KeyspaceEntry>> {
-  const { lastRevision, isBackwards = false } = history;
-  const from = revisionKeyOf(lastRevision + 1, 0);
-  for (const page of leaves(bucket, isBackwards ? { from, isBackwards } : {})) {
+  const { lastRevision, from: first = { modRevision: 0, sub: 0 }, isBackwards = false } = history;
+  const from = isBackwards ? revisionKeyOf(lastRevision + 1, 0) : revisionKeyOf(first.modRevision, first.sub);
+  for (const page of leaves(bucket, { from, isBackwards })) {
     if (!isBackwards && page.count > 0 && nameAt(page, 0).modRevision > lastRevision) return;
     yield changesOf(page, lastRevision, isBackwards);
   }
