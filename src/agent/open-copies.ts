@@ -31,7 +31,7 @@ export function openCopies(
     ...{ catalog, mesh, clock, log },
   };
   const usesTls = config.mesh.tls !== undefined;
-  const pieces = serveLog(archive?.source ?? localLog, catalog);
+  const pieces = serveLog(archive?.source ?? localLog);
   opened.onClose('reads of the log', () => pieces.close());
   methods.serve({
     ...pieces.methods,

@@ -50,7 +50,10 @@ export async function openRestores(
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
     skipsFsync: async (signal) =>
       (await readSwitch('unsafeNoFsync', settingsCheck(config, supervisor), signal)) === true,
-    setupFacts: (signal) => readSetupFacts(config, supervisor, signal),
+    setupFacts: async (signal) => ({
+      ...(await readSetupFacts(config, supervisor, signal)),
+      ...(config.snapshots.log === undefined ? {} : { followsLog: true }),
+    }),
     etcd,
     catalog,
     verifier: verifications.urgent,

@@ -9,6 +9,7 @@ import type { AuditLog } from '../host/audit/audit-log.ts';
 const RECORDED = new Set<PeerMethod>([
   'host.changes',
   'log.read',
+  'log.replay',
   'member.add',
   'member.copy',
   'member.promote',

@@ -23,6 +23,7 @@ import { storeFindings } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
 import { planHashBeginning } from './plan-hash.ts';
 import { planRequest } from './plan-request.ts';
+import { POINT_METHOD, reachedPoint } from './point.ts';
 import { problem } from './problem.ts';
 import { takeoverOrder } from './restore-journal.ts';
 import { operatorRequest } from './restore-messages.ts';
@@ -263,6 +264,7 @@ export const CONTROL_METHODS = {
     result: z.object({ id: snapshotId, freedBytes: sizeBytes }),
   },
   ...OFFSITE_METHODS,
+  'snapshot.point': POINT_METHOD,
   ...CHANGES_METHODS,
   /** Removes the snapshots that no rule keeps. With `dryRun`, only returns the decisions. */
   'snapshot.prune': {
@@ -282,7 +284,8 @@ export const CONTROL_METHODS = {
   'audit.note': { params: restoreKeysNote, result: noFields },
   /** `id`: a snapshot ID, or `latest` for the newest verified snapshot. */
   'snapshot.test-restore': { params: z.strictObject({ id: anyId }), result: testRestoreResult },
-  'restore.plan': { params: planRequest, result: restorePlan },
+  /** `point` is no part of the plan, which hosts of earlier releases must read. */
+  'restore.plan': { params: planRequest, result: restorePlan.extend({ point: reachedPoint.optional() }) },
   /** Plans an undo, which returns to the data that a finished restore set aside. */
   'restore.undo.plan': {
     params: z.strictObject({ operation: operationId, without: z.array(agentName).max(64) }),

@@ -114,6 +114,8 @@ export const hostFacts = z.object({
     .array(z.object({ name: memberName, peerUrls: memberUrls }))
     .max(64)
     .optional(),
+  /** True if `snapshots.log` is on. A plan of this host then restores the newest point. */
+  followsLog: z.boolean().optional(),
   /** True if hosts join with a token. Otherwise, the configuration names them. */
   usesTokens: z.boolean().optional(),
   /** The last known members of the cluster, for when etcd does not respond. */

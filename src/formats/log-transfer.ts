@@ -1,11 +1,9 @@
 import * as z from 'zod';
 import { pieceSummary } from './log-piece.ts';
-import { snapshotManifest } from './snapshot-manifest.ts';
 
 // A frame of the mesh has at most 1 MiB, so lists and pieces come in parts.
 
 export const PIECES_PER_PART = 1000;
-export const BASES_PER_PART = 100;
 export const PIECE_PART_BYTES = 512 << 10;
 
 const offset = z.int().nonnegative();
@@ -13,12 +11,6 @@ const offset = z.int().nonnegative();
 export const piecesRequest = z.object({ sinceMs: z.int().nonnegative().optional(), offset });
 export const piecesAnswer = z.object({
   pieces: z.array(pieceSummary).max(PIECES_PER_PART),
-  isLast: z.boolean(),
-});
-
-export const basesRequest = z.object({ offset });
-export const basesAnswer = z.object({
-  snapshots: z.array(snapshotManifest).max(BASES_PER_PART),
   isLast: z.boolean(),
 });
 

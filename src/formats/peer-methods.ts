@@ -13,14 +13,7 @@ import {
   setAsideRequest,
 } from './host-facts.ts';
 import { includedPartAnswer, includedPartRequest } from './included-files.ts';
-import {
-  basesAnswer,
-  basesRequest,
-  piecePartAnswer,
-  piecePartRequest,
-  piecesAnswer,
-  piecesRequest,
-} from './log-transfer.ts';
+import { piecePartAnswer, piecePartRequest, piecesAnswer, piecesRequest } from './log-transfer.ts';
 import { changesRequest, lostKeys } from './lost-keys.ts';
 import { hashAnswer, hashScope } from './member-agreement.ts';
 import {
@@ -34,6 +27,7 @@ import {
 } from './membership.ts';
 import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
+import { memberEndRequest } from './point.ts';
 import {
   advanceRequest,
   controlPlaneState,
@@ -78,10 +72,9 @@ export const PEER_METHODS = {
   'host.summary': { since: 1, params: nothing, result: hostSummary },
   'host.replay': { since: 2, params: nothing, result: replayedLog },
   'host.set-aside': { since: 1, params: setAsideRequest, result: setAsideFacts },
-  /** The snapshots of the host from which a replay of the log can begin. */
-  'log.bases': { since: 2, params: basesRequest, result: basesAnswer },
   'log.pieces': { since: 2, params: piecesRequest, result: piecesAnswer },
   'log.read': { since: 2, params: piecePartRequest, result: piecePartAnswer },
+  'log.replay': { since: 2, params: memberEndRequest, result: snapshotManifest },
   'member.add': { since: 0, params: memberAddRequest, result: memberAddResponse },
   /** Whether the host would accept `lifeboat member rejoin` now. */
   'member.check': { since: 1, params: nothing, result: nothing },

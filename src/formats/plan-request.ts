@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { absolutePath, agentName, snapshotId } from './identifiers.ts';
+import { wantedPoint } from './point.ts';
 
 /**
  * More revisions than a cluster writes in its lifetime, and far below `Number.MAX_SAFE_INTEGER`.
@@ -9,7 +10,9 @@ export const LARGEST_BUMP = 1_000_000_000_000;
 /** Parameters of `restore.plan`: the options of the operator. */
 export const planRequest = z.strictObject({
   source: z.discriminatedUnion('from', [
+    /** The operator named no source. `--snapshot latest` is a `snapshot` with that ID. */
     z.strictObject({ from: z.literal('latest') }),
+    z.strictObject({ from: z.literal('point'), point: wantedPoint }),
     z.strictObject({ from: z.literal('snapshot'), id: snapshotId }),
     z.strictObject({ from: z.literal('file'), path: absolutePath }),
     /** Without an agent: the member with the newest log. */

@@ -1,17 +1,24 @@
 import { isVerified } from '../../backup/catalog/grade.ts';
 import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
+import { openStoredLog } from '../../backup/offsite/log/stored-log.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import { chooseNewest } from '../../backup/points/choose-point.ts';
+import { chainsOf } from '../../backup/points/log-chains.ts';
+import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
 import {
   fetchProposal,
   needsOffsiteCopy,
   planCommandForCopy,
   recommendCopy,
+  type LogAfterCopy,
   type NewestCopy,
 } from '../../health/assessment/recommend-copy.ts';
 import { proposalText } from '../../recovery/restore/plan-operation.ts';
@@ -68,10 +75,13 @@ function withFetchAdvice(cause: AgentError, found: NewestCopy): AgentError {
   const { code, message, details } = cause;
   const isEmpty = isAboutEmptyCluster(cause);
   if ('problem' in found || found.newest === undefined) return cause;
-  if (isEmpty && found.newest.revision <= 1) return cause;
+  if (isEmpty && revisionOf(found.newest, found.log) <= 1) return cause;
   const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
   const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
-  const proposals = [...others, proposalText(fetchProposal(found.newest, planAgain))];
+  const proposals = [
+    ...others,
+    proposalText(fetchProposal({ newest: found.newest, planCommand: planAgain, log: found.log })),
+  ];
   return new AgentError(code, message, { cause, details: { ...details, proposals } });
 }
 
@@ -87,15 +97,48 @@ export async function proposeCopyForEmptyHosts(
   if (offsite === undefined || !needsOffsiteCopy(evidence)) return undefined;
   const commandFor = (id: string, isForeign: boolean): string => planCommandForCopy(evidence, id, isForeign);
   const found = await findNewest(offsite.context, commandFor, signal);
-  if ('problem' in found || found.newest === undefined || found.newest.revision <= 1) return undefined;
-  const { id, revision } = found.newest;
+  if ('problem' in found || found.newest === undefined) return undefined;
+  const { id } = found.newest;
+  const revision = revisionOf(found.newest, found.log);
+  if (revision <= 1) return undefined;
   const stored = evidence.hosts
     .flatMap(({ snapshots }) => snapshots)
     .filter((one) => one.id !== id && isVerified(one));
   // The usual advice covers the snapshots on the hosts.
   if (stored.some((one) => one.revision >= revision)) return undefined;
-  const { what, ...proposal } = fetchProposal(found.newest, found.planCommand);
+  const { what, ...proposal } = fetchProposal({ ...found, newest: found.newest });
   return { ...proposal, what: `no member has data: ${what}` };
+}
+
+function revisionOf({ revision }: SnapshotManifest, log: LogAfterCopy | undefined): number {
+  return log?.revisionAtMost ?? revision;
+}
+
+/** Returns the log after a copy. If this host has already fetched its end, returns that snapshot in the place of both. */
+async function withStoredLog(
+  context: OffsiteContext,
+  copy: SnapshotManifest | undefined,
+  signal: AbortSignal,
+): Promise<{ readonly newest: SnapshotManifest | undefined; readonly log?: LogAfterCopy }> {
+  // A restore discarded what such a cluster wrote later.
+  if (copy === undefined || context.lineage({ ...copy, revision: Infinity }) === 'discarded')
+    return { newest: copy };
+  const pieces = await openStoredLog({ context, identities: [] }).list({}, signal);
+  const { route } = chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId) ?? {};
+  const untilMs = route && lastTimeOf(route);
+  if (route === undefined || untilMs === undefined || route.revisionAtMost <= copy.revision)
+    return { newest: copy };
+  const fetched = (await context.catalog.list()).find(
+    (one) =>
+      isPointSnapshot(one) &&
+      isVerified(one) &&
+      one.clusterId === copy.clusterId &&
+      (one.revision >= route.revisionAtMost ||
+        (one.revision >= copy.revision && Date.parse(one.takenAt) === untilMs)),
+  );
+  return fetched
+    ? { newest: fetched }
+    : { newest: copy, log: { revisionAtMost: route.revisionAtMost, untilMs } };
 }
 
 /** Returns the copy with the newest data. After the loss of all hosts, its cluster is not the present one. */
@@ -111,15 +154,15 @@ async function findNewest(
       .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)
       .reduce((highest, { manifest }) => Math.max(highest, manifest.revision), 0);
     const { copy, rival } = findNewestOfAll(listed, context);
+    const { newest, log } = await withStoredLog(context, copy?.manifest, limited);
     const here = (await context.catalog.list()).find(
-      ({ id, grade }) => id === copy?.manifest.id && grade !== 'failed',
+      ({ id, grade }) => id === newest?.id && grade !== 'failed',
     );
     const planCommand = here && commandFor(here.id, context.lineage(here) === 'foreign');
     return {
-      newest: copy?.manifest,
-      planCommand,
+      ...{ newest, log, planCommand },
       otherClusterId: rival?.manifest.clusterId,
-      highestRevision,
+      highestRevision: Math.max(highestRevision, log?.revisionAtMost ?? 0),
     };
   } catch (error) {
     const { code, message } = asAgentError(error);

@@ -1,6 +1,7 @@
+import type { PointContext } from '../../backup/points/point-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
-import type { ControlParams } from '../../formats/control.ts';
+import type { ControlParams, ControlResult } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { TakeoverOrder } from '../../formats/restore-journal.ts';
@@ -14,8 +15,10 @@ import { planOperation, planUndo } from '../../recovery/restore/plan-operation.t
 import { planCommandFor } from '../../recovery/restore/plan-command.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
+import type { Reached } from '../points/reach-point.ts';
 import { withActualLoss, withActualLosses } from './actual-losses.ts';
 import { cleanHandler } from './clean-handler.ts';
+import { pointOfRequest, reachPointOfPlan } from './plan-point.ts';
 import type { PlanStore } from './plan-store.ts';
 import { withNewerCopy } from './propose-copy.ts';
 import { releaseHandler } from './release-handler.ts';
@@ -25,25 +28,24 @@ type RestoreMethod = Extract<keyof ControlHandlers, `restore.${string}`>;
 /** Long, because a database copy can take hours. A failed peer is detected by its link. */
 const COPY_TIMEOUT_MS = 24 * 3_600_000;
 
+/** The limit in the plan's schema. */
+const MAX_WARNING_LENGTH = 8192;
+
 /** Handles `lifeboat restore …`. */
-export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<ControlHandlers, RestoreMethod> {
+export function restoreHandlers(
+  parts: AgentParts,
+  plans: PlanStore,
+  points: PointContext,
+): Pick<ControlHandlers, RestoreMethod> {
   const { operations } = parts;
   return {
     ...cleanHandler(parts),
     ...releaseHandler(parts),
     'restore.plan': async (request, context) => {
-      const { signal, onProgress } = context;
       operations.known.requireReadable();
-      const snapshot = await snapshotOf(parts, request, context);
-      onProgress({ phase: 'collecting facts from all hosts' });
-      const input = { ...inputOf(request), snapshot };
-      const makePlan = (offsiteRevision = 0): Promise<RestorePlan> =>
-        planOperation(planner(parts), { ...input, offsiteRevision }, signal);
-      const planCommand = (id: string, isForeign: boolean): string =>
-        planCommandFor({ ...input, allowForeign: input.allowForeign || isForeign }, id);
-      const plan = await withNewerCopy(parts, { makePlan, planCommand }, signal);
+      const { point, ...plan } = await planRestore(parts, points, request, context);
       await plans.keep(plan);
-      return plan;
+      return point === undefined ? plan : { ...plan, point };
     },
     'restore.undo.plan': async (input, { signal, onProgress }) => {
       onProgress({ phase: 'collecting facts from all hosts' });
@@ -74,6 +76,36 @@ export function restoreHandlers(parts: AgentParts, plans: PlanStore): Pick<Contr
   };
 }
 
+async function planRestore(
+  parts: AgentParts,
+  points: PointContext,
+  request: PlanRequest,
+  context: ControlContext,
+): Promise<ControlResult<'restore.plan'>> {
+  const { signal, onProgress } = context;
+  const input = { ...inputOf(request), snapshot: await snapshotOf(parts, request, context) };
+  const wanted = pointOfRequest(parts, request);
+  const made: { reaching?: Promise<Reached | undefined> | undefined } = {};
+  const makePlan = async (offsiteRevision = 0): Promise<RestorePlan> => {
+    onProgress({ phase: 'collecting facts from all hosts' });
+    made.reaching ??=
+      wanted && reachPointOfPlan(parts, { planner: planner(parts), points, input, wanted }, context);
+    const reached = await made.reaching;
+    const snapshot = reached === undefined ? input.snapshot : { id: reached.manifest.id };
+    return await planOperation(planner(parts), { ...input, snapshot, offsiteRevision }, signal);
+  };
+  const planCommand = (id: string, isForeign: boolean): string =>
+    planCommandFor({ ...input, allowForeign: input.allowForeign || isForeign }, id);
+  const plan = await withNewerCopy(parts, { makePlan, planCommand }, signal);
+  const { point } = (await made.reaching) ?? {};
+  if (point === undefined) return plan;
+  const warnings = [
+    ...point.warnings.map((text) => text.slice(0, MAX_WARNING_LENGTH)),
+    ...plan.measured.warnings,
+  ];
+  return { ...plan, measured: { ...plan.measured, warnings }, point };
+}
+
 /** What is needed to ask all hosts. */
 export function planner({
   config,
@@ -101,6 +133,7 @@ function inputOf(request: PlanRequest) {
   const { skipHashCheck, reason, discardCurrent, allowForeign, disarmAlarms, bumpRevision, without } =
     request;
   return {
+    ...(request.source.from === 'point' ? { point: request.source.point } : {}),
     skipHashCheck,
     ...(reason === undefined ? {} : { reason }),
     discardCurrent,
@@ -122,6 +155,7 @@ async function snapshotOf(
 ): Promise<'latest' | { id: string }> {
   switch (source.from) {
     case 'latest':
+    case 'point':
       return 'latest';
     case 'snapshot':
       if (source.id === 'latest') return 'latest';

@@ -15,7 +15,7 @@ import type { OffsiteMethod } from './offsite-handlers.ts';
 
 type SnapshotMethod = Exclude<
   Extract<keyof ControlHandlers, `snapshot.${string}`>,
-  'snapshot.test-restore' | 'snapshot.prune' | 'snapshot.pin' | OffsiteMethod
+  'snapshot.test-restore' | 'snapshot.prune' | 'snapshot.pin' | 'snapshot.point' | OffsiteMethod
 >;
 
 /** Handles `lifeboat snapshot …`. */

@@ -144,8 +144,8 @@ async function fetchMissingCopy(
 }
 
 /** @returns The host that sent the file. */
-async function fetchFromHolders(
-  { catalog, mesh }: PeerCopyOptions,
+export async function fetchFromHolders(
+  { catalog, mesh }: Pick<PeerCopyOptions, 'catalog' | 'mesh'>,
   { manifest, holders }: MissingCopy,
   signal: AbortSignal,
 ): Promise<string> {

@@ -1,5 +1,4 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 
@@ -33,19 +32,6 @@ export function peerLog(call: CallAgent, peer: string): LogSource {
       throw new AgentError('FRAME_INVALID', `the piece ${name} from ${peer} does not end`);
     },
   };
-}
-
-/** Returns the snapshots of an agent from which a replay can begin. */
-export async function basesOfHost(
-  call: CallAgent,
-  agent: string,
-  signal: AbortSignal,
-): Promise<SnapshotManifest[]> {
-  return await listInParts(agent, async (offset) => {
-    const options = { timeoutMs: LIST_TIMEOUT_MS, signal };
-    const { snapshots, isLast } = await call(agent, 'log.bases', { offset }, options);
-    return { items: snapshots, isLast };
-  });
 }
 
 async function listInParts<T>(

@@ -1,29 +1,19 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
-import { BASES_PER_PART, PIECE_PART_BYTES, PIECES_PER_PART } from '../../formats/log-transfer.ts';
+import { PIECE_PART_BYTES, PIECES_PER_PART } from '../../formats/log-transfer.ts';
 import type { PeerHandlers, PeerParams, PeerResult } from '../../formats/peer-methods.ts';
-import type { Catalog } from '../catalog/catalog.ts';
-import { canBeLatest } from '../catalog/grade.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 
-type Methods = Pick<PeerHandlers, 'log.bases' | 'log.pieces' | 'log.read'>;
+type Methods = Pick<PeerHandlers, 'log.pieces' | 'log.read'>;
 type Part = PeerResult<'log.read'>;
 
 /** Each keeps a file open. */
 const MAX_OPEN_READS = 4;
 
-/** Offers the pieces of this host, and their bases, to its peers. */
-export function serveLog(
-  source: LogSource,
-  catalog: Pick<Catalog, 'list' | 'heldBack'>,
-): { readonly methods: Methods; close(): Promise<void> } {
+/** Offers the pieces of this host to its peers. */
+export function serveLog(source: LogSource): { readonly methods: Methods; close(): Promise<void> } {
   const reads = new OpenReads(source);
   const methods: Methods = {
-    'log.bases': async (_peer, { offset }) => {
-      const all = (await catalog.heldBack.without(() => catalog.list())).filter(canBeLatest);
-      const end = offset + BASES_PER_PART;
-      return { snapshots: all.slice(offset, end), isLast: end >= all.length };
-    },
     'log.pieces': async (_peer, { sinceMs, offset }, signal) => {
       // New pieces come last, so that they do not move the others between two calls.
       const all = (await source.list({ sinceMs }, signal)).toSorted(

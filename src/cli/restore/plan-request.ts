@@ -2,9 +2,10 @@ import { resolve } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import { LARGEST_BUMP, planRequest, type PlanRequest } from '../../formats/plan-request.ts';
+import { wantedPointOf, type PointOptions } from '../snapshot/point-options.ts';
 
 /** The options of `restore plan` and `restore run`, as commander returns them. */
-export interface PlanOptions {
+export interface PlanOptions extends PointOptions {
   readonly snapshot?: string;
   readonly file?: string;
   /** `true` without an agent. */
@@ -26,6 +27,8 @@ export interface PlanOptions {
 export function givenPlanFlags(options: PlanOptions): string[] {
   const flags: Record<keyof PlanOptions, string> = {
     snapshot: '--snapshot',
+    at: '--at',
+    revision: '--revision',
     file: '--file',
     fromMember: '--from-member',
     skipHashCheck: '--skip-hash-check',
@@ -51,7 +54,7 @@ export function givenPlanFlags(options: PlanOptions): string[] {
  *
  * @throws {AgentError} `USAGE` for options that exclude or require each other.
  */
-export function planRequestOf(options: PlanOptions, workingDirectory: string): PlanRequest {
+export function planRequestOf(options: PlanOptions, workingDirectory: string, nowMs: number): PlanRequest {
   const { skipHashCheck = false, reason, without = [] } = options;
   if (skipHashCheck !== (reason !== undefined)) {
     throw new AgentError(
@@ -60,7 +63,7 @@ export function planRequestOf(options: PlanOptions, workingDirectory: string): P
     );
   }
   const parsed = planRequest.safeParse({
-    source: sourceOf(options, workingDirectory),
+    source: sourceOf(options, workingDirectory, nowMs),
     skipHashCheck,
     ...(reason === undefined ? {} : { reason }),
     ...allowancesOf(options),
@@ -96,18 +99,22 @@ function bumpOf(value: string | false): number | false {
   );
 }
 
-function sourceOf(options: PlanOptions, workingDirectory: string): PlanRequest['source'] {
-  const { snapshot, file, fromMember } = options;
-  const sources = givenPlanFlags({
-    ...(snapshot === undefined ? {} : { snapshot }),
-    ...(file === undefined ? {} : { file }),
-    ...(fromMember === undefined ? {} : { fromMember }),
-  });
+function sourceOf(options: PlanOptions, workingDirectory: string, nowMs: number): PlanRequest['source'] {
+  const { snapshot, file, fromMember, revision } = options;
+  // A revision can be inside a snapshot.
+  const exclusive = [
+    '--at',
+    '--revision',
+    '--file',
+    '--from-member',
+    ...(revision === undefined ? ['--snapshot'] : []),
+  ];
+  const sources = givenPlanFlags(options).filter((flag) => exclusive.includes(flag));
   if (sources.length > 1) throw new AgentError('USAGE', `${sources.join(' and ')} cannot be used together`);
+  const point = wantedPointOf(options, nowMs, snapshot);
+  if (point !== undefined) return { from: 'point', point };
   if (file !== undefined) return { from: 'file', path: resolve(workingDirectory, file) };
   if (fromMember !== undefined)
     return { from: 'member', ...(fromMember === true ? {} : { agent: fromMember }) };
-  return snapshot === undefined || snapshot === 'latest'
-    ? { from: 'latest' }
-    : { from: 'snapshot', id: snapshot };
+  return snapshot === undefined ? { from: 'latest' } : { from: 'snapshot', id: snapshot };
 }

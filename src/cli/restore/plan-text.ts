@@ -1,5 +1,6 @@
 import { shownHash } from '../../base/shown-hash.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import type { ReachedPoint } from '../../formats/point.ts';
 import {
   isUndo,
   type OperationPlan,
@@ -9,6 +10,7 @@ import {
 } from '../../formats/restore-plan.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
+import { pointLines } from '../snapshot/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
@@ -18,12 +20,15 @@ import { lostKeysLines } from './lost-keys-text.ts';
 import { deadHost, section, toleranceText, warningLines } from './plan-sections.ts';
 import { undoPlanText } from './undo-text.ts';
 
+/** A plan, and the point in time that its snapshot has. */
+export type ShownPlan = OperationPlan & { readonly point?: ReachedPoint | undefined };
+
 /** Formats a plan for the operator, with all decisions and all unknown facts. */
-export function planText(plan: OperationPlan, paint: Paint): string[] {
+export function planText(plan: ShownPlan, paint: Paint): string[] {
   return isUndo(plan) ? undoPlanText(plan, paint) : restorePlanText(plan, paint);
 }
 
-function restorePlanText(plan: RestorePlan, paint: Paint): string[] {
+function restorePlanText(plan: RestorePlan & ShownPlan, paint: Paint): string[] {
   const { decided, measured, hash } = plan;
   return [
     paint('bold', `Restore plan ${shownHash(hash)}`),
@@ -36,6 +41,7 @@ function restorePlanText(plan: RestorePlan, paint: Paint): string[] {
       ]),
     ),
     ...alternatives(plan, paint),
+    ...(plan.point === undefined ? [] : section(paint, 'Point in time', pointLines(plan.point))),
     ...section(paint, 'Snapshot', snapshotLines(plan)),
     ...section(paint, 'What will be lost', describeLoss(plan)),
     ...section(paint, `Hosts (${decided.hosts.length})`, describeHosts(plan, paint)),

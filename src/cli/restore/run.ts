@@ -1,21 +1,25 @@
 import type { Command } from 'commander';
 import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
+import { shellCommand } from '../../base/shell-word.ts';
+import { formatCount } from '../../base/units.ts';
 import { planHashBeginning } from '../../formats/plan-hash.ts';
 import { type OperationPlan, type UndoPlan, isUndo } from '../../formats/restore-plan.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
+import { TIME_FORMS, withWholeId } from '../snapshot/point-options.ts';
 import { confirmPlan, type Consequences } from '../terminal/confirm.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { isInteractive } from '../terminal/terminal.ts';
+import { formatTime } from '../terminal/times.ts';
 import { addCleanCommand } from './clean.ts';
 import { addOperationCommands } from './control.ts';
 import { followOperation } from './follow-operation.ts';
 import { shortLostKeysText } from './lost-keys-text.ts';
 import { givenPlanFlags, planRequestOf, type PlanOptions } from './plan-request.ts';
-import { planNextStep, planText } from './plan-text.ts';
+import { planNextStep, planText, type ShownPlan } from './plan-text.ts';
 import { addReleaseCommand } from './release.ts';
 
 type RunOptions = PlanOptions & { readonly confirm?: string };
@@ -23,7 +27,9 @@ type ShowOptions = PlanOptions & { readonly undo?: string };
 
 /** `lifeboat restore …` */
 export function addRestoreCommands(program: Command, run: RunInSession): void {
-  const restore = program.command('restore').description('Restore the whole cluster from one snapshot');
+  const restore = program
+    .command('restore')
+    .description('Restore the whole cluster from one snapshot or point in time');
   addPlanOptions(restore.command('plan'))
     .description('Show what a restore would do (read-only)')
     .option('--undo <operation>', 'plan to undo this finished restore')
@@ -61,7 +67,12 @@ export function addRestoreCommands(program: Command, run: RunInSession): void {
 
 function addPlanOptions(command: Command): Command {
   return command
-    .option('--snapshot <id>', 'restore this snapshot, from any host (default: latest)')
+    .option(
+      '--snapshot <id>',
+      'restore this snapshot, from any host, or latest (the default without the log)',
+    )
+    .option('--at <time>', `restore this point: ${TIME_FORMS} (the default with the log)`)
+    .option('--revision <n>', 'restore this revision, from the log or from inside a snapshot')
     .option('--file <path>', 'restore this file on this host')
     .option('--from-member [agent]', 'restore the data of this member (default: the newest data)')
     .option('--skip-hash-check', 'accept a snapshot without a hash; requires --reason')
@@ -91,8 +102,13 @@ async function planToShow(session: Session, { undo, ...options }: ShowOptions): 
 }
 
 async function makePlan(session: Session, options: PlanOptions): Promise<OperationPlan> {
-  const request = planRequestOf(options, session.surroundings.workingDirectory);
+  const { workingDirectory, clock } = session.surroundings;
+  const request = planRequestOf(options, workingDirectory, clock.now());
   const { source } = request;
+  if (source.from === 'point') {
+    const point = await withWholeId(session, 'snapshots-anywhere', source.point);
+    return await session.call('restore.plan', { ...request, source: { from: 'point', point } });
+  }
   if (source.from !== 'snapshot') return await session.call('restore.plan', request);
   const id = await wholeId(session, 'snapshots-anywhere', source.id);
   return await session.call('restore.plan', { ...request, source: { from: 'snapshot', id } });
@@ -109,7 +125,12 @@ async function makeUndoPlan(
 
 async function runRestore(session: Session, options: RunOptions): Promise<number> {
   if (options.confirm !== undefined) return await runPlan(session, confirmedHash(options.confirm, options));
-  requireTerminal(session, 'restore plan');
+  const { at, revision } = options;
+  const point = [
+    ...(at === undefined ? [] : ['--at', at]),
+    ...(revision === undefined ? [] : ['--revision', revision]),
+  ];
+  requireTerminal(session, shellCommand(['restore', 'plan', ...point]));
   return await confirmAndRun(session, await makePlan(session, options));
 }
 
@@ -161,10 +182,15 @@ function consequencesOfPlan(plan: OperationPlan, nowMs: number): Consequences {
   };
 }
 
-function actionOf(plan: OperationPlan, nowMs: number): string {
+function actionOf(plan: ShownPlan, nowMs: number): string {
   if (isUndo(plan))
     return `Return to the data from before restore ${plan.decided.undoes.operation}, for good`;
   const { id, kind, takenAt } = plan.decided.snapshot;
+  if (plan.point !== undefined) {
+    const { at, revision } = plan.point;
+    const time = at === undefined ? '' : `, as of ${formatTime(at)}, ${formatAge(at, nowMs)}`;
+    return `Stop etcd, and restore revision ${formatCount(revision)}${time}`;
+  }
   const age = kind ?? `taken ${formatAge(takenAt, nowMs)}`;
   return `Stop etcd, and restore snapshot ${shortIdOf(id)}, ${age}`;
 }

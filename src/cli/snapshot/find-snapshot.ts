@@ -47,6 +47,12 @@ export async function namesFile({ surroundings }: Session, which: string): Promi
   return which.includes('/') || (await isFile(resolve(surroundings.workingDirectory, which)));
 }
 
+/** Reports whether an argument names a snapshot, where it could also be a key. Most keys contain a `/`, like a path. */
+export async function namesSnapshot({ surroundings }: Session, word: string): Promise<boolean> {
+  const looksLikeOne = word === 'latest' || looksLikeSnapshotId(word) || /^\.\.?\/|\.db$/.test(word);
+  return looksLikeOne || (await isFile(resolve(surroundings.workingDirectory, word)));
+}
+
 /**
  * Requires `latest`, or the form of an ID, whole or shortened.
  *

@@ -12,9 +12,12 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange } from '../terminal/confirm.ts';
 import { formatFields, indent } from '../terminal/table.ts';
+import { pointLines, TIME_FORMS, wantedPointOf, withWholeId, type PointOptions } from './point-options.ts';
 import { readSecretFile } from './read-secret-file.ts';
 import { warnIfDisputed } from './warn-disputed.ts';
 
+type Fetched = ControlResult<'snapshot.fetch'> & Partial<ControlResult<'snapshot.point'>>;
+type FetchOptions = PointOptions & { readonly identityFile?: string };
 type TakenOver = ControlResult<'snapshot.take-over-store'>;
 
 /** `lifeboat snapshot push`, `fetch` and `take-over-store` */
@@ -35,24 +38,13 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     );
   snapshot
     .command('fetch')
-    .description('Fetch an off-site copy; works on an empty host')
-    .argument('[copy]', 'snapshot ID, or latest', 'latest')
+    .description('Fetch an off-site copy or a point in time; works on an empty host')
+    .argument('[copy]', 'snapshot ID, or latest (the default)')
+    .option('--at <time>', `make the snapshot of this point from the log: ${TIME_FORMS}`)
+    .option('--revision <n>', 'make the snapshot of this revision, from the log or from inside a snapshot')
     .option('--identity-file <path>', 'file with the secret key of age; - reads it from standard input')
-    .action((id: string, { identityFile }: { identityFile?: string }, command: Command) =>
-      run(command, async (session) => {
-        const identities =
-          identityFile === undefined ? [] : readIdentities(await readSecretFile(session, identityFile));
-        const whole = await wholeId(session, 'copies', id);
-        const fetched = await session.call('snapshot.fetch', { id: whole, identities });
-        const next = [await restoreCommandFor(session, fetched)];
-        session.print({ ...fetched, next }, () => [
-          ...fetchText(fetched),
-          '',
-          'To replace the data of the cluster with it:',
-          ...indent(next),
-        ]);
-        return 0;
-      }),
+    .action((id: string | undefined, options: FetchOptions, command: Command) =>
+      run(command, (session) => fetchSnapshot(session, id, options)),
     );
   snapshot
     .command('take-over-store')
@@ -61,6 +53,31 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .action(({ yes }: { yes?: true }, command: Command) =>
       run(command, (session) => takeOverStore(session, yes)),
     );
+}
+
+async function fetchSnapshot(
+  session: Session,
+  id: string | undefined,
+  options: FetchOptions,
+): Promise<number> {
+  const { identityFile } = options;
+  const wanted = wantedPointOf(options, session.surroundings.clock.now(), id);
+  const identities =
+    identityFile === undefined ? [] : readIdentities(await readSecretFile(session, identityFile));
+  const fetched: Fetched = await (wanted === undefined
+    ? session.call('snapshot.fetch', { id: await wholeId(session, 'copies', id ?? 'latest'), identities })
+    : session.call('snapshot.point', { point: await withWholeId(session, 'copies', wanted), identities }));
+  const { point } = fetched;
+  const next = [await restoreCommandFor(session, fetched)];
+  session.print({ ...fetched, next }, () => [
+    ...fetchText(fetched),
+    ...(point === undefined ? [] : ['', 'Point in time', ...indent(pointLines(point))]),
+    ...(point?.warnings ?? []).map((warning) => `! ${warning}`),
+    '',
+    'To replace the data of the cluster with it:',
+    ...indent(next),
+  ]);
+  return 0;
 }
 
 /** Returns the command with the options that the guards of a plan need now. It asks before it changes anything. */

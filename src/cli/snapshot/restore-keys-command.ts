@@ -3,13 +3,13 @@ import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { wholeNumber } from '../terminal/option-values.ts';
+import { namesSnapshot } from './find-snapshot.ts';
 import { ETCD_PREFIX_OPTION, namespaceOption, objectQueryOf, type ObjectOptions } from './object-options.ts';
+import { revisionOf, TIME_FORMS, wantedPointOf, type PointOptions } from './point-options.ts';
 import type { RestoreKeysInput } from './restore-keys.ts';
 
-interface RestoreKeysOptions extends ObjectOptions {
+interface RestoreKeysOptions extends ObjectOptions, PointOptions {
   readonly prefix?: readonly string[];
-  readonly revision?: string;
   readonly scratch?: string;
   readonly beforeDeletion?: boolean;
   readonly missing?: boolean;
@@ -25,8 +25,11 @@ interface RestoreKeysOptions extends ObjectOptions {
 export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): void {
   snapshot
     .command('restore-keys')
-    .description('Restore single keys from a snapshot into the running cluster')
-    .argument('<snapshot>', 'snapshot ID, latest, or path of a file')
+    .description('Restore single keys from a snapshot or a point in time into the running cluster')
+    .argument(
+      '[snapshot]',
+      'snapshot ID, latest, or path of a file; none with --at, optional with --revision',
+    )
     .argument('[keys...]', 'keys to restore, written as in `snapshot keys`')
     .option(
       '--prefix <text>',
@@ -35,6 +38,7 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     )
     .option(...namespaceOption('Kubernetes: restore this namespace and its objects'))
     .option(...ETCD_PREFIX_OPTION)
+    .option('--at <time>', `restore the keys as of this point: ${TIME_FORMS}`)
     .option('--revision <n>', 'restore the keys as of this revision (default: the latest in the snapshot)')
     .option('--before-deletion', 'restore the keys as of the revision before they were deleted')
     .option('--missing', 'write only absent keys, and leave other values as they are')
@@ -45,8 +49,16 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     .option('--allow-unchecked', 'with --namespace: write although encryption prevents a check')
     .option('--dry-run', 'show the keys without writing them')
     .option('--yes', 'do not prompt')
-    .action((which: string, keys: readonly string[], options: RestoreKeysOptions, command: Command) =>
-      run(command, (session) => loadAndRestoreKeys(session, inputOf(which, keys, options))),
+    .action(
+      (first: string | undefined, others: readonly string[], options: RestoreKeysOptions, command: Command) =>
+        run(command, async (session) => {
+          const { which, keys } = await sourceOf(
+            session,
+            first === undefined ? [] : [first, ...others],
+            options,
+          );
+          return await loadAndRestoreKeys(session, inputOf(which, keys, options));
+        }),
     );
 }
 
@@ -56,7 +68,26 @@ async function loadAndRestoreKeys(session: Session, input: RestoreKeysInput): Pr
   return await restoreKeys(session, input);
 }
 
-function inputOf(which: string, keys: readonly string[], options: RestoreKeysOptions): RestoreKeysInput {
+/** With a point in time, the first argument can be a key. */
+async function sourceOf(
+  session: Session,
+  words: readonly string[],
+  options: PointOptions,
+): Promise<{ readonly which: RestoreKeysInput['which']; readonly keys: readonly string[] }> {
+  const [first, ...keys] = words;
+  const point = wantedPointOf(options, session.surroundings.clock.now());
+  if (point !== undefined && (first === undefined || !(await namesSnapshot(session, first))))
+    return { which: point, keys: words };
+  if (first === undefined) throw new AgentError('USAGE', 'name a snapshot, or use --at TIME or --revision N');
+  if (options.at !== undefined) throw new AgentError('USAGE', `use either the snapshot ${first} or --at`);
+  return { which: first, keys };
+}
+
+function inputOf(
+  which: RestoreKeysInput['which'],
+  keys: readonly string[],
+  options: RestoreKeysOptions,
+): RestoreKeysInput {
   const { prefix = [], revision, scratch = tmpdir(), overwrite, leased, allowDamaged, dryRun, yes } = options;
   const namespace = namespaceOf(options);
   requireOneSelection(keys.length + prefix.length > 0, namespace !== undefined);
@@ -66,7 +97,7 @@ function inputOf(which: string, keys: readonly string[], options: RestoreKeysOpt
     which,
     selection: { keys: keys.map(keyOfText), prefixes: prefix.map(keyOfText) },
     namespace,
-    ...(revision === undefined ? {} : { revision: wholeNumber('--revision', revision) }),
+    ...(revision === undefined ? {} : { revision: revisionOf(revision) }),
     scratchDirectory: scratch,
     beforeDeletion: options.beforeDeletion === true,
     missingOnly: options.missing === true,

@@ -4,6 +4,7 @@ import { formatCount } from '../../base/units.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { RestoreKeysNote } from '../../formats/audit-record.ts';
+import type { WantedPoint } from '../../formats/point.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { findDeletionToUndo } from '../../recovery/keys/before-deletion.ts';
 import { comparabilityOf, type Comparability } from '../../recovery/keys/compare-history.ts';
@@ -16,6 +17,9 @@ import { READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
+import { indent } from '../terminal/table.ts';
+import { warningPrinter } from '../terminal/warning.ts';
+import { pointLines } from './point-options.ts';
 import { openRestoreKeysOutput, type RestoreKeysOutput } from './restore-keys-output.ts';
 import {
   openRestoreKeysSnapshot,
@@ -25,8 +29,8 @@ import {
 import { NamespaceRestore, type GuardedPlan, type NamespaceInput } from './restore-namespace.ts';
 
 export interface RestoreKeysInput {
-  /** A path, an ID, or `latest`. */
-  readonly which: string;
+  /** A path, an ID, `latest`, or a point in time, of which the agent makes a snapshot. */
+  readonly which: string | WantedPoint;
   /** Empty with `namespace`. */
   readonly selection: Selection;
   readonly namespace: NamespaceInput | undefined;
@@ -42,7 +46,7 @@ export interface RestoreKeysInput {
 }
 
 /**
- * Shows the plan, asks for confirmation, and writes the keys to the configured etcd. Needs no agent.
+ * Shows the plan, asks for confirmation, and writes the keys to the configured etcd. Needs an agent only for a point in time.
  *
  * @returns The exit status.
  * @throws {AgentError} `RESTORE_KEYS_CONFLICT`, `KEY_UNKNOWN`, `NAMESPACE_UNKNOWN`, `NAMESPACE_REFUSED`, `SNAPSHOT_DAMAGED`,
@@ -95,7 +99,8 @@ async function planAndWrite(
   const findDeletion: SnapshotInput['findDeletion'] = (opened) =>
     namespace?.findDeletion(opened, input.scratchDirectory, signals.planning) ??
     findDeletionToUndo(opened.file, { ...input, etcd }, signals.planning);
-  const wanted = input.beforeDeletion ? { ...input, findDeletion } : input;
+  const which = await snapshotOf(session, input.which, signals.planning);
+  const wanted = { ...input, which, ...(input.beforeDeletion ? { findDeletion } : {}) };
   using snapshot = await openRestoreKeysSnapshot(session, wanted, signals.planning);
   const lineage = comparabilityOf(snapshot.origin, cluster);
   const { endpoint } = config.etcd;
@@ -117,6 +122,22 @@ async function planAndWrite(
   if (report.revision !== undefined && report.remaining === 0)
     await plan.afterWrite?.(report.revision, signals.writing);
   return report;
+}
+
+async function snapshotOf(
+  session: Session,
+  which: RestoreKeysInput['which'],
+  signal: AbortSignal,
+): Promise<string> {
+  if (typeof which === 'string') return which;
+  const { manifest, point } = await session.call(
+    'snapshot.point',
+    { point: which, identities: [] },
+    { signal },
+  );
+  session.note(['Point in time', ...indent(pointLines(point))]);
+  point.warnings.forEach(warningPrinter(session.surroundings.terminal));
+  return manifest.id;
 }
 
 /** Only the plan for a namespace has guards. */

@@ -1,4 +1,6 @@
+import { momentText } from '../../base/moment-text.ts';
 import { shellWord } from '../../base/shell-word.ts';
+import type { WantedPoint } from '../../formats/point.ts';
 
 /** Returns a member to the current cluster after its data was lost, refused or superseded. */
 export const REJOIN_COMMAND = 'lifeboat member rejoin';
@@ -28,6 +30,24 @@ export const TAKE_OVER_STORE_COMMAND = 'lifeboat snapshot take-over-store';
 
 export function planCommandWithout(deadAgents: readonly string[]): string {
   return [PLAN_COMMAND, ...deadAgents.map((agent) => `--without ${agent}`)].join(' ');
+}
+
+/** With the log, it restores the newest point. It shows its plan, and asks. */
+export function runCommandWithout(deadAgents: readonly string[]): string {
+  return ['lifeboat restore run', ...deadAgents.map((agent) => `--without ${agent}`)].join(' ');
+}
+
+/** Returns the options that select the same point again. */
+export function pointOptions(point: WantedPoint): string[] {
+  if (point.by !== 'revision') return ['--at', point.by === 'now' ? 'now' : momentText(point.atMs)];
+  const { revision, snapshot } = point;
+  return [...(snapshot === undefined ? [] : ['--snapshot', snapshot]), '--revision', String(revision)];
+}
+
+/** Makes the snapshot of a point in time from the off-site store. */
+export function fetchPointCommand(point: WantedPoint): string {
+  const options = pointOptions(point).filter((word) => word !== '--snapshot');
+  return `lifeboat snapshot fetch ${options.join(' ')} --identity-file PATH`;
 }
 
 /** Returns to the data from before a restore. */

@@ -22,6 +22,7 @@ export type HostEvidence = Pick<
   | 'isWiped'
   | 'configuredMembers'
   | 'usesTokens'
+  | 'followsLog'
   | 'knownMembers'
   | 'peerMembers'
   | 'problems'

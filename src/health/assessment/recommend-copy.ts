@@ -1,12 +1,19 @@
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
+import { momentText } from '../../base/moment-text.ts';
 import { shownHash } from '../../base/shown-hash.ts';
 import type { Generation } from '../../formats/generation.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { revisionsRaisedSince } from '../history/raised-revisions.ts';
-import { PLAN_COMMAND } from './commands.ts';
+import { fetchPointCommand, PLAN_COMMAND } from './commands.ts';
 import { hasNothing, servingHosts, type ClusterEvidence } from './evidence.ts';
 import { addMissingAgents } from './missing-agents.ts';
+
+export interface LogAfterCopy {
+  readonly revisionAtMost: number;
+  /** The time of its end, in milliseconds since 1970. */
+  readonly untilMs: number;
+}
 
 /** The off-site copy with the newest data, or why the copies could not be listed. */
 export type NewestCopy =
@@ -14,6 +21,8 @@ export type NewestCopy =
       readonly newest: SnapshotManifest | undefined;
       /** The command that plans its restore, if this host has fetched it. */
       readonly planCommand?: string | undefined;
+      /** Present if the log in the store continues that copy with more writes. */
+      readonly log?: LogAfterCopy | undefined;
       /** Another cluster that stored copies at the same time. */
       readonly otherClusterId?: string | undefined;
     }
@@ -42,26 +51,50 @@ function withWarning(plan: RestorePlan, warning: string): RestorePlan {
   return { ...plan, measured: { ...plan.measured, warnings: [...plan.measured.warnings, warning] } };
 }
 
-function withFetch(
-  plan: RestorePlan,
-  { newest, planCommand }: { readonly newest: SnapshotManifest; readonly planCommand?: string | undefined },
-  generations: readonly Generation[],
-): RestorePlan {
+function withFetch(plan: RestorePlan, found: CopyToFetch, generations: readonly Generation[]): RestorePlan {
   const { decided, measured, hash } = plan;
+  const { newest, log } = found;
   const raised = revisionsRaisedSince(decided.snapshot, newest.clusterId, generations);
-  if (newest.revision - raised <= decided.snapshot.revision) return plan;
+  if (newest.revision - raised <= decided.snapshot.revision && !isLogNewer(plan, log, raised)) return plan;
   const { proposals = [] } = measured;
   const isThisPlan = ({ command }: Proposal): boolean => command?.includes(shownHash(hash)) === true;
   const gentler = proposals.filter((proposal) => !isThisPlan(proposal));
-  const ordered = [...gentler, fetchProposal(newest, planCommand), ...proposals.filter(isThisPlan)];
+  const ordered = [...gentler, fetchProposal(found), ...proposals.filter(isThisPlan)];
   return { ...plan, measured: { ...measured, proposals: ordered } };
 }
 
-/** @param planCommand - See `NewestCopy`. */
-export function fetchProposal(
-  { id, revision, takenAt }: SnapshotManifest,
-  planCommand: string | undefined,
-): Proposal {
+/** The log has only an upper bound of its revision, so a point from its end can have a lower one. */
+function isLogNewer(
+  { decided, measured }: RestorePlan,
+  log: LogAfterCopy | undefined,
+  raised: number,
+): boolean {
+  if (log === undefined || measured.lostAtMost === 0) return false;
+  const { revision, takenAt, kind } = decided.snapshot;
+  const isLater = kind !== undefined || log.untilMs > Date.parse(takenAt);
+  return isLater && log.revisionAtMost - raised > revision;
+}
+
+/** See `NewestCopy`. */
+interface CopyToFetch {
+  readonly newest: SnapshotManifest;
+  readonly planCommand?: string | undefined;
+  readonly log?: LogAfterCopy | undefined;
+}
+
+export function fetchProposal({
+  newest: { id, revision, takenAt },
+  planCommand,
+  log,
+}: CopyToFetch): Proposal {
+  if (log !== undefined) {
+    const until = momentText(log.untilMs);
+    return {
+      ...{ action: 'restore', hosts: [], command: fetchPointCommand({ by: 'now' }) },
+      what: `fetch the newest point of the off-site log (${until}), and restore it`,
+      loss: `the writes after ${until}`,
+    };
+  }
   const copy = `the off-site copy ${id} (revision ${revision}, taken at ${takenAt})`;
   return {
     ...{ action: 'restore', hosts: [] },

@@ -1,9 +1,12 @@
+import { baseOf } from '../../backup/points/point-bases.ts';
 import { shownHash } from '../../base/shown-hash.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { assessCluster, lossOf, type ClusterAssessment } from './assess-cluster.ts';
-import { planCommandWithout, SAVE_COMMAND } from './commands.ts';
+import { planCommandWithout, runCommandWithout, SAVE_COMMAND } from './commands.ts';
 import { servingHosts, type ClusterEvidence, type HostEvidence } from './evidence.ts';
 import { lossOfPlan, lossText, type MeasuredLoss } from './loss-text.ts';
 import { isCorrupt, isNamedCorrupt } from './member-logs.ts';
@@ -22,13 +25,32 @@ export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessm
   const assessment = lost.length === 0 ? present : assessCluster(assumed);
   if ('unknown' in assessment.quorum) return [];
   const [save] = saveFirst(assumed, assessment, undefined);
-  const proposal: Proposal = save ?? {
-    ...{ action: 'restore', hosts: [], loss: 'nothing' },
-    what: 'find out what a restore would do and lose; this changes nothing',
-    command: nextPlanCommand(assessment, assumed),
-  };
+  const proposal: Proposal = restoreNewest(assumed, assessment) ??
+    save ?? {
+      ...{ action: 'restore', hosts: [], loss: 'nothing' },
+      what: 'find out what a restore would do and lose; this changes nothing',
+      command: nextPlanCommand(assessment, assumed),
+    };
   const condition = lost.length === 0 ? '' : `if ${lost.join(' and ')} cannot be repaired: `;
   return [{ ...proposal, what: `${condition}${proposal.what}` }];
+}
+
+/** With the log on all hosts and a base, the plain restore has the newest data by itself. */
+function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal | undefined {
+  const { hosts, declaredDead } = evidence;
+  const { newest } = assessment;
+  const hasBase = usableSnapshots(assessment).some((snapshot) => baseOf(snapshot) !== undefined);
+  if (!hasBase || !hosts.every(({ followsLog }) => followsLog === true)) return undefined;
+  const host = hosts.find(({ agent }) => agent === newest?.logEnd?.agent);
+  const loss = newest && host && lossOfCopy(host, newest, assessment);
+  const mayServe = servingHosts(assessment.hosts).length > 0;
+  return {
+    ...{ action: 'restore', hosts: hosts.map(({ agent }) => agent) },
+    ...(loss?.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
+    what: 'restore the newest point of the log. The command shows its plan and its loss before it asks',
+    loss: loss === undefined ? 'the writes that did not reach the log' : lossText(loss),
+    command: `${runCommandWithout(declaredDead)}${mayServe ? ' --at now --discard-current' : ''}`,
+  };
 }
 
 /** A member can have newer data than the snapshot. */
@@ -75,7 +97,7 @@ function lossOfCopy(
 }
 
 /** Returns the stored snapshots from which a restore needs no special options. */
-function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotPosition[] {
+function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotManifest[] {
   return hosts
     .flatMap(({ snapshots }) => snapshots)
     .filter(
@@ -83,6 +105,7 @@ function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotPosit
         snapshot.clusterId === clusterId &&
         ['hashed', 'booted'].includes(snapshot.grade) &&
         !isDisputed(snapshot) &&
+        !isPointSnapshot(snapshot) &&
         !isNamedCorrupt(hosts, snapshot.memberId),
     );
 }

@@ -53,7 +53,9 @@ interface Inspection {
 }
 
 /** Returns which other hosts the configurations of etcd and of the agent expect. */
-export type ReadSetup = (signal: AbortSignal) => Promise<Pick<HostFacts, 'configuredMembers' | 'usesTokens'>>;
+export type ReadSetup = (
+  signal: AbortSignal,
+) => Promise<Pick<HostFacts, 'configuredMembers' | 'usesTokens' | 'followsLog'>>;
 
 /**
  * Compares the configuration with the running etcd. Returns all differences in one sentence, or

@@ -1,9 +1,10 @@
 import { shellCommand } from '../../base/shell-word.ts';
-import { PLAN_COMMAND } from '../../health/assessment/commands.ts';
+import type { WantedPoint } from '../../formats/point.ts';
+import { PLAN_COMMAND, pointOptions } from '../../health/assessment/commands.ts';
 import type { PlanInput } from './plan/plan-request.ts';
 
-/** Returns the command for the same plan with this snapshot. Without the other options, it could be refused. */
-export function planCommandFor(input: PlanInput, snapshotId: string): string {
+/** Returns the command for the same plan with this snapshot or point. Without the other options, it could be refused. */
+export function planCommandFor(input: PlanInput, source: string | WantedPoint): string {
   const { reason, bumpRevision } = input;
   const switches = {
     '--discard-current': input.discardCurrent,
@@ -16,7 +17,7 @@ export function planCommandFor(input: PlanInput, snapshotId: string): string {
     '--skip-hash-check': input.skipHashCheck,
   };
   const options = [
-    ...['--snapshot', snapshotId],
+    ...(typeof source === 'string' ? ['--snapshot', source] : pointOptions(source)),
     ...Object.entries(switches).flatMap(([name, isOn]) => (isOn === true ? [name] : [])),
     ...(reason === undefined ? [] : ['--reason', reason]),
     ...(typeof bumpRevision === 'number' ? ['--bump-revision', String(bumpRevision)] : []),

@@ -4,6 +4,7 @@ import { commandAtEnd } from '../../base/command-note.ts';
 import { compactTime } from '../../base/units.ts';
 import type { SetAsideFacts } from '../../formats/host-facts.ts';
 import type { LostKeys } from '../../formats/lost-keys.ts';
+import type { WantedPoint } from '../../formats/point.ts';
 import {
   type OperationPlan,
   type Proposal,
@@ -11,11 +12,14 @@ import {
   type UndoPlan,
   isUndo,
 } from '../../formats/restore-plan.ts';
-import { planCommandWithout } from '../../health/assessment/commands.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
+import { planCommandWithout, runCommandWithout } from '../../health/assessment/commands.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
 import { recommendActions } from '../../health/assessment/recommend-actions.ts';
 import { restoreFrom } from '../../health/assessment/recommend-restore.ts';
 import {
+  type CollectedFacts,
   collectFacts,
   FACTS_TIMEOUT_MS,
   type Planner,
@@ -25,13 +29,15 @@ import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
+import { planCommandFor } from './plan-command.ts';
 import { askForKeyWarnings } from './encryption/ask-for-keys.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import { refuseCorruptUndo } from './plan/alarms.ts';
+import { chooseSnapshot, soundCandidates, type Candidate } from './plan/choose-snapshot.ts';
 import { kubernetesUndoWarnings, kubernetesWarnings, refuseReusedRevisions } from './plan/kubernetes.ts';
 import { refuseFailingStarts, startWarnings } from './plan/next-starts.ts';
 import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
-import { assessSeen, decidePlan } from './plan/plan-restore.ts';
+import { assessSeen, decidePlan, guardHosts } from './plan/plan-restore.ts';
 import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
 
 /**
@@ -50,7 +56,7 @@ export async function planOperation(
   };
   const plan = await addLostKeys(
     planner.call,
-    await decideOrPropose(planner, { input, seen }, signal),
+    await decideOrPropose(planner, { input, seen, decide: () => decidePlan(input, seen) }, signal),
     signal,
   );
   await requireDeadHosts(planner.call, plan, signal);
@@ -69,6 +75,53 @@ export async function planOperation(
     ...plan.measured.warnings,
   ];
   return { ...plan, measured: { ...plan.measured, warnings, proposals } };
+}
+
+export type { PlanInput };
+
+/** What the hosts have, from which a point in time can be made. */
+export interface HostsBeforePlan {
+  readonly assessment: ClusterAssessment;
+  /** The verified snapshots that no host doubts. */
+  readonly sound: readonly Candidate[];
+  /** The IDs of all snapshots that a host has undamaged, also of doubted ones. */
+  readonly knownIds: ReadonlySet<string>;
+}
+
+/** Asks all hosts. Leaves out those that do not respond. */
+export async function surveyHosts(
+  planner: Planner,
+  without: readonly string[],
+  signal: AbortSignal,
+): Promise<HostsBeforePlan> {
+  return hostsOf(await collectFacts(planner, planner.agents, signal), without);
+}
+
+/**
+ * Like `surveyHosts`, and refuses at once what `planOperation` would refuse with any snapshot. A replay takes long.
+ *
+ * @returns Also the snapshot that `latest` means.
+ */
+export async function surveyBeforePlan(
+  planner: Planner,
+  input: PlanInput,
+  signal: AbortSignal,
+): Promise<{ readonly hosts: HostsBeforePlan; readonly latest: SnapshotManifest | undefined }> {
+  const seen = { ...(await collectFacts(planner, planner.agents, signal)), agents: planner.agents };
+  const hosts = hostsOf(seen, input.without);
+  const decide = (): unknown => guardHosts(input, seen, hosts.assessment);
+  await decideOrPropose(planner, { input, seen, decide }, signal);
+  try {
+    return { hosts, latest: chooseSnapshot(input, seen.facts, hosts.assessment).manifest };
+  } catch {
+    return { hosts, latest: undefined };
+  }
+}
+
+function hostsOf(seen: CollectedFacts, without: readonly string[]): HostsBeforePlan {
+  const known = seen.facts.flatMap(({ snapshots }) => snapshots).filter(({ grade }) => grade !== 'failed');
+  const knownIds = new Set(known.map(({ id }) => id));
+  return { assessment: assessSeen(seen, without), sound: soundCandidates(seen.facts), knownIds };
 }
 
 /** Makes a plan that undoes a finished operation. Read-only. @throws {AgentError} a guard's code. */
@@ -127,13 +180,17 @@ async function askSetAside(
 }
 
 /** Adds the possible repairs to the error of a refused plan, the least destructive first. */
-async function decideOrPropose(
+async function decideOrPropose<T>(
   { call }: Planner,
-  { input, seen }: { readonly input: PlanInput; readonly seen: PlanCircumstances },
+  {
+    input,
+    seen,
+    decide,
+  }: { readonly input: PlanInput; readonly seen: CollectedFacts; readonly decide: () => T },
   signal: AbortSignal,
-): Promise<RestorePlan> {
+): Promise<T> {
   try {
-    return decidePlan(input, seen);
+    return decide();
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     const found = await checkProposals(call, proposalsFor(input, seen, undefined), signal);
@@ -142,18 +199,36 @@ async function decideOrPropose(
   }
 }
 
-function proposalsFor(
-  { without, discardCurrent }: PlanInput,
-  seen: PlanCircumstances,
-  plan: RestorePlan | undefined,
-): Proposal[] {
+function proposalsFor(input: PlanInput, seen: CollectedFacts, plan: RestorePlan | undefined): Proposal[] {
+  const { without, discardCurrent, point } = input;
   const evidence = { hosts: seen.facts, silent: seen.silent, openUrls: seen.openUrls, declaredDead: without };
   const plain = planCommandWithout(without);
-  const typed = [plain, ...(discardCurrent ? [`${plain} --discard-current`] : [])];
+  const typed = [
+    plain,
+    runCommandWithout(without),
+    ...(discardCurrent ? [`${plain} --discard-current`] : []),
+  ];
   // The operator has just made this plan.
-  return recommendActions(evidence, assessSeen(seen, without), plan).flatMap((proposal) =>
-    typed.includes(proposal.command ?? '') ? restoreFrom(plan) : [proposal],
-  );
+  return recommendActions(evidence, assessSeen(seen, without), plan).flatMap((proposal) => {
+    if (typed.includes(proposal.command ?? '')) return restoreFrom(plan);
+    if (plan !== undefined || point === undefined) return [proposal];
+    const kept = withPoint(proposal, input, point);
+    return kept.command === planCommandFor(input, point) ? [] : [kept];
+  });
+}
+
+/** Advice after a refusal must not lead to other data than the operator asked for. */
+function withPoint(proposal: Proposal, input: PlanInput, point: WantedPoint): Proposal {
+  const { command = '', what } = proposal;
+  if (!/^lifeboat restore (plan|run)/.test(command)) return proposal;
+  const without = [...command.matchAll(/--without (\S+)/g)].flatMap(([, agent]) => agent ?? []);
+  const discardCurrent = input.discardCurrent || command.includes('--discard-current');
+  const condition = /^if [^:]*: /.exec(what)?.[0] ?? '';
+  return {
+    ...{ action: 'restore', hosts: [], loss: 'nothing' },
+    what: `${condition}find out what a restore to this point would do and lose; this changes nothing`,
+    command: planCommandFor({ ...input, without, discardCurrent }, point),
+  };
 }
 
 /** For example `start etcd on h2. Loses nothing. systemctl start etcd`. */

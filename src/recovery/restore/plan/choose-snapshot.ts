@@ -3,6 +3,7 @@ import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
 import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
 import { AgentError } from '../../../base/agent-error.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
+import { isPointSnapshot } from '../../../formats/point-snapshot.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
 import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
@@ -26,8 +27,13 @@ export function chooseSnapshot(
 ): Candidate {
   const lineage = (manifest: SnapshotManifest): Lineage => snapshotRelation(manifest, clusterId, generations);
   const candidates = candidatesOf(facts);
-  if (input.snapshot === 'latest')
-    return chooseLatest(input, rankCandidates(candidates, lineage), { lineage, facts });
+  if (input.snapshot === 'latest') {
+    // Each plan can leave a point in time. It must not change what `latest` means, until a restore has used it.
+    const isPassedOver = ({ manifest }: Candidate): number =>
+      Number(isPointSnapshot(manifest) && !generations.some(({ snapshotId }) => snapshotId === manifest.id));
+    const ranked = rankCandidates(candidates, lineage).sort((a, b) => isPassedOver(a) - isPassedOver(b));
+    return chooseLatest(input, ranked, { lineage, facts });
+  }
   const { id } = input.snapshot;
   const chosen = candidates.find(({ manifest }) => manifest.id === id);
   if (chosen === undefined)
@@ -74,6 +80,32 @@ function chooseLatest(
       ? 'no agent has a snapshot'
       : `none of the ${ranked.length} snapshots is verified and belongs to this cluster. To see why one is refused, name it with --snapshot`;
   throw new AgentError('NO_SNAPSHOT', [found, ...snapshotsProblems(facts)].join('. '));
+}
+
+/** Returns the verified snapshots of all hosts that no host doubts. */
+export function soundCandidates(facts: readonly HostFacts[]): Candidate[] {
+  return candidatesOf(facts).filter(
+    ({ manifest }) => isVerified(manifest) && doubtOf(facts, manifest) === undefined,
+  );
+}
+
+/** Names the newest point in time that `latest` has passed over. */
+export function newerPointWarnings(
+  input: PlanInput,
+  facts: readonly HostFacts[],
+  { manifest: { clusterId, revision } }: Candidate,
+  assessment: Pick<ClusterAssessment, 'clusterId' | 'generations'>,
+): string[] {
+  const isKept = (manifest: SnapshotManifest): boolean =>
+    snapshotRelation(manifest, assessment.clusterId, assessment.generations) !== 'discarded';
+  const [newer] = soundCandidates(facts)
+    .map(({ manifest }) => manifest)
+    .filter((other) => isPointSnapshot(other) && other.clusterId === clusterId && isKept(other))
+    .sort((a, b) => b.revision - a.revision);
+  if (input.snapshot !== 'latest' || newer === undefined || newer.revision <= revision) return [];
+  return [
+    `A point in time has newer data (revision ${newer.revision}). To restore it, run \`${planCommandFor(input, newer.id)}\``,
+  ];
 }
 
 /** Returns why a snapshot can have wrong keys, as a clause. */

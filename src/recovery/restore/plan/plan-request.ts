@@ -1,4 +1,5 @@
 import type { HostFacts } from '../../../formats/host-facts.ts';
+import type { WantedPoint } from '../../../formats/point.ts';
 import type { SilentHost } from '../../../health/assessment/evidence.ts';
 
 /**
@@ -7,6 +8,8 @@ import type { SilentHost } from '../../../health/assessment/evidence.ts';
  */
 export interface PlanInput {
   readonly snapshot: { readonly id: string } | 'latest';
+  /** `--at` or `--revision`, for the commands that are recommended. */
+  readonly point?: WantedPoint | undefined;
   readonly skipHashCheck: boolean;
   readonly reason?: string;
   readonly discardCurrent: boolean;

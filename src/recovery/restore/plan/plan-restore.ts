@@ -7,7 +7,12 @@ import { assessCluster, type ClusterAssessment } from '../../../health/assessmen
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { refuseNewerSnapshot, refuseUntestedEtcd, versionOfSnapshot } from '../plan-versions.ts';
 import { corruptionWarnings, decideAlarms } from './alarms.ts';
-import { chooseSnapshot, refuseUnverifiedSnapshot, type Candidate } from './choose-snapshot.ts';
+import {
+  chooseSnapshot,
+  newerPointWarnings,
+  refuseUnverifiedSnapshot,
+  type Candidate,
+} from './choose-snapshot.ts';
 import {
   neededBytes,
   participantsOf,
@@ -29,12 +34,8 @@ import { decideTestRestore } from './test-restore.ts';
  */
 export function decidePlan(input: PlanInput, seen: PlanCircumstances): RestorePlan {
   const assessment = assessSeen(seen, input.without);
-  const { quorum, clusterId } = assessment;
-  refuseWorkingCluster(input, assessment);
-  const facts = participantsOf(input, seen);
-  refuseBlockedHosts(facts);
-  refuseUntestedEtcd(input, facts);
-  refuseUnknownQuorum(input, quorum);
+  const { clusterId } = assessment;
+  const facts = guardHosts(input, seen, assessment);
   const chosen = chooseSnapshot(input, facts, assessment);
   refuseUnverifiedSnapshot(input, chosen.manifest);
   refuseNewerSnapshot(input, chosen.manifest, facts);
@@ -43,8 +44,26 @@ export function decidePlan(input: PlanInput, seen: PlanCircumstances): RestorePl
   refuseLowSpace(needs);
   const decided = decide({ input, seen, facts, chosen, clusterId, testRestore });
   const measured = measure({ seen, facts, chosen, needs, assessment, decided });
-  const warnings = [...corruptionWarnings(decided), ...measured.warnings];
+  const warnings = [
+    ...corruptionWarnings(decided),
+    ...newerPointWarnings(input, facts, chosen, assessment),
+    ...measured.warnings,
+  ];
   return { version: 1, hash: canonicalSha256(decided), decided, measured: { ...measured, warnings } };
+}
+
+/** Runs the guards that do not depend on the snapshot. @returns The hosts that take part. */
+export function guardHosts(
+  input: PlanInput,
+  seen: Pick<PlanCircumstances, 'agents' | 'facts' | 'silent'>,
+  assessment: ClusterAssessment,
+): HostFacts[] {
+  refuseWorkingCluster(input, assessment);
+  const facts = participantsOf(input, seen);
+  refuseBlockedHosts(facts);
+  refuseUntestedEtcd(input, facts);
+  refuseUnknownQuorum(input, assessment.quorum);
+  return facts;
 }
 
 /** @param without - The agents whose hosts the operator declared dead. */

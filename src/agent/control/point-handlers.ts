@@ -1,0 +1,52 @@
+import type { PointContext } from '../../backup/points/point-context.ts';
+import { AgentError } from '../../base/agent-error.ts';
+import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import { surveyHosts } from '../../recovery/restore/plan-operation.ts';
+import type { AgentParts } from '../agent-parts.ts';
+import type { ControlHandlers } from '../http/control-handlers.ts';
+import { replayOwnLog } from '../points/member-end.ts';
+import { bringHere } from '../points/point-survey.ts';
+import { adviceForStore, reachPoint } from '../points/reach-point.ts';
+import { planner } from './restore-handlers.ts';
+
+/** Handles `--at` and `--revision` of `lifeboat snapshot fetch` and `restore-keys`. */
+export function pointHandlers(
+  parts: AgentParts,
+  points: PointContext,
+): Pick<ControlHandlers, 'snapshot.point'> {
+  return {
+    'snapshot.point': async ({ point: wanted, identities }, { signal, onProgress }) => {
+      refuseDuringRestore(parts);
+      onProgress({ phase: 'collecting facts from all hosts' });
+      const hosts = await surveyHosts(planner(parts), [], signal);
+      const task = { parts, points, identities, without: [], onProgress, signal };
+      const { point, ...reached } = await reachPoint(task, { wanted, hosts, mayBeForeign: true });
+      const manifest = await bringHere(task, reached.manifest, reached.holders);
+      const advice =
+        wanted.by === 'now' ? await adviceForStore(task, { wanted, hosts }, manifest.revision) : [];
+      return {
+        manifest,
+        path: parts.catalog.pathOf(manifest.id),
+        ...(parts.history.relationOf(manifest) === 'foreign' ? { isForeign: true as const } : {}),
+        point: { ...point, warnings: [...point.warnings, ...advice] },
+      };
+    },
+  };
+}
+
+/** The method for a peer that needs the end of this member's log. */
+export function pointMethods(parts: AgentParts, points: PointContext): Pick<PeerHandlers, 'log.replay'> {
+  return {
+    'log.replay': async (_peer, request, signal) => {
+      refuseDuringRestore(parts);
+      const task = { parts, points, identities: [], without: [], onProgress: () => undefined, signal };
+      return await replayOwnLog(task, request);
+    },
+  };
+}
+
+/** A restore needs the disk, and replaces the files of the member. */
+function refuseDuringRestore({ operations: { active } }: AgentParts): void {
+  if (active !== undefined)
+    throw new AgentError('OPERATION_IN_PROGRESS', `restore ${active.id} is running on this host`);
+}

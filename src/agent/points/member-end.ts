@@ -1,0 +1,120 @@
+import { digestOf } from '../../backup/pieces/log-block.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import { readChain } from '../../backup/pieces/read-chain.ts';
+import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
+import { lastTimeOf } from '../../backup/points/point-bases.ts';
+import { AgentError } from '../../base/agent-error.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
+import type { MemberEndRequest } from '../../formats/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { MemberLog } from '../../health/assessment/member-logs.ts';
+import { readMemberLog } from '../../host/temporary-etcd/read-member-log.ts';
+import type { ReplayEntry, ReplayRun } from '../../host/temporary-etcd/replay-types.ts';
+import { scratchRoot } from '../../host/temporary-etcd/scratch.ts';
+import { gatherLog } from '../gather-log.ts';
+import { bringHere, holdersOf, type PointSurvey, type PointTask } from './point-survey.ts';
+
+// The pieces have only entries that were known to be committed. When a cluster dies, its last acknowledged writes are only in
+// the logs of its members.
+
+type Joint = NonNullable<MemberEndRequest['joint']>;
+
+/** Long, because a replay can take hours. A failed peer is detected by its link. */
+const REPLAY_TIMEOUT_MS = 24 * 3_600_000;
+
+/**
+ * Lets the host of a member store the end of its log as a snapshot. Returns `undefined` if that log is from a leader whose
+ * entries the cluster has replaced.
+ *
+ * @throws {AgentError} `POINT_UNAVAILABLE` if nothing connects the log with the base; the errors of `replayOwnLog`.
+ */
+export async function reachMemberEnd(
+  task: PointTask,
+  survey: PointSurvey,
+  { reach, log }: { readonly reach: Reach<Piece>; readonly log: MemberLog },
+): Promise<SnapshotManifest | undefined> {
+  const { parts, signal } = task;
+  const base = reach.base.manifest;
+  const last = await lastEntryOf(reach, signal);
+  if (last !== undefined && last.term > log.lastTerm) return undefined;
+  if (last === undefined) requireSameHistory(survey, base, log);
+  const self = parts.config.agent.name;
+  const known = holdersOf(survey, base);
+  // Only this host has the key for the store.
+  if (known.length === 0) await bringHere(task, base, []);
+  const holders = known.length === 0 ? [self] : [...known];
+  const request = { base, holders, ...(last === undefined ? {} : { joint: jointOf(last) }) };
+  if (log.agent === self) return await replayOwnLog(task, request);
+  task.onProgress({ phase: `replaying the log on ${log.agent}, which has its end` });
+  return await parts.call(log.agent, 'log.replay', request, { timeoutMs: REPLAY_TIMEOUT_MS, signal });
+}
+
+/**
+ * Stores a snapshot with a base, the pieces after it, and the rest of the log of this host's member.
+ *
+ * @throws {AgentError} `REPLAY_MISMATCH` if that log has other entries than the pieces; the errors of `makePointSnapshot`.
+ */
+export async function replayOwnLog(task: PointTask, request: MemberEndRequest): Promise<SnapshotManifest> {
+  const { parts, points, without, onProgress, signal } = task;
+  const own = await localIdentity(parts.config.etcd, signal);
+  const base = await bringHere(task, request.base, request.holders);
+  const { chains } = await gatherLog(parts, { without }, signal);
+  const reach = chooseNewest({ chains, snapshots: [base] }, own?.clusterId);
+  if (reach === undefined)
+    throw new AgentError('POINT_UNAVAILABLE', `${base.id} is no base for the log of this host's member`);
+  const { route, lastIndex } = reach;
+  const committed = { afterIndex: reach.base.index, lastIndex };
+  const last = await lastEntryOf(reach, signal);
+  const joints = [request.joint, last && jointOf(last)].filter((joint) => joint !== undefined);
+  // Reads the last committed entry again, to compare it.
+  const afterIndex = joints.some(({ index }) => index === lastIndex) ? lastIndex - 1 : lastIndex;
+  const directory = memberPathsOf(parts.config.etcd).wal;
+  const unapplied = { directory, afterIndex, scratchRoot: scratchRoot(parts.catalog.directory) };
+  async function* runs(): AsyncGenerator<ReplayRun> {
+    yield* readChain(route?.pieces ?? [], committed, signal);
+    for await (const run of readMemberLog(points, unapplied, signal)) {
+      requireJoints(run.entries, joints);
+      const entries = run.entries.filter(({ index }) => index > lastIndex);
+      if (entries.length > 0) yield { ...run, entries };
+    }
+  }
+  const atMs = route && lastTimeOf(route);
+  return await makePointSnapshot(points, { base, runs: runs(), target: 'end', atMs, onProgress }, signal);
+}
+
+async function lastEntryOf(
+  { route, lastIndex }: Reach<Piece>,
+  signal: AbortSignal,
+): Promise<ReplayEntry | undefined> {
+  if (route === undefined) return undefined;
+  for await (const { entries } of readChain(route.pieces, { afterIndex: lastIndex - 1, lastIndex }, signal))
+    return entries[0];
+  return undefined;
+}
+
+/** Leaves out the term, which `readMemberLog` does not tell. */
+function jointOf({ index, request }: ReplayEntry): Joint {
+  return { index, digest: digestOf({ index, term: 0, request }) };
+}
+
+function requireJoints(entries: readonly ReplayEntry[], joints: readonly Joint[]): void {
+  for (const { index, digest } of joints) {
+    const entry = entries[index - (entries[0]?.index ?? 0)];
+    if (entry !== undefined && jointOf(entry).digest !== digest)
+      throw new AgentError(
+        'REPLAY_MISMATCH',
+        `entry ${index} in the log of the member is not the committed one`,
+      );
+  }
+}
+
+/** A leader that was cut off can have other entries than those from which another member made the base. */
+function requireSameHistory(survey: PointSurvey, base: SnapshotManifest, log: MemberLog): void {
+  const isComplete = survey.hosts.assessment.newest?.decisiveLog !== undefined;
+  const hasBase = base.memberId === log.memberId || (log.committedRevision ?? 0) >= base.revision;
+  // Only for the snapshots on the hosts is it known that no member began again after them.
+  if (holdersOf(survey, base).length > 0 && (isComplete || hasBase)) return;
+  throw new AgentError('POINT_UNAVAILABLE', `nothing shows that it continues snapshot ${base.id}`);
+}

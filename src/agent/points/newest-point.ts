@@ -1,0 +1,156 @@
+import { rankCandidates } from '../../backup/catalog/ranking.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import { readChain } from '../../backup/pieces/read-chain.ts';
+import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
+import { lastTimeOf } from '../../backup/points/point-bases.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { momentText } from '../../base/moment-text.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
+import { reachMemberEnd } from './member-end.ts';
+import { bringHere, holdersOf, type PointSurvey, type PointTask } from './point-survey.ts';
+import { usingBase, withOtherSources } from './with-other-sources.ts';
+
+/** A snapshot, and the hosts that have it. None if only the store has it. */
+export interface Found {
+  readonly manifest: SnapshotManifest;
+  readonly holders: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Makes the newest point that can be proved. If the log cannot be used, returns the newest snapshot, and says why.
+ *
+ * @throws {AgentError} `POINT_UNAVAILABLE` without a verified snapshot; `IDENTITY_REJECTED`.
+ */
+export async function reachNewest(
+  task: PointTask,
+  survey: PointSurvey,
+  mayBeForeign: boolean,
+): Promise<Found> {
+  const floor = newestSnapshot(survey, mayBeForeign);
+  if (floor === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no verified snapshot was found');
+  const warnings: string[] = [];
+  const made = await replayAll(task, survey, { floor, warnings }).catch((error: unknown) => {
+    task.signal.throwIfAborted();
+    const { code, message } = asAgentError(error);
+    if (code === 'IDENTITY_REJECTED' && task.identities.length > 0) throw error;
+    warnings.push(`The log cannot be used, so this is the newest snapshot: ${message}.`);
+    return undefined;
+  });
+  // Never less than the newest snapshot has.
+  if (made !== undefined && !isBehind(made.manifest, floor)) return { ...made, warnings };
+  return { manifest: floor, holders: holdersOf(survey, floor), warnings };
+}
+
+/** Returns the snapshot with the newest data. After the loss of all hosts, it is from another cluster than theirs. */
+export function newestSnapshot(survey: PointSurvey, mayBeForeign: boolean): SnapshotManifest | undefined {
+  const { snapshots, lineage, newestCopy, hosts } = survey;
+  const isOffered = (manifest: SnapshotManifest): boolean =>
+    lineage(manifest) !== 'discarded' && (mayBeForeign || lineage(manifest) !== 'foreign');
+  const offered = snapshots.filter(isOffered).map((manifest) => ({ manifest }));
+  const best = rankCandidates(offered, lineage)[0]?.manifest;
+  if (best === undefined || newestCopy === undefined || !isOffered(newestCopy)) return best;
+  const isLost = newestCopy.revision > Math.max(best.revision, hosts.assessment.newest?.revision ?? 0);
+  return isLost || (lineage(best) !== 'own' && holdersOf(survey, best).length === 0) ? newestCopy : best;
+}
+
+/** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
+export function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
+  if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
+  return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
+}
+
+type Made = Omit<Found, 'warnings'>;
+
+interface Goal {
+  readonly floor: SnapshotManifest;
+  readonly warnings: string[];
+}
+
+async function replayAll(task: PointTask, survey: PointSurvey, goal: Goal): Promise<Made | undefined> {
+  const { floor, warnings } = goal;
+  const hasAll = hasNewestLog(survey.hosts.assessment, floor);
+  const reachedIndex = reachOf(survey, floor)?.lastIndex ?? 0;
+  if (hasAll && (floor.logEnd?.index ?? 0) >= reachedIndex) return undefined;
+  return await withOtherSources(task, survey, async (left, problems) => {
+    const reach = reachOf(left, floor);
+    if (reach === undefined)
+      throw new AgentError(
+        'POINT_UNAVAILABLE',
+        'the cluster has no verified snapshot from which a replay can begin',
+      );
+    const ofMember = await fromMember(task, left, reach);
+    if ('manifest' in ofMember) return ofMember;
+    const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach));
+    warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, problems));
+    return made;
+  });
+}
+
+/** With a leader, the end of a log can still change, and the pieces follow it within a second. */
+async function fromMember(
+  task: PointTask,
+  survey: PointSurvey,
+  reach: Reach<Piece>,
+): Promise<Made | Pick<Found, 'warnings'>> {
+  const { newest, quorum } = survey.hosts.assessment;
+  const log = newest?.logEnd;
+  if (
+    log === undefined ||
+    log.clusterId !== reach.base.manifest.clusterId ||
+    log.lastIndex <= reach.lastIndex
+  )
+    return { warnings: [] };
+  if ('value' in quorum && quorum.value) {
+    const isFollowed = reach.route !== undefined && task.parts.archive !== undefined;
+    const save = 'To have all writes of the running cluster, run `lifeboat snapshot save` first';
+    return { warnings: isFollowed ? [] : [`No log continues the newest snapshot. ${save}.`] };
+  }
+  try {
+    const manifest = await reachMemberEnd(task, survey, { reach, log });
+    return manifest === undefined ? { warnings: [] } : { manifest, holders: [log.agent] };
+  } catch (error) {
+    task.signal.throwIfAborted();
+    const { message } = asAgentError(error);
+    return { warnings: [`The end of the log of the member on ${log.agent} cannot be used: ${message}.`] };
+  }
+}
+
+async function fromPieces(
+  task: PointTask,
+  survey: PointSurvey,
+  { base, route, lastIndex }: Reach<Piece>,
+): Promise<Made> {
+  const { parts, points, onProgress, signal } = task;
+  const holders = holdersOf(survey, base.manifest);
+  if (route === undefined || lastIndex === base.index) return { manifest: base.manifest, holders };
+  const point = {
+    base: await bringHere(task, base.manifest, holders),
+    runs: readChain(route.pieces, { afterIndex: base.index, lastIndex }, signal),
+    ...{ target: { index: lastIndex }, atMs: lastTimeOf(route), onProgress },
+  };
+  return { manifest: await makePointSnapshot(points, point, signal), holders: [parts.config.agent.name] };
+}
+
+function gapWarnings(
+  { chains }: PointSurvey,
+  { base, route, lastIndex }: Reach<Piece>,
+  problems: readonly string[],
+): string[] {
+  const chain = chains.find(({ clusterId }) => clusterId === base.manifest.clusterId);
+  const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
+  if (untilMs === undefined) return [];
+  const from = momentText((route && lastTimeOf(route)) ?? base.takenAtMs);
+  const why = problems.length === 0 ? '' : ` (${problems.join('; ')})`;
+  return [
+    `The log has a gap after ${from}${why}, and no snapshot follows it. The writes from there to ${momentText(untilMs)} are missing.`,
+  ];
+}
+
+/** Of two snapshots with the same data, the one from the log is not behind: it can have newer leases and users. */
+function isBehind(made: SnapshotManifest, floor: SnapshotManifest): boolean {
+  const isReplaced = (made.logEnd?.term ?? 0) > (floor.logEnd?.term ?? Infinity);
+  return !isReplaced && made.revision < floor.revision;
+}

@@ -1,0 +1,174 @@
+import { undatedKind } from '../../backup/catalog/dates.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import { readChain } from '../../backup/pieces/read-chain.ts';
+import { chooseRevision, chooseTime, type TimeChoice } from '../../backup/points/choose-point.ts';
+import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { pointRecordOf } from '../../formats/point-snapshot.ts';
+import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { fetchPointCommand } from '../../health/assessment/commands.ts';
+import type { HostsBeforePlan } from '../../recovery/restore/plan-operation.ts';
+import { newestSnapshot, reachNewest, reachOf, type Found } from './newest-point.ts';
+import {
+  bringHere,
+  holdersOf,
+  lacksKey,
+  surveyPoints,
+  type PointSurvey,
+  type PointTask,
+} from './point-survey.ts';
+import { usingBase, withNotes, withOtherSources } from './with-other-sources.ts';
+
+export interface Reached extends Omit<Found, 'warnings'> {
+  readonly point: ReachedPoint;
+}
+
+interface Wish {
+  readonly wanted: WantedPoint;
+  readonly hosts: HostsBeforePlan;
+  /** For `now`: whether the data of another cluster counts. */
+  readonly mayBeForeign: boolean;
+}
+
+/**
+ * Turns a point in time into a snapshot on some host. Uses the store if it can read it.
+ *
+ * @throws {AgentError} `LOG_GAP`, `POINT_UNAVAILABLE`, `IDENTITY_REJECTED`, and the errors of `makePointSnapshot`.
+ */
+export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign }: Wish): Promise<Reached> {
+  const survey = await surveyPoints(task, hosts, { withStore: !lacksKey(task) });
+  const silence = survey.silent.map(({ name, problem }) => `The log of ${name} was not read: ${problem}`);
+  try {
+    const found = await (wanted.by === 'now'
+      ? reachNewest(task, survey, mayBeForeign)
+      : withOtherSources(task, survey, (left, problems) => reachPast(task, left, { wanted, problems })));
+    const { manifest } = found;
+    const isOnHost = found.holders.length > 0;
+    if (!isOnHost) await bringHere(task, manifest, []);
+    const ofSilence = wanted.by === 'now' ? silence.map((text) => `${text}.`) : [];
+    const warnings = [...found.warnings, ...ofSilence, ...warningsAbout(manifest, survey)];
+    const holders = isOnHost ? found.holders : [task.parts.config.agent.name];
+    return { manifest, holders, point: { ...describe(manifest, wanted), warnings } };
+  } catch (thrown) {
+    task.signal.throwIfAborted();
+    const error = asAgentError(thrown);
+    if (error.code !== 'LOG_GAP' && error.code !== 'POINT_UNAVAILABLE') throw error;
+    const advice = await adviceForStore(task, { wanted, hosts }, 0);
+    throw withNotes(error, [...silence, ...advice]);
+  }
+}
+
+/** Returns the way to a point that only the store has, if the task has no key for it. */
+export async function adviceForStore(
+  task: PointTask,
+  { wanted, hosts }: Omit<Wish, 'mayBeForeign'>,
+  reachedRevision: number,
+): Promise<string[]> {
+  if (!lacksKey(task)) return [];
+  const survey = await surveyPoints(task, hosts, { withStore: true });
+  const way = `but only the secret key opens it. Run \`${fetchPointCommand(wanted)}\``;
+  if (wanted.by === 'now') {
+    const newest = newestSnapshot(survey, true);
+    const revision = newest && (reachOf(survey, newest)?.revisionAtMost ?? newest.revision);
+    return (revision ?? 0) > reachedRevision ? [`The off-site store has newer writes, ${way}`] : [];
+  }
+  try {
+    if (wanted.by === 'time') chooseTime(survey, wanted.atMs);
+    else chooseRevision(inside(survey, wanted.snapshot), wanted.revision);
+    return [`The off-site store has this point, ${way}`];
+  } catch (error) {
+    const hasStore = survey.snapshots.some((manifest) => holdersOf(survey, manifest).length === 0);
+    return hasStore
+      ? [`With the off-site store, which needs the secret key: ${asAgentError(error).message}`]
+      : [];
+  }
+}
+
+interface Past {
+  readonly wanted: Exclude<WantedPoint, { by: 'now' }>;
+  readonly problems: readonly string[];
+}
+
+async function reachPast(task: PointTask, survey: PointSurvey, { wanted, problems }: Past): Promise<Found> {
+  const manifest = await (wanted.by === 'time'
+    ? reachTime(task, survey, wanted.atMs)
+    : reachRevision(task, inside(survey, wanted.snapshot), wanted.revision));
+  const warnings = problems.map((problem) => `The first way to this point failed: ${problem}.`);
+  return { manifest, holders: [task.parts.config.agent.name], warnings };
+}
+
+async function reachTime(task: PointTask, survey: PointSurvey, atMs: number): Promise<SnapshotManifest> {
+  const { points, onProgress, signal } = task;
+  const choice = chooseTime(survey, atMs);
+  const { manifest, index: afterIndex } = choice.base;
+  return await usingBase(manifest, async () => {
+    const lastIndex = await indexAt(choice, atMs, signal);
+    const base = await bringHere(task, manifest, holdersOf(survey, manifest));
+    if (lastIndex <= afterIndex) return base;
+    const runs = readChain(choice.route.pieces, { afterIndex, lastIndex }, signal);
+    return await makePointSnapshot(
+      points,
+      { base, runs, target: { index: lastIndex }, atMs, onProgress },
+      signal,
+    );
+  });
+}
+
+/** Returns the last entry that was committed at a time. If the piece is damaged, other pieces give the marks. */
+async function indexAt(
+  { base, route, piece }: TimeChoice<Piece>,
+  atMs: number,
+  signal: AbortSignal,
+): Promise<number> {
+  let index = Math.max(base.index, piece.firstIndex - 1);
+  const range = { afterIndex: index, lastIndex: piece.lastIndex };
+  for await (const run of readChain([piece, ...route.pieces], range, signal)) {
+    if ((run.atMs ?? 0) > atMs) break;
+    if (run.atMs !== undefined) index = run.entries.at(-1)?.index ?? index;
+  }
+  return index;
+}
+
+async function reachRevision(
+  task: PointTask,
+  survey: PointSurvey,
+  revision: number,
+): Promise<SnapshotManifest> {
+  const { points, onProgress, signal } = task;
+  const choice = chooseRevision(survey, revision);
+  const manifest = 'snapshot' in choice ? choice.snapshot : choice.base.manifest;
+  return await usingBase(manifest, async () => {
+    const base = await bringHere(task, manifest, holdersOf(survey, manifest));
+    if ('snapshot' in choice)
+      return await makePointSnapshot(points, { base, cutAt: revision, onProgress }, signal);
+    const { pieces, lastIndex } = choice.route;
+    const runs = readChain(pieces, { afterIndex: choice.base.index, lastIndex }, signal);
+    return await makePointSnapshot(points, { base, runs, target: { revision }, onProgress }, signal);
+  });
+}
+
+/** Leaves only the snapshot that the operator named. */
+function inside(survey: PointSurvey, id: string | undefined): PointSurvey {
+  if (id === undefined) return survey;
+  const snapshots = survey.snapshots.filter((manifest) => manifest.id === id);
+  if (snapshots.length > 0) return { ...survey, chains: [], snapshots };
+  throw new AgentError('POINT_UNAVAILABLE', `no host has ${id} as a verified and undisputed snapshot`);
+}
+
+function describe(manifest: SnapshotManifest, wanted: WantedPoint): Omit<ReachedPoint, 'warnings'> {
+  const { id, revision, takenAt } = manifest;
+  const ofData = undatedKind(manifest) === undefined ? takenAt : undefined;
+  const at = wanted.by === 'time' ? new Date(wanted.atMs).toISOString() : ofData;
+  const madeFrom = pointRecordOf(manifest)?.madeFrom ?? `snapshot ${id} alone`;
+  return { by: wanted.by, ...(at === undefined ? {} : { at }), revision, madeFrom };
+}
+
+function warningsAbout(manifest: SnapshotManifest, { lineage }: PointSurvey): string[] {
+  const { clusterId = 'unknown', note } = manifest;
+  const discarded = `This point is from cluster ${clusterId}. It has writes that a restore or an undo discarded, and lacks those of the present cluster.`;
+  return [
+    ...(lineage(manifest) === 'discarded' ? [discarded] : []),
+    ...(note !== undefined && pointRecordOf(manifest) !== undefined ? [note] : []),
+  ];
+}

@@ -1,0 +1,240 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { momentText } from '../../base/moment-text.ts';
+import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import type { Generation } from '../../formats/generation.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { canBeLatest } from '../catalog/grade.ts';
+import type { Lineage } from '../catalog/ranking.ts';
+import { coveredTimes, joined, timesOf, type TimeRange } from '../pieces/coverage.ts';
+import type { Chain } from './log-chains.ts';
+import { baseOf, firstTimeOf, lastTimeOf, routesOf, type PointBase, type Route } from './point-bases.ts';
+
+// Chooses how to reach a point in time. Pure.
+
+/** What the hosts and the store have. */
+export interface PointSources<P extends PieceSummary = PieceSummary> {
+  /** Of one cluster ID, the real history first. */
+  readonly chains: readonly Chain<P>[];
+  /** Those that no host doubts. */
+  readonly snapshots: readonly SnapshotManifest[];
+  readonly generations: readonly Generation[];
+  /** How a revision of a cluster relates to the present one. */
+  readonly lineage: (position: {
+    readonly clusterId?: string | undefined;
+    readonly revision: number;
+  }) => Lineage;
+}
+
+export interface TimeChoice<P extends PieceSummary> {
+  readonly base: PointBase;
+  readonly route: Route<P>;
+  /** Its last mark up to the time is the point. Without such a mark, the entry before the piece is. */
+  readonly piece: P;
+}
+
+export type RevisionChoice<P extends PieceSummary> =
+  | { readonly base: PointBase; readonly route: Route<P> }
+  /** It has the revision, or its history has. */
+  | { readonly snapshot: SnapshotManifest };
+
+/** The furthest that a replay gets from a base. Without a route, it is the base itself. */
+export interface Reach<P extends PieceSummary> {
+  readonly base: PointBase;
+  readonly route: Route<P> | undefined;
+  readonly lastIndex: number;
+  readonly revisionAtMost: number;
+}
+
+const LINEAGES: readonly Lineage[] = ['own', 'unknown', 'discarded', 'foreign'];
+
+/**
+ * Returns the way to the state of the cluster that served at a time.
+ *
+ * @throws {AgentError} `LOG_GAP` with both ends, or `POINT_UNAVAILABLE` with the covered times. Each end is accepted.
+ */
+export function chooseTime<P extends PieceSummary>(sources: PointSources<P>, atMs: number): TimeChoice<P> {
+  const covering = servingFirst(sources).map((route) => ({ route, ranges: timesOfRoute(route, sources) }));
+  const has = ({ fromMs, toMs }: TimeRange): boolean => fromMs <= atMs && atMs <= toMs;
+  const { route } = covering.find(({ ranges }) => ranges.some(has)) ?? {};
+  const base = route?.bases.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+  // The clocks of the hosts differ, so the marks of only one piece count.
+  const piece =
+    route?.pieces.find((each) => [timesOf(each) ?? []].flat().some(has)) ??
+    route?.pieces
+      .filter(({ lastMs = Infinity }) => lastMs <= atMs)
+      .sort((a, b) => b.lastIndex - a.lastIndex)[0];
+  if (route !== undefined && base !== undefined && piece !== undefined) return { base, route, piece };
+  throw uncoveredTime(joined(covering.flatMap(({ ranges }) => ranges)), atMs);
+}
+
+/**
+ * Returns the way to a revision. The present history comes first, because a restore that keeps the revision uses it again.
+ * A replay comes before a cut, because it has the leases and users of that revision.
+ *
+ * @throws {AgentError} `LOG_GAP` with both ends, or `POINT_UNAVAILABLE` with the covered revisions.
+ */
+export function chooseRevision<P extends PieceSummary>(
+  sources: PointSources<P>,
+  revision: number,
+): RevisionChoice<P> {
+  const routes = servingFirst(sources);
+  const replays = routes.flatMap((route) => {
+    const base = route.bases.findLast(({ manifest }) => manifest.revision < revision);
+    return base === undefined || route.revisionAtMost < revision ? [] : [{ base, route }];
+  });
+  const rankOf = (choice: RevisionChoice<P>): number => {
+    const { clusterId } = 'snapshot' in choice ? choice.snapshot : choice.route;
+    return LINEAGES.indexOf(sources.lineage({ clusterId, revision }));
+  };
+  const cuts = snapshotsWith(sources.snapshots, revision).map((snapshot) => ({ snapshot }));
+  const [best] = [...replays, ...cuts].sort((a, b) => rankOf(a) - rankOf(b));
+  if (best !== undefined) return best;
+  throw uncoveredRevision(revisionRanges(routes, sources), revision);
+}
+
+/**
+ * Returns the way to the newest committed entry of a cluster, or `undefined` if it has no base.
+ *
+ * @param isNear - Whether a base needs no download from the store.
+ */
+export function chooseNewest<P extends PieceSummary>(
+  { chains, snapshots }: Pick<PointSources<P>, 'chains' | 'snapshots'>,
+  clusterId: string | undefined,
+  isNear: (base: SnapshotManifest) => boolean = () => true,
+): Reach<P> | undefined {
+  const own = snapshots.filter((manifest) => manifest.clusterId === clusterId);
+  const routes = routesOf(chains, own);
+  const reaches = own.flatMap((manifest): Reach<P>[] => {
+    const base = baseOf(manifest);
+    if (base === undefined) return [];
+    const route = routes.find(({ bases }) => bases.some((each) => each.manifest === manifest));
+    const { lastIndex = base.index, revisionAtMost = manifest.revision } = route ?? {};
+    return [{ base, route, lastIndex, revisionAtMost }];
+  });
+  return reaches.sort(
+    (a, b) =>
+      b.revisionAtMost - a.revisionAtMost ||
+      b.lastIndex - a.lastIndex ||
+      Number(isNear(b.base.manifest)) - Number(isNear(a.base.manifest)) ||
+      b.base.index - a.base.index ||
+      b.base.takenAtMs - a.base.takenAtMs,
+  )[0];
+}
+
+/** While a restored cluster serves, the log of its parent looks idle. So the younger cluster comes first. */
+function servingFirst<P extends PieceSummary>({ chains, snapshots, lineage }: PointSources<P>): Route<P>[] {
+  const isForeign = ({ clusterId }: Chain): number =>
+    Number(lineage({ clusterId, revision: 0 }) === 'foreign');
+  const beginMsOf = ({ clusterId }: Chain): number =>
+    Math.min(...chains.filter((chain) => chain.clusterId === clusterId).map(firstTimeOf));
+  const sorted = chains.toSorted((a, b) => isForeign(a) - isForeign(b) || beginMsOf(b) - beginMsOf(a) || 0);
+  return routesOf(sorted, snapshots);
+}
+
+/** Leaves out the times at which a restore had replaced the cluster, even if some of its members still ran. */
+function timesOfRoute({ clusterId, pieces, bases }: Route, { generations }: PointSources): TimeRange[] {
+  return generations
+    .filter(({ parentClusterId }) => parentClusterId === clusterId)
+    .reduce(
+      (ranges, { finishedAt, revokedBy }) =>
+        ranges
+          .flatMap(({ fromMs, toMs }) => [
+            { fromMs, toMs: Math.min(toMs, Date.parse(finishedAt)) },
+            { fromMs: Math.max(fromMs, timeOfOperation(revokedBy), Date.parse(finishedAt)), toMs },
+          ])
+          .filter(({ fromMs, toMs }) => fromMs <= toMs),
+      coveredTimes(pieces, bases),
+    );
+}
+
+function timeOfOperation(id: string | undefined): number {
+  const time = id?.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\dZ).*/, '$1-$2-$3:$4:$5');
+  return Date.parse(time ?? '') || Infinity;
+}
+
+function uncoveredTime(ranges: readonly TimeRange[], atMs: number): AgentError {
+  const asked = momentText(atMs);
+  const before = ranges.findLast(({ toMs }) => toMs < atMs);
+  const after = ranges.find(({ fromMs }) => fromMs > atMs);
+  if (before !== undefined && after !== undefined) {
+    const details = { before: momentText(before.toMs), after: momentText(after.fromMs) };
+    const ends = `The nearest times that can be restored are ${details.before} and ${details.after}`;
+    return new AgentError('LOG_GAP', `${asked} is in a gap of the log. ${ends}`, { details });
+  }
+  const [first, last] = [ranges[0], ranges.at(-1)];
+  if (first === undefined || last === undefined)
+    return new AgentError(
+      'POINT_UNAVAILABLE',
+      `cannot go to ${asked}: no log with a verified snapshot before it was found. \`snapshots.log\` turns the log on`,
+    );
+  const details = { from: momentText(first.fromMs), to: momentText(last.toMs) };
+  const covered = `It covers ${details.from} to ${details.to}${ranges.length > 1 ? ', with gaps' : ''}`;
+  const found =
+    before === undefined
+      ? `before the log. ${covered}`
+      : `after the log. ${covered}. Its end is \`--at now\``;
+  return new AgentError('POINT_UNAVAILABLE', `${asked} is ${found}`, { details });
+}
+
+/** Returns the snapshots whose history has a revision, the nearest first. */
+function snapshotsWith(snapshots: readonly SnapshotManifest[], revision: number): SnapshotManifest[] {
+  const having = snapshots.filter((manifest) => {
+    const range = revisionsIn(manifest);
+    return range !== undefined && range.first <= revision && revision <= range.last;
+  });
+  // Wiped hosts begin again at revision 1, with the old cluster ID.
+  const beganAgain = (one: SnapshotManifest): number =>
+    Number(
+      having.some(
+        (other) =>
+          other.clusterId === one.clusterId && other.revision > one.revision && other.takenAt < one.takenAt,
+      ),
+    );
+  return having.toSorted((a, b) => beganAgain(a) - beganAgain(b) || a.revision - b.revision);
+}
+
+interface RevisionRange {
+  readonly first: number;
+  readonly last: number;
+  /** Present if `last` is only an upper bound: the time that leads to the end. */
+  readonly lastMs?: number | undefined;
+}
+
+function revisionsIn(manifest: SnapshotManifest): RevisionRange | undefined {
+  if (!canBeLatest(manifest)) return undefined;
+  const { compactRevision = manifest.revision } = manifest;
+  return { first: Math.max(1, compactRevision), last: committedRevisionOf(manifest) };
+}
+
+function revisionRanges(routes: readonly Route[], { snapshots }: PointSources): RevisionRange[] {
+  const ofLog = routes.flatMap((route) => {
+    const [base] = route.bases;
+    const lastMs = lastTimeOf(route);
+    return base === undefined ? [] : [{ first: base.manifest.revision, last: route.revisionAtMost, lastMs }];
+  });
+  return [...snapshots.flatMap((manifest) => revisionsIn(manifest) ?? []), ...ofLog];
+}
+
+function uncoveredRevision(ranges: readonly RevisionRange[], revision: number): AgentError {
+  const [before] = ranges.filter(({ last }) => last < revision).sort((a, b) => b.last - a.last);
+  const [after] = ranges.filter(({ first }) => first > revision).sort((a, b) => a.first - b.first);
+  const end =
+    before?.lastMs === undefined
+      ? `revision ${before?.last ?? 0}`
+      : `\`--at ${momentText(before.lastMs)}\` (revision ${before.last} or a little less)`;
+  if (before !== undefined && after !== undefined) {
+    const ends = `The nearest points that can be restored are ${end} and revision ${after.first}`;
+    return new AgentError(
+      'LOG_GAP',
+      `revision ${revision} is in a gap of the snapshots and the log. ${ends}`,
+    );
+  }
+  const found = `neither the log nor a verified snapshot has revision ${revision}`;
+  if (after !== undefined)
+    return new AgentError('POINT_UNAVAILABLE', `${found}. They begin with revision ${after.first}`);
+  const first = Math.min(...ranges.map((range) => range.first));
+  const covered = before === undefined ? '' : `. They cover revision ${first} to ${end}`;
+  const save = 'If the running etcd still has it, run `lifeboat snapshot save` first';
+  return new AgentError('POINT_UNAVAILABLE', `${found}${covered}. ${save}`);
+}

@@ -1,0 +1,86 @@
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { undatedKind } from '../catalog/dates.ts';
+import { canBeLatest } from '../catalog/grade.ts';
+import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import { highestRevisionOf, type Chain } from './log-chains.ts';
+
+// Which snapshots and pieces lead to each other. Pure.
+
+/** A snapshot from which a replay can begin. */
+export interface PointBase extends Base {
+  readonly manifest: SnapshotManifest;
+}
+
+/** Entries without a gap, and the snapshots from which a replay reaches their end. */
+export interface Route<P extends PieceSummary = PieceSummary> extends Stretch<P> {
+  readonly clusterId: string;
+  /** The oldest first. Can be empty. */
+  readonly bases: readonly PointBase[];
+  /** The revision at the end is at most this. */
+  readonly revisionAtMost: number;
+}
+
+/** Returns no base for a snapshot without a position in the log of its cluster. */
+export function baseOf(manifest: SnapshotManifest): PointBase | undefined {
+  const { consistentIndex: index, clusterId, logEnd, takenAt, durationMs = 0 } = manifest;
+  if (!canBeLatest(manifest) || index === undefined || clusterId === undefined || logEnd !== undefined)
+    return undefined;
+  // etcd chooses the content a moment after the start. It has no write from after the end.
+  return { manifest, index, takenAtMs: Math.ceil(Date.parse(takenAt) + durationMs) };
+}
+
+/** Returns the routes in the order of their chains, and within a chain the oldest first. */
+export function routesOf<P extends PieceSummary>(
+  chains: readonly Chain<P>[],
+  snapshots: readonly SnapshotManifest[],
+): Route<P>[] {
+  const all = snapshots.flatMap((manifest) => baseOf(manifest) ?? []);
+  return chains.flatMap((chain) => {
+    const { clusterId } = chain;
+    const rivals = chains.filter((other) => other !== chain && other.clusterId === clusterId);
+    const own = all.filter((base) => base.manifest.clusterId === clusterId && belongsTo(base, chain, rivals));
+    return stretchesOf(chain.pieces).map((stretch) => {
+      const bases = basesOf(stretch, own);
+      return { ...stretch, clusterId, bases, revisionAtMost: revisionAtEnd(stretch, bases.at(-1)) };
+    });
+  });
+}
+
+/** Returns the last time at which the log was known to end within these pieces. */
+export function lastTimeOf({ pieces }: Pick<Chain, 'pieces'>): number | undefined {
+  return pieces.reduce((latest, { lastMs = 0 }) => Math.max(latest, lastMs), 0) || undefined;
+}
+
+export function firstTimeOf({ pieces }: Pick<Chain, 'pieces'>): number {
+  return pieces.reduce((first, { firstMs = Infinity }) => Math.min(first, firstMs), Infinity);
+}
+
+/** An entry raises the revision by at most 1. */
+function revisionAtEnd({ pieces, lastIndex }: Stretch, base: PointBase | undefined): number {
+  const ofBase = base === undefined ? Infinity : base.manifest.revision + lastIndex - base.index;
+  const bound = pieces.reduce(
+    (lowest, piece) => Math.min(lowest, (piece.revisionAtMost ?? Infinity) + lastIndex - piece.lastIndex),
+    ofBase,
+  );
+  return Number.isFinite(bound) ? bound : highestRevisionOf({ pieces });
+}
+
+/** A manifest does not say from which history of a cluster ID it is. Its time and its revision do. */
+function belongsTo(base: PointBase, chain: Chain, rivals: readonly Chain[]): boolean {
+  const wasLive = (each: Chain): boolean =>
+    firstTimeOf(each) <= base.takenAtMs && Date.parse(base.manifest.takenAt) <= (lastTimeOf(each) ?? 0);
+  if (!wasLive(chain) && rivals.some(wasLive)) return false;
+  return !chain.pieces.some((piece) => contradicts(piece, base));
+}
+
+function contradicts(piece: PieceSummary, { manifest, index, takenAtMs }: PointBase): boolean {
+  const { firstIndex, lastIndex, afterMs = 0, lastMs = Infinity, revisionAtMost } = piece;
+  if (firstIndex <= index && afterMs > takenAtMs + MAX_CLOCK_DIFFERENCE_MS) return true;
+  if (revisionAtMost === undefined || lastIndex < index) return false;
+  if (revisionAtMost < manifest.revision) return true;
+  const endedBefore = lastMs + MAX_CLOCK_DIFFERENCE_MS < Date.parse(manifest.takenAt);
+  const isAhead = lastIndex > index && revisionAtMost > manifest.revision;
+  return endedBefore && isAhead && undatedKind(manifest) === undefined;
+}

@@ -1,0 +1,67 @@
+import { AgentError } from '../../base/agent-error.ts';
+import { formatCount } from '../../base/units.ts';
+import type { IdKind } from '../../formats/control.ts';
+import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
+import { wholeId } from '../ids/whole-id.ts';
+import type { Session } from '../session.ts';
+import { formatLocalTime, givenMomentMs } from '../terminal/given-moment.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
+import { formatFields } from '../terminal/table.ts';
+
+export interface PointOptions {
+  readonly at?: string;
+  readonly revision?: string;
+}
+
+export const TIME_FORMS = '2026-12-26T16:59:57Z, 16:59:57, "10m ago" or now';
+
+/**
+ * Returns the point that `--at` or `--revision` names.
+ *
+ * @param snapshot - The snapshot that the operator also named.
+ * @throws {AgentError} `USAGE`
+ */
+export function wantedPointOf(
+  { at, revision }: PointOptions,
+  nowMs: number,
+  snapshot?: string,
+): WantedPoint | undefined {
+  if (at !== undefined && (revision ?? snapshot) !== undefined)
+    throw new AgentError(
+      'USAGE',
+      `use either --at or ${revision === undefined ? 'a snapshot' : '--revision'}`,
+    );
+  if (at !== undefined)
+    return at.trim() === 'now' ? { by: 'now' } : { by: 'time', atMs: givenMomentMs('--at', at, nowMs) };
+  if (revision === undefined) return undefined;
+  // The agent finds the best snapshot for a revision by itself.
+  return {
+    by: 'revision',
+    revision: revisionOf(revision),
+    ...(snapshot === undefined || snapshot === 'latest' ? {} : { snapshot }),
+  };
+}
+
+/** Also takes a number with commas, as plans print it. @throws {AgentError} `USAGE` */
+export function revisionOf(text: string): number {
+  return wholeNumber('--revision', /^\d{1,3}(,\d{3})+$/.test(text) ? text.replaceAll(',', '') : text);
+}
+
+export async function withWholeId(session: Session, of: IdKind, point: WantedPoint): Promise<WantedPoint> {
+  if (point.by !== 'revision' || point.snapshot === undefined) return point;
+  return { ...point, snapshot: await wholeId(session, of, point.snapshot) };
+}
+
+export function pointLines({ by, isDefault, at, revision, madeFrom }: ReachedPoint): string[] {
+  const newest = `the newest point that can be proved (--at now${isDefault ? ', the default with the log' : ''})`;
+  return formatFields([
+    ['chosen', by === 'now' ? newest : undefined],
+    [
+      'time',
+      at === undefined ? 'unknown' : formatLocalTime(Date.parse(at), () => 0).replace('+00:00', 'UTC'),
+    ],
+    ['local time', at === undefined ? undefined : formatLocalTime(Date.parse(at))],
+    ['revision', formatCount(revision)],
+    ['made from', madeFrom],
+  ]);
+}

@@ -1,0 +1,52 @@
+import * as z from 'zod';
+import { agentName, isoTime, revision, snapshotId } from './identifiers.ts';
+import { snapshotManifest } from './snapshot-manifest.ts';
+
+/** `--at` or `--revision`. The command turns a time into UTC, because the agent can have another time zone. */
+export const wantedPoint = z.discriminatedUnion('by', [
+  z.strictObject({ by: z.literal('now') }),
+  z.strictObject({ by: z.literal('time'), atMs: z.int().nonnegative() }),
+  /** `snapshot`: only inside this one. */
+  z.strictObject({
+    by: z.literal('revision'),
+    revision: z.int().positive(),
+    snapshot: snapshotId.optional(),
+  }),
+]);
+export type WantedPoint = z.infer<typeof wantedPoint>;
+
+/** Says which point a snapshot has, and how the agent got there. */
+export const reachedPoint = z.object({
+  by: z.enum(['now', 'time', 'revision']),
+  /** The operator named no source. */
+  isDefault: z.literal(true).optional(),
+  /** Missing if no mark of the log tells the time. */
+  at: isoTime.optional(),
+  revision,
+  /** For example `snapshot ID and the log up to entry 120`. */
+  madeFrom: z.string(),
+  warnings: z.array(z.string()),
+});
+export type ReachedPoint = z.infer<typeof reachedPoint>;
+
+/** The control method that stores a point in time as a snapshot on this host. */
+export const POINT_METHOD = {
+  /** `identities`: secret keys of age, for the off-site store. The agent only keeps them in memory. */
+  params: z.strictObject({ point: wantedPoint, identities: z.array(z.string().max(256)).max(100) }),
+  result: z.object({
+    manifest: snapshotManifest,
+    path: z.string(),
+    /** The snapshot is from another cluster than that of this host. */
+    isForeign: z.literal(true).optional(),
+    point: reachedPoint,
+  }),
+} as const;
+
+/** Parameters of `log.replay`, which stores the end of the member's own log as a snapshot on its host. */
+export const memberEndRequest = z.object({
+  base: snapshotManifest,
+  holders: z.array(agentName).max(64),
+  /** The last entry that is known to be committed. The log of the member must have it. */
+  joint: z.object({ index: z.int().positive(), digest: z.string().max(64) }).optional(),
+});
+export type MemberEndRequest = z.infer<typeof memberEndRequest>;
