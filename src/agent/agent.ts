@@ -20,6 +20,7 @@ import { openPlanStore } from './control/plan-store.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
 import { testRestoreHandlers, snapshotHandlers } from './control/snapshot-handlers.ts';
+import { followLog } from './follow-log.ts';
 import { openControlServer, type ControlServer } from './http/control-server.ts';
 import { openMonitor } from './monitoring/monitor.ts';
 import { listenerState, openMonitoring } from './monitoring/open-monitoring.ts';
@@ -175,6 +176,7 @@ async function openServices(
     watching.abort();
     await watched;
   });
+  followLog({ ...base, ...started }, opened);
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {
     await schedule?.close();

@@ -1,9 +1,32 @@
-import type { Config } from '../host/config/config-schema.ts';
+import { Archive } from '../backup/archive/archive.ts';
+import { localBasesOf } from '../backup/archive/piece-retention.ts';
+import { StoredPieces } from '../backup/archive/stored-pieces.ts';
+import type { LogSource } from '../backup/pieces/log-source.ts';
+import { crashPoints } from '../base/crash-point.ts';
+import { walDirOf } from '../etcd/data-directory/paths.ts';
+import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 
-export function openArchive(config: Config): Pick<AgentParts, 'archive' | 'localLog'> {
-  const read = (): never => {
-    throw new Error('this host has no pieces');
-  };
-  return { archive: undefined, localLog: { name: config.agent.name, list: () => Promise.resolve([]), read } };
+type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'clock'> & {
+  readonly reservedBytes: () => Promise<number>;
+};
+
+/** Opens the pieces of the log. The archive reads nothing until `followLog` starts it. */
+export function openArchive(
+  { config, environment, log }: Pick<AgentOptions, 'config' | 'environment' | 'log'>,
+  { catalog, ...parts }: Parts,
+): { readonly archive: Archive | undefined; readonly localLog: LogSource } {
+  const { directory, log: settings } = config.snapshots;
+  const localLog = new StoredPieces(directory, config.agent.name);
+  if (settings === undefined) return { archive: undefined, localLog };
+  const archive = new Archive(localLog, {
+    ...parts,
+    walDir: walDirOf(config.etcd),
+    windowMs: settings.windowHours * 3_600_000,
+    maxSizeBytes: settings.maxSizeMiB * 1024 * 1024,
+    bases: async () => localBasesOf(await catalog.list()),
+    pass: crashPoints(environment.crash),
+    log,
+  });
+  return { archive, localLog };
 }

@@ -60,9 +60,10 @@ export async function openLocalParts(
   opened.onClose('etcd connection', () => {
     etcd.close();
   });
+  const reservedBytes = (): Promise<number> => etcdReserveBytes(etcdOnDisk(config, etcd), snapshots.path);
   const catalog = new Catalog(snapshots, {
     retention: retentionSettings(config),
-    reservedBytes: () => etcdReserveBytes(etcdOnDisk(config, etcd), snapshots.path),
+    reservedBytes,
     lineage: (manifest) => history.relationOf(manifest),
     agent: config.agent.name,
     clock,
@@ -98,7 +99,7 @@ export async function openLocalParts(
     supervisor,
     etcd,
     ...taking,
-    ...openArchive(config),
+    ...openArchive({ config, environment, log }, { catalog, etcd, clock, reservedBytes }),
     journalId,
     release,
   };

@@ -35,6 +35,24 @@ export async function readLogBeginning(directory: string, signal: AbortSignal): 
 }
 
 /**
+ * Reads the origin of a log that a member writes. Returns `undefined` while its first request is still to come.
+ *
+ * @param appliedIndex - What the member reports. The commit of its last entry is not in the file.
+ * @throws {AgentError} As `readLogBeginning`.
+ */
+export async function readOrigin(
+  directory: string,
+  appliedIndex: number,
+  signal: AbortSignal,
+): Promise<{ readonly origin: string | undefined } | undefined> {
+  const [oldest, next] = await listSegments(directory);
+  if (oldest?.sequence !== 0) return { origin: undefined };
+  const first = await readFirstRequest(oldest.path, signal);
+  if (!first.isDecided) first.commit(appliedIndex);
+  return first.isDecided || next !== undefined ? { origin: first.origin } : undefined;
+}
+
+/**
  * Whether the log still has its beginning, and began without data. A restore writes a snapshot before the first request.
  *
  * @throws {AgentError} As `readLogBeginning`.

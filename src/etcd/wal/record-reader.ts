@@ -43,14 +43,16 @@ export class RecordReader {
   readonly #file: SegmentFile;
   readonly #chain: ChecksumChain;
   readonly #isComplete: boolean;
-  #offset = 0;
+  #offset: number;
 
   /**
    * @param chain - Shared by all segments of a log.
    * @param isComplete - Whether records contain all their data. Otherwise a record that is larger than the buffer has only
    *   its beginning.
+   * @param offset - Where the first record begins.
    */
-  constructor(file: SegmentFile, chain: ChecksumChain, isComplete = false) {
+  constructor(file: SegmentFile, chain: ChecksumChain, isComplete = false, offset = 0) {
+    this.#offset = offset;
     this.#file = file;
     this.#chain = chain;
     this.#isComplete = isComplete;

@@ -17,13 +17,14 @@ export class SegmentFile {
   readonly path: string;
   readonly #handle: FileHandle;
   readonly #signal: AbortSignal;
-  readonly #buffer = Buffer.allocUnsafeSlow(WINDOW_BYTES);
+  readonly #buffer: Buffer;
   #sizeBytes = 0;
   #start = 0;
   #filledBytes = 0;
 
-  constructor(path: string, handle: FileHandle, signal: AbortSignal) {
+  constructor(path: string, handle: FileHandle, signal: AbortSignal, window: Buffer) {
     this.path = path;
+    this.#buffer = window;
     this.#handle = handle;
     this.#signal = signal;
   }
@@ -106,15 +107,20 @@ export class SegmentFile {
  * Opens a segment. Refuses symbolic links and everything else that is not a regular file. A pipe
  * could block forever.
  *
+ * @param window - A buffer of `WINDOW_BYTES`, for a caller that opens segments often.
  * @throws {AgentError} `WAL_UNREADABLE`
  */
-export async function openSegment(path: string, signal: AbortSignal): Promise<SegmentFile> {
+export async function openSegment(
+  path: string,
+  signal: AbortSignal,
+  window: Buffer = Buffer.allocUnsafeSlow(WINDOW_BYTES),
+): Promise<SegmentFile> {
   const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = constants;
   let handle: FileHandle | undefined;
   try {
     handle = await open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
     if (!(await handle.stat()).isFile()) throw new Error('not a regular file');
-    return new SegmentFile(path, handle, signal);
+    return new SegmentFile(path, handle, signal, window);
   } catch (cause) {
     await handle?.close();
     throw unreadableWal(path, cause);

@@ -1,0 +1,168 @@
+import { asAgentError } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { PassPoint } from '../../base/crash-point.ts';
+import type { Log } from '../../base/log/log.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { ChainId } from '../../formats/log-piece.ts';
+import type { LogBlock } from '../pieces/log-block.ts';
+import type { ArchiveState, LogArchive } from './log-archive.ts';
+import { LogFollower } from './log-follower.ts';
+import { PieceKeeper, type KeeperOptions } from './piece-keeper.ts';
+import { PieceWriter } from './piece-writer.ts';
+import type { StoredPieces } from './stored-pieces.ts';
+
+export interface ArchiveOptions extends KeeperOptions {
+  readonly walDir: string;
+  readonly etcd: Pick<EtcdClient, 'status'>;
+  readonly pass: PassPoint;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const LOOK_EVERY_MS = 500;
+/** After an error, a look reads a whole segment and a whole piece again. */
+const MAX_RETRY_MS = 8000;
+const STATUS_TIMEOUT_MS = 2000;
+const MAX_PIECE_BYTES = 8 << 20;
+
+type Listener = Parameters<LogArchive['onAppended']>[0];
+
+/** Runs the looks at the member's log, and the retention of its pieces. */
+export class Archive implements LogArchive {
+  readonly source: StoredPieces;
+  readonly keeper: PieceKeeper;
+  state: ArchiveState = {};
+  readonly #options: ArchiveOptions;
+  readonly #writer: PieceWriter;
+  readonly #follower: LogFollower;
+  readonly #looks = new OneAtATime();
+  readonly #listeners = new Set<Listener>();
+  readonly #closing = new AbortController();
+  #whyPaused: () => string | undefined = () => 'the agent is starting';
+  #failures = 0;
+
+  constructor(pieces: StoredPieces, options: ArchiveOptions) {
+    const { walDir, clock, log, bases, maxSizeBytes } = options;
+    const writer = new PieceWriter(pieces, options.pass, this.#closing.signal);
+    this.source = pieces;
+    this.#options = options;
+    this.#writer = writer;
+    this.keeper = new PieceKeeper(pieces, writer, options);
+    this.#follower = new LogFollower({
+      ...{ pieces, writer, walDir, clock, bases },
+      pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
+      etcdVersion: () => this.state.etcdVersion,
+      status: (signal) => this.#status(signal),
+      requireSpace: (sizeBytes) => this.keeper.requireSpace(sizeBytes),
+      onAppended: (chain, block, isAfterGap) => {
+        this.#onAppended(chain, block, isAfterGap);
+      },
+      onOtherHistory: (ended) => {
+        log.warn(ended, 'the log of the member has another history than its pieces; beginning a new chain');
+      },
+    });
+  }
+
+  /** @param whyPaused - Names the work during which the agent must leave the files of etcd alone. */
+  start(whyPaused: () => string | undefined): void {
+    this.#whyPaused = whyPaused;
+    void this.#run();
+  }
+
+  async lookNow(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    await new Promise<void>((resolve, reject) => {
+      const abort = (): void => {
+        reject(asAgentError(signal.reason, 'CANCELLED'));
+      };
+      signal.addEventListener('abort', abort, { once: true });
+      void this.#look(true).then(() => {
+        signal.removeEventListener('abort', abort);
+        resolve();
+      });
+    });
+  }
+
+  onAppended(listener: Listener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  blocksAfter(chain: ChainId, index: number, signal: AbortSignal): AsyncIterable<LogBlock> {
+    return this.source.blocksAfter(chain, index, signal);
+  }
+
+  /** Ends the looks, and closes the open piece. If that fails, the next start closes it. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#looks.run(() => this.#writer.close()).catch(() => undefined);
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      await this.#look(false);
+      const waitMs = Math.min(MAX_RETRY_MS, LOOK_EVERY_MS * 2 ** Math.max(0, this.#failures - 2));
+      await this.#options.clock.sleep(waitMs, signal).catch(() => undefined);
+    }
+  }
+
+  /** Never rejects. */
+  async #look(isThorough: boolean): Promise<void> {
+    const { signal } = this.#closing;
+    await this.#looks.run(async () => {
+      const startedMs = this.#options.clock.now();
+      let problem: string | undefined;
+      try {
+        signal.throwIfAborted();
+        problem = this.#whyPaused() ?? (await this.#follower.look(isThorough, signal));
+        this.#failures = 0;
+      } catch (error) {
+        if (signal.aborted) return;
+        this.#failures += 1;
+        problem = asAgentError(error).message;
+      }
+      this.#note(problem, startedMs);
+      await this.keeper.tidyIfDue();
+    });
+  }
+
+  #note(problem: string | undefined, startedMs: number): void {
+    const { log } = this.#options;
+    // Each start and each election has a look or two with a problem.
+    if (this.#failures === 3) log.warn({ problem }, 'cannot follow the log of the member');
+    const { appender } = this.#follower.following ?? {};
+    const position = appender && {
+      ...{ chain: appender.chain, lastIndex: appender.end?.index, lastTerm: appender.end?.term },
+    };
+    if (appender !== undefined) this.keeper.newest = appender.end?.pieceName;
+    this.state = {
+      ...this.state,
+      ...position,
+      problem,
+      ...(problem === undefined ? { lookedAtMs: startedMs } : {}),
+    };
+  }
+
+  #onAppended(chain: ChainId, block: LogBlock, isAfterGap: boolean): void {
+    const { clock, log } = this.#options;
+    const { firstIndex, lastIndex, lastTerm } = block;
+    if (isAfterGap) log.info({ ...chain, firstIndex }, 'the pieces of the log begin at a new entry');
+    this.keeper.newest = this.source.open?.summary.name;
+    if (isAfterGap) this.keeper.makeDue();
+    this.state = { ...this.state, chain, lastIndex, lastTerm, appendedAtMs: clock.now() };
+    for (const listener of this.#listeners) listener(chain, block);
+  }
+
+  async #status(signal: AbortSignal): Promise<MemberStatus | undefined> {
+    // Not `AbortSignal.any`: Node 20 keeps each such signal for as long as the one that it follows.
+    const status = await this.#options.etcd
+      .status(AbortSignal.timeout(STATUS_TIMEOUT_MS))
+      .catch(() => undefined);
+    signal.throwIfAborted();
+    if (status !== undefined) this.state = { ...this.state, etcdVersion: status.version };
+    return status;
+  }
+}

@@ -1,0 +1,37 @@
+import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import { isSameChain } from '../pieces/coverage.ts';
+import { chainOf, hasMadeUpOrigin } from './piece-names.ts';
+import { chainsIn, type LocalBase } from './piece-retention.ts';
+
+// Where a follower begins. Pure.
+
+/** Returns the pieces that the member's log can continue. Only a comparison of their last entry proves that it does. */
+export function chainToContinue(pieces: readonly PieceSummary[], log: ChainId): PieceSummary[] | undefined {
+  const mayFit = (piece: PieceSummary): boolean =>
+    piece.clusterId === log.clusterId && (isSameChain(piece, log) || hasMadeUpOrigin(piece));
+  return chainsIn(pieces.filter(mayFit)).at(-1);
+}
+
+/** Returns the name for a history that differs from all stored ones. It must match none of them. */
+export function newChain(pieces: readonly PieceSummary[], log: ChainId, madeUp: string): ChainId {
+  return pieces.some((piece) => isSameChain(piece, log)) ? { ...log, origin: madeUp } : chainOf(log);
+}
+
+interface LogExtent {
+  /** The first index of each segment. */
+  readonly segments: readonly number[];
+  readonly appliedIndex: number;
+  readonly revision: number;
+}
+
+/**
+ * Returns the first entry of a new chain: that of the newest base if the log still has it. Otherwise the newest segment
+ * is taken whole, because the index of the next snapshot of etcd 3.4 can be well before the end of the log.
+ */
+export function firstIndexOf(bases: readonly LocalBase[], { segments, ...member }: LogExtent): number {
+  const usable = bases
+    .filter(({ index, revision }) => index <= member.appliedIndex && revision <= member.revision)
+    .map(({ index }) => index)
+    .filter((index) => index + 1 >= (segments[0] ?? 0));
+  return Math.max(1, usable.length > 0 ? Math.max(...usable) : (segments.at(-1) ?? 0));
+}

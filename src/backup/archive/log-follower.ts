@@ -1,0 +1,152 @@
+import { limitGarbage } from '../../base/limit-garbage.ts';
+import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { ChainId } from '../../formats/log-piece.ts';
+import { beginFollowing, isOfLog, type BeginParts, type Following } from './begin-following.ts';
+
+export interface FollowerParts extends BeginParts {
+  /** Returns `undefined` if the member does not answer. */
+  readonly status: (signal: AbortSignal) => Promise<MemberStatus | undefined>;
+  readonly onOtherHistory: (ended: ChainId) => void;
+}
+
+/** The log of a member that is down or cut off is as quiet as an idle one. So the member is asked this often. */
+const ASK_IDLE_MS = 3000;
+const ASK_UNWELL_MS = 1000;
+/** A member that catches up reaches the stored entries within this time. */
+const CATCH_UP_MS = 30_000;
+/** A look begins again after a swapped directory, and once more for another history in it. */
+const MAX_BEGINNINGS = 3;
+
+/** Copies the committed entries of the member's log to the pieces, one look at a time. */
+export class LogFollower {
+  following: Following | undefined;
+  readonly #parts: FollowerParts;
+  #ended: ChainId | undefined;
+  #asked: { readonly atMs: number; readonly problem: string | undefined } | undefined;
+  #behindSinceMs: number | undefined;
+
+  constructor(parts: FollowerParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * @param isThorough - Whether to ask the member also if its log is unchanged.
+   * @returns Why the pieces can lack entries that the cluster has committed.
+   */
+  async look(isThorough: boolean, signal: AbortSignal): Promise<string | undefined> {
+    const startedMs = this.#parts.clock.now();
+    try {
+      const hasNews = (await this.following?.cursor.hasNews()) ?? false;
+      if (hasNews || isThorough || this.#mustAsk(startedMs))
+        this.#asked = { atMs: startedMs, problem: await this.#follow(hasNews, signal) };
+      const problem = this.#asked?.problem;
+      if (problem === undefined) await this.following?.appender.noteUnchanged(startedMs);
+      return problem;
+    } catch (error) {
+      this.forget();
+      throw error;
+    }
+  }
+
+  /** Makes the next look begin with what is on the disks. */
+  forget(): void {
+    [this.following, this.#asked, this.#behindSinceMs] = [undefined, undefined, undefined];
+  }
+
+  #mustAsk(nowMs: number): boolean {
+    if (this.#asked === undefined) return true;
+    const { atMs, problem } = this.#asked;
+    if (problem === undefined && this.following?.cursor.entries.isWaiting === true) return true;
+    return nowMs < atMs || nowMs - atMs >= (problem === undefined ? ASK_IDLE_MS : ASK_UNWELL_MS);
+  }
+
+  async #follow(hasNews: boolean, signal: AbortSignal): Promise<string | undefined> {
+    for (let count = 0; count < MAX_BEGINNINGS; count += 1) {
+      // Asked first: the log then has all that the member reports as applied.
+      const answer = await this.#parts.status(signal);
+      const isNew = this.following === undefined;
+      const following = (this.following ??= await this.#begin(answer, signal));
+      if (following === undefined) return 'the log of the member has no committed request yet';
+      const status = isOfLog(answer, following.identity) ? answer : undefined;
+      const mustRead = isNew || hasNews || answer?.raftAppliedIndex !== following.cursor.entries.last?.index;
+      const outcome = await this.#copy(following, { status, mustRead }, signal);
+      if (outcome === 'copied') return await this.#finish(following, status, signal);
+      if (outcome === 'other history') this.#end(following.appender.chain);
+      this.forget();
+    }
+    return 'the log of the member changes while the agent reads it';
+  }
+
+  async #begin(status: MemberStatus | undefined, signal: AbortSignal): Promise<Following | undefined> {
+    return await beginFollowing(this.#parts, { status, ended: this.#ended }, signal);
+  }
+
+  #end(chain: ChainId): void {
+    this.#ended = chain;
+    this.#parts.onOtherHistory(chain);
+  }
+
+  async #copy(
+    following: Following,
+    { status, mustRead }: { readonly status: MemberStatus | undefined; readonly mustRead: boolean },
+    signal: AbortSignal,
+  ): Promise<'copied' | 'lost' | 'other history'> {
+    const { cursor, appender } = following;
+    for (let isAtEnd = !mustRead; !isAtEnd;) {
+      const step = await cursor.read(signal);
+      if (step === 'lost') return 'lost';
+      if (!(await appender.add(cursor.entries.take()))) return 'other history';
+      isAtEnd = step === 'end';
+      limitGarbage();
+    }
+    // Not the commit index: etcd reports that before it has written the entries, and with the term of the applied ones.
+    if (status !== undefined)
+      cursor.entries.applied({ index: status.raftAppliedIndex, term: status.raftTerm });
+    const fits = await appender.add(cursor.entries.take());
+    return fits && !this.#staysBehind(following, status) ? 'copied' : 'other history';
+  }
+
+  /** A leader has all committed entries of its history, and a member with a leader gets them. */
+  #staysBehind({ cursor, appender }: Following, status: MemberStatus | undefined): boolean {
+    const lastIndex = cursor.entries.last?.index ?? Infinity;
+    if (appender.isCompared || status?.leaderId === undefined || lastIndex >= (appender.end?.index ?? 0)) {
+      this.#behindSinceMs = undefined;
+      return false;
+    }
+    if (status.raftAppliedIndex > lastIndex) return false;
+    const nowMs = this.#parts.clock.now();
+    return status.leaderId === status.memberId || nowMs - (this.#behindSinceMs ??= nowMs) >= CATCH_UP_MS;
+  }
+
+  async #finish(
+    { identity, appender }: Following,
+    status: MemberStatus | undefined,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const index = appender.unmarkedIndex;
+    if (index !== undefined) {
+      const atMs = this.#parts.clock.now();
+      const later = status && (await this.#parts.status(signal));
+      await appender.mark(atMs, isOfLog(later, identity) ? revisionAtMost(index, status, later) : undefined);
+      this.#ended = undefined;
+    }
+    return problemOf(status, appender);
+  }
+}
+
+/** etcd reads the revision of a status before its index, so a bound needs two. An entry raises the revision by at most 1. */
+function revisionAtMost(index: number, earlier: MemberStatus | undefined, later: MemberStatus): number {
+  return later.revision + Math.max(0, index - (earlier?.raftAppliedIndex ?? 0));
+}
+
+function problemOf(
+  status: MemberStatus | undefined,
+  { end, isCompared }: Following['appender'],
+): string | undefined {
+  if (status === undefined) return 'the member does not answer';
+  if (status.leaderId === undefined) return 'the member has no leader';
+  const lastIndex = end?.index ?? 0;
+  if (status.raftAppliedIndex > lastIndex)
+    return `the member is at entry ${status.raftAppliedIndex}, but its log has no readable entry after ${lastIndex}`;
+  return isCompared ? undefined : `the member has not reached entry ${lastIndex}, with which the pieces end`;
+}

@@ -1,0 +1,118 @@
+import { messageOf } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
+import { freeSpaceBytes, requireFreeSpace } from '../../base/free-space.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import {
+  decidePieceRetention,
+  type LocalBase,
+  type LogLimits,
+  type PieceRetention,
+} from './piece-retention.ts';
+import type { PieceWriter } from './piece-writer.ts';
+import type { StoredPieces } from './stored-pieces.ts';
+
+export interface KeeperOptions extends LogLimits {
+  readonly bases: () => Promise<LocalBase[]>;
+  /** Returns the space that must stay free for etcd. */
+  readonly reservedBytes: () => Promise<number>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const TIDY_EVERY_MS = 60_000;
+
+/** Keeps the pieces within the window, the size, and the space that etcd leaves. */
+export class PieceKeeper {
+  /** See `RetentionFacts`. Set by the follower. */
+  newest: string | undefined;
+  /** As of the last tidying. See `PieceRetention`. */
+  needsBase = false;
+  readonly #pieces: StoredPieces;
+  readonly #writer: PieceWriter;
+  readonly #options: KeeperOptions;
+  #tidiedMs = -Infinity;
+  #addedBytes = 0;
+  #reservedBytes: number | undefined;
+
+  constructor(pieces: StoredPieces, writer: PieceWriter, options: KeeperOptions) {
+    this.#pieces = pieces;
+    this.#writer = writer;
+    this.#options = options;
+  }
+
+  /** Removes nothing. */
+  async decide(known?: readonly LocalBase[]): Promise<PieceRetention> {
+    const { windowMs, maxSizeBytes, clock } = this.#options;
+    // The pieces grow by the rest between two tidyings.
+    const limits = { windowMs, maxSizeBytes: maxSizeBytes - this.#stepBytes };
+    const bases = known ?? (await this.#options.bases());
+    const pieces = await this.#pieces.list();
+    return decidePieceRetention({ ...limits, pieces, bases, newest: this.newest, nowMs: clock.now() });
+  }
+
+  makeDue(): void {
+    this.#tidiedMs = -Infinity;
+  }
+
+  /** Also frees the space that etcd has come to need. Never rejects. */
+  async tidyIfDue(): Promise<void> {
+    if (Math.abs(this.#options.clock.now() - this.#tidiedMs) < TIDY_EVERY_MS) return;
+    try {
+      await this.#tidy();
+      await this.#leaveFree(0);
+    } catch (error) {
+      this.#options.log.warn({ problem: messageOf(error) }, 'cannot remove old pieces of the log');
+    }
+  }
+
+  /** Makes room for a block. @throws {AgentError} `NO_SPACE` */
+  async requireSpace(sizeBytes: number): Promise<void> {
+    if (this.#addedBytes + sizeBytes > this.#stepBytes) await this.#tidy();
+    this.#addedBytes += sizeBytes;
+    if (await this.#leaveFree(sizeBytes)) return;
+    await requireFreeSpace(this.#pieces.snapshotDirectory, sizeBytes, this.#reservedBytes);
+  }
+
+  /** Removes the oldest pieces of about this size, but not the newest one. */
+  async free(missingBytes: number): Promise<void> {
+    const { expired, kept } = await this.decide();
+    const chosen: PieceSummary[] = [];
+    let freedBytes = 0;
+    for (const piece of [...expired, ...kept].filter(({ name }) => name !== this.newest)) {
+      if (freedBytes >= missingBytes) break;
+      chosen.push(piece);
+      freedBytes += piece.sizeBytes;
+    }
+    if (chosen.length === 0) return;
+    await this.#remove(chosen);
+    this.#options.log.warn({ freedBytes }, 'removed the oldest pieces of the log, because space is short');
+    this.makeDue();
+  }
+
+  get #stepBytes(): number {
+    return this.#options.maxSizeBytes / 16;
+  }
+
+  async #tidy(): Promise<void> {
+    [this.#tidiedMs, this.#addedBytes, this.#reservedBytes] = [this.#options.clock.now(), 0, undefined];
+    const { expired, needsBase } = await this.decide();
+    this.needsBase = needsBase;
+    // Until the member's log was read, it is unknown which piece it continues.
+    if (this.newest !== undefined) await this.#remove(expired);
+  }
+
+  /** Returns whether there was enough space without a removal. */
+  async #leaveFree(sizeBytes: number): Promise<boolean> {
+    const reservedBytes = (this.#reservedBytes ??= await this.#options.reservedBytes());
+    const missingBytes = sizeBytes + reservedBytes - (await freeSpaceBytes(this.#pieces.snapshotDirectory));
+    if (missingBytes > 0) await this.free(missingBytes);
+    return missingBytes <= 0;
+  }
+
+  async #remove(pieces: readonly PieceSummary[]): Promise<void> {
+    if (pieces.length === 0) return;
+    const closed = new Map((await this.#pieces.find()).closed.map((piece) => [piece.name, piece]));
+    await this.#writer.remove(pieces.flatMap(({ name }) => closed.get(name) ?? []));
+  }
+}

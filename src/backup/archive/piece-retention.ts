@@ -1,0 +1,123 @@
+import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { canBeLatest } from '../catalog/grade.ts';
+import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import { chainName } from './piece-names.ts';
+
+// Which pieces and bases a host keeps. Pure.
+
+export interface LogLimits {
+  readonly windowMs: number;
+  readonly maxSizeBytes: number;
+}
+
+export interface LocalBase extends Base {
+  readonly id: string;
+  readonly clusterId: string;
+  readonly revision: number;
+}
+
+export interface RetentionFacts extends LogLimits {
+  readonly pieces: readonly PieceSummary[];
+  readonly bases: readonly LocalBase[];
+  /** The name of the piece that the log continues. It stays, also in an idle cluster. */
+  readonly newest: string | undefined;
+  readonly nowMs: number;
+}
+
+export interface PieceRetention {
+  /** The oldest first. */
+  readonly expired: readonly PieceSummary[];
+  /** The others, in the order in which they go if space is short. */
+  readonly kept: readonly PieceSummary[];
+  /** The snapshots with which the kept pieces begin. */
+  readonly baseIds: readonly string[];
+  /** Whether the newest piece has no base, or one so old that the limits will soon remove the pieces after it. */
+  readonly needsBase: boolean;
+}
+
+/** Returns the snapshots from which a replay can begin. */
+export function localBasesOf(manifests: readonly SnapshotManifest[]): LocalBase[] {
+  return manifests.filter(canBeLatest).flatMap(({ id, clusterId, consistentIndex: index, ...manifest }) => {
+    // The log of its cluster ID has gone on with other data.
+    if (clusterId === undefined || index === undefined || manifest.endsHistory === true) return [];
+    return [{ id, clusterId, index, revision: manifest.revision, takenAtMs: Date.parse(manifest.takenAt) }];
+  });
+}
+
+export function decidePieceRetention(facts: RetentionFacts): PieceRetention {
+  const inWindow = stretchesIn(facts.pieces).flatMap((stretch) => neededOf(stretch, facts));
+  const kept = [...inWindow];
+  for (let excess = sizeOf(kept) - facts.maxSizeBytes; excess > 0 && kept[0]?.name !== facts.newest;)
+    excess -= kept.shift()?.sizeBytes ?? Infinity;
+  const stretches = stretchesIn(kept);
+  const current = stretches.find(({ pieces }) => pieces.some(({ name }) => name === facts.newest));
+  const isKept = new Set(kept);
+  return {
+    expired: stretchesIn(facts.pieces).flatMap(({ pieces }) => pieces.filter((piece) => !isKept.has(piece))),
+    kept,
+    baseIds: stretches.flatMap((stretch) => firstBaseOf(stretch, facts)?.id ?? []),
+    needsBase: current !== undefined && needsBase(current, facts),
+  };
+}
+
+export function sizeOf(pieces: readonly PieceSummary[]): number {
+  return pieces.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+}
+
+/** Returns the pieces of each chain by their indices. The chain that ended first is the first. */
+export function chainsIn(pieces: readonly PieceSummary[]): PieceSummary[][] {
+  const chains = new Map<string, PieceSummary[]>();
+  for (const piece of pieces.toSorted((a, b) => a.firstIndex - b.firstIndex)) {
+    const chain = chains.get(chainName(piece)) ?? [];
+    chains.set(chainName(piece), chain);
+    chain.push(piece);
+  }
+  return [...chains.values()].sort((a, b) => endMsOf(a) - endMsOf(b));
+}
+
+/** Returns the last time that pieces know, or 0. */
+export function endMsOf(pieces: readonly PieceSummary[]): number {
+  return pieces.reduce((ms, { afterMs = 0, lastMs = 0 }) => Math.max(ms, afterMs, lastMs), 0);
+}
+
+function stretchesIn(pieces: readonly PieceSummary[]): Stretch[] {
+  return chainsIn(pieces).flatMap((chain) => stretchesOf(chain));
+}
+
+function neededOf(stretch: Stretch, facts: RetentionFacts): readonly PieceSummary[] {
+  const { pieces } = stretch;
+  const startMs = facts.nowMs - facts.windowMs;
+  const hasNewest = pieces.some(({ name }) => name === facts.newest);
+  if (!hasNewest && endMsOf(pieces) < startMs) return [];
+  const base = firstBaseOf(stretch, facts);
+  if (base !== undefined) return pieces.filter(({ lastIndex }) => lastIndex >= base.index);
+  // Another host or the store can have a base.
+  const old = pieces.findLastIndex(
+    ({ name, lastMs = Infinity }) => lastMs < startMs && name !== facts.newest,
+  );
+  return pieces.slice(old + 1);
+}
+
+/** Returns the newest base at or before the start of the window, or else the oldest one. */
+function firstBaseOf(stretch: Stretch, facts: RetentionFacts): LocalBase | undefined {
+  const bases = basesIn(stretch, facts);
+  return bases.findLast(({ takenAtMs }) => takenAtMs <= facts.nowMs - facts.windowMs) ?? bases[0];
+}
+
+function needsBase(stretch: Stretch, facts: RetentionFacts): boolean {
+  const base = basesIn(stretch, facts).at(-1);
+  if (base === undefined) return true;
+  const later = stretch.pieces.filter(({ firstIndex }) => firstIndex > base.index);
+  const startMs = facts.nowMs - facts.windowMs;
+  const isOld = base.takenAtMs < startMs && later.some(({ firstMs = Infinity }) => firstMs < startMs);
+  return isOld || sizeOf(later) > facts.maxSizeBytes / 2;
+}
+
+function basesIn(stretch: Stretch, { bases }: RetentionFacts): LocalBase[] {
+  const [first] = stretch.pieces;
+  // A snapshot with entries that the log did not yet have at its time is from another history.
+  const fits = ({ clusterId, index, takenAtMs }: LocalBase & ChainId): boolean =>
+    clusterId === first?.clusterId && (stretch.firstIndex > index || takenAtMs >= (first.afterMs ?? 0));
+  return basesOf(stretch, bases.filter(fits));
+}

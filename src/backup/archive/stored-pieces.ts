@@ -1,0 +1,183 @@
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AgentError } from '../../base/agent-error.ts';
+import { lookAt } from '../../base/directory-access.ts';
+import { namesIn } from '../../base/files/directories.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
+import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import { isSameChain } from '../pieces/coverage.ts';
+import type { LogBlock } from '../pieces/log-block.ts';
+import type { LogSource } from '../pieces/log-source.ts';
+import { encodeHeader, extendedBy, readPiece, type PieceExtent } from '../pieces/piece-file.ts';
+import {
+  chainName,
+  closedFileName,
+  openFileName,
+  parseChainName,
+  parseClosedFileName,
+  parseOpenFileName,
+  pieceName,
+} from './piece-names.ts';
+
+const READ_BYTES = 256 << 10;
+
+/** The piece that this agent appends to. All of it is on the disk. */
+export interface OpenPiece {
+  readonly summary: PieceSummary;
+  readonly header: Buffer;
+  /** Where each block begins. */
+  readonly blocks: readonly { readonly lastIndex: number; readonly offset: number }[];
+}
+
+/** An open piece that an earlier process left. */
+export interface LeftPiece {
+  readonly path: string;
+  /** Up to its last good block. Missing if it has none. */
+  readonly summary: PieceSummary | undefined;
+}
+
+/** Reads the pieces of this host: `log/<agent>/<chain>/` in the snapshot directory. */
+export class StoredPieces implements LogSource {
+  readonly name: string;
+  readonly snapshotDirectory: string;
+  readonly directory: string;
+  /** Set by the writer. */
+  open: OpenPiece | undefined;
+  /** Set by the writer: the newest piece, and until when nothing followed it. A file does not change for that. */
+  unchanged: { readonly name: string; readonly untilMs: number } | undefined;
+
+  constructor(snapshotDirectory: string, agent: string) {
+    this.name = agent;
+    this.snapshotDirectory = snapshotDirectory;
+    // Hosts can share a snapshot directory by mistake.
+    this.directory = join(snapshotDirectory, 'log', agent);
+  }
+
+  async list(): Promise<PieceSummary[]> {
+    const before = this.open?.summary;
+    const { closed, left } = await this.find();
+    // A piece that is closed during the list can be missing under both of its names.
+    const all = [before, ...left.map(({ summary }) => summary), this.open?.summary, ...closed];
+    const byName = new Map(all.filter((piece) => piece !== undefined).map((piece) => [piece.name, piece]));
+    return [...byName.values()].map((piece) => this.withIdleTime(piece));
+  }
+
+  withIdleTime(piece: PieceSummary): PieceSummary {
+    const { unchanged } = this;
+    if (piece.name !== unchanged?.name || piece.lastMs === undefined) return piece;
+    return { ...piece, lastMs: Math.max(piece.lastMs, unchanged.untilMs) };
+  }
+
+  /** Returns all pieces but the open one of this process. */
+  async find(): Promise<{ readonly closed: PieceSummary[]; readonly left: LeftPiece[] }> {
+    const [closed, left]: [PieceSummary[], LeftPiece[]] = [[], []];
+    for (const { chain, name } of await lookAt(this.snapshotDirectory, () => this.#files())) {
+      const summary = parseClosedFileName(chain, name);
+      if (summary !== undefined) closed.push(summary);
+      const firstIndex = parseOpenFileName(name);
+      if (firstIndex === undefined || this.open?.summary.name === pieceName(chain, firstIndex)) continue;
+      left.push({ path: this.pathOf(chain, name), summary: await this.#scan(chain, firstIndex) });
+    }
+    return { closed, left };
+  }
+
+  pathOf(chain: ChainId, fileName = ''): string {
+    return join(this.directory, chainName(chain), fileName);
+  }
+
+  /** @throws {AgentError} `STORAGE_ABSENT`, `DIRECTORY_UNRESPONSIVE` */
+  async *read(piece: PieceSummary, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    yield* this.#readFrom(piece, 0, signal);
+  }
+
+  /** See `LogArchive`. */
+  async *blocksAfter(chain: ChainId, index: number, signal: AbortSignal): AsyncGenerator<LogBlock> {
+    const own = this.open?.summary;
+    const isOpenEnough = own !== undefined && isSameChain(own, chain) && own.firstIndex <= index + 1;
+    const pieces = (isOpenEnough ? [own] : await this.list())
+      .filter((piece) => isSameChain(piece, chain))
+      .sort((a, b) => a.firstIndex - b.firstIndex);
+    let reached = index;
+    for (const piece of pieces) {
+      if (piece.lastIndex <= reached) continue;
+      for await (const { block } of goodBlocksOf(this.#readAfter(piece, reached, signal))) {
+        if (block.lastIndex <= reached) continue;
+        reached = block.lastIndex;
+        yield block;
+      }
+    }
+  }
+
+  /** Returns the blocks of a piece, up to the first damaged one. */
+  async *blocksOf(piece: PieceSummary, signal: AbortSignal): AsyncGenerator<LogBlock> {
+    for await (const { block } of goodBlocksOf(this.#readFrom(piece, 0, signal))) yield block;
+  }
+
+  /** Leaves out the earlier blocks of the open piece, because an uploader asks for its end every few seconds. */
+  async *#readAfter(piece: PieceSummary, index: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const own = this.open?.summary.name === piece.name ? this.open : undefined;
+    const offset = own?.blocks.find(({ lastIndex }) => lastIndex > index)?.offset;
+    if (own !== undefined && offset !== undefined) yield own.header;
+    yield* this.#readFrom(piece, offset ?? 0, signal);
+  }
+
+  async *#readFrom(piece: PieceSummary, offset: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+    const own = this.open?.summary;
+    const openBytes = own?.name === piece.name ? own.sizeBytes : piece.sizeBytes;
+    const { file, sizeBytes } = await lookAt(this.snapshotDirectory, async () => {
+      const found = await ifPresent(open(this.pathOf(piece, openFileName(piece.firstIndex))));
+      if (found !== undefined) return { file: found, sizeBytes: openBytes };
+      const closed = (await namesIn(this.pathOf(piece)))
+        .map((name) => parseClosedFileName(piece, name))
+        .find((other) => other?.firstIndex === piece.firstIndex);
+      const file = closed && (await ifPresent(open(this.pathOf(piece, closedFileName(closed)))));
+      if (file !== undefined) return { file, sizeBytes: Infinity };
+      throw new AgentError('STORAGE_ABSENT', `${this.directory} no longer has the piece ${piece.name}`);
+    });
+    try {
+      for (let at = offset; at < sizeBytes;) {
+        signal?.throwIfAborted();
+        const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, sizeBytes - at));
+        const position = at;
+        const { bytesRead } = await lookAt(this.snapshotDirectory, () => file.read({ buffer, position }));
+        if (bytesRead === 0) return;
+        at += bytesRead;
+        yield buffer.subarray(0, bytesRead);
+      }
+    } finally {
+      // Not awaited, because the directory can hang.
+      file.close().catch(() => undefined);
+    }
+  }
+
+  async #files(): Promise<{ readonly chain: ChainId; readonly name: string }[]> {
+    const files = [];
+    for (const chain of (await namesIn(this.directory)).map(parseChainName)) {
+      if (chain === undefined) continue;
+      for (const name of await namesIn(this.pathOf(chain))) files.push({ chain, name });
+    }
+    return files;
+  }
+
+  async #scan(chain: ChainId, firstIndex: number): Promise<PieceSummary | undefined> {
+    const named = { ...chain, name: pieceName(chain, firstIndex) };
+    const chunks = this.#readFrom({ ...named, firstIndex, lastIndex: firstIndex, sizeBytes: Infinity }, 0);
+    let extent: PieceExtent | undefined;
+    let sizeBytes = 0;
+    for await (const { header, block } of goodBlocksOf(chunks)) {
+      sizeBytes += (extent === undefined ? encodeHeader(header).length : 0) + block.bytes.length;
+      extent = extendedBy(extent, block);
+    }
+    return extent?.firstIndex === firstIndex ? { ...named, ...extent, sizeBytes } : undefined;
+  }
+}
+
+/** Ends without an error where a piece is damaged or gone. */
+async function* goodBlocksOf(chunks: AsyncIterable<Uint8Array>): ReturnType<typeof readPiece> {
+  try {
+    yield* readPiece(chunks);
+  } catch (error) {
+    if (!(error instanceof AgentError) || !['LOG_DAMAGED', 'STORAGE_ABSENT'].includes(error.code))
+      throw error;
+  }
+}
