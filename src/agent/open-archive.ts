@@ -28,5 +28,11 @@ export function openArchive(
     pass: crashPoints(environment.crash),
     log,
   });
+  catalog.logBeside = {
+    // Pieces that cannot be listed must not stop the snapshots.
+    basesAmong: async (manifests) =>
+      (await archive.keeper.decide(localBasesOf(manifests)).catch(() => undefined))?.baseIds ?? [],
+    makeRoom: (missingBytes) => archive.keeper.makeRoom(missingBytes),
+  };
   return { archive, localLog };
 }

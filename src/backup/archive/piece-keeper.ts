@@ -4,7 +4,9 @@ import { freeSpaceBytes, requireFreeSpace } from '../../base/free-space.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import {
+  chainsIn,
   decidePieceRetention,
+  sizeOf,
   type LocalBase,
   type LogLimits,
   type PieceRetention,
@@ -48,7 +50,8 @@ export class PieceKeeper {
     const limits = { windowMs, maxSizeBytes: maxSizeBytes - this.#stepBytes };
     const bases = known ?? (await this.#options.bases());
     const pieces = await this.#pieces.list();
-    return decidePieceRetention({ ...limits, pieces, bases, newest: this.newest, nowMs: clock.now() });
+    const newest = this.newest ?? chainsIn(pieces).at(-1)?.at(-1)?.name;
+    return decidePieceRetention({ ...limits, pieces, bases, newest, nowMs: clock.now() });
   }
 
   makeDue(): void {
@@ -74,8 +77,15 @@ export class PieceKeeper {
     await requireFreeSpace(this.#pieces.snapshotDirectory, sizeBytes, this.#reservedBytes);
   }
 
+  /** Removes the oldest pieces for a new snapshot, which is worth more. Removes none if all of them are too few. */
+  async makeRoom(missingBytes: number): Promise<void> {
+    const { closed } = await this.#pieces.find();
+    if (sizeOf(closed.filter(({ name }) => name !== this.newest)) >= missingBytes)
+      await this.#free(missingBytes);
+  }
+
   /** Removes the oldest pieces of about this size, but not the newest one. */
-  async free(missingBytes: number): Promise<void> {
+  async #free(missingBytes: number): Promise<void> {
     const { expired, kept } = await this.decide();
     const chosen: PieceSummary[] = [];
     let freedBytes = 0;
@@ -98,15 +108,14 @@ export class PieceKeeper {
     [this.#tidiedMs, this.#addedBytes, this.#reservedBytes] = [this.#options.clock.now(), 0, undefined];
     const { expired, needsBase } = await this.decide();
     this.needsBase = needsBase;
-    // Until the member's log was read, it is unknown which piece it continues.
-    if (this.newest !== undefined) await this.#remove(expired);
+    await this.#remove(expired);
   }
 
   /** Returns whether there was enough space without a removal. */
   async #leaveFree(sizeBytes: number): Promise<boolean> {
     const reservedBytes = (this.#reservedBytes ??= await this.#options.reservedBytes());
     const missingBytes = sizeBytes + reservedBytes - (await freeSpaceBytes(this.#pieces.snapshotDirectory));
-    if (missingBytes > 0) await this.free(missingBytes);
+    if (missingBytes > 0) await this.#free(missingBytes);
     return missingBytes <= 0;
   }
 

@@ -1,4 +1,4 @@
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
@@ -30,7 +30,7 @@ export interface PieceRetention {
   readonly expired: readonly PieceSummary[];
   /** The others, in the order in which they go if space is short. */
   readonly kept: readonly PieceSummary[];
-  /** The snapshots with which the kept pieces begin. */
+  /** The snapshots with which the kept pieces begin, now and when the window has moved on. */
   readonly baseIds: readonly string[];
   /** Whether the newest piece has no base, or one so old that the limits will soon remove the pieces after it. */
   readonly needsBase: boolean;
@@ -40,7 +40,9 @@ export interface PieceRetention {
 export function localBasesOf(manifests: readonly SnapshotManifest[]): LocalBase[] {
   return manifests.filter(canBeLatest).flatMap(({ id, clusterId, consistentIndex: index, ...manifest }) => {
     // The log of its cluster ID has gone on with other data.
-    if (clusterId === undefined || index === undefined || manifest.endsHistory === true) return [];
+    if (manifest.endsHistory === true) return [];
+    // A copy with the end of a member's log can have entries that were never committed.
+    if (clusterId === undefined || index === undefined || manifest.logEnd !== undefined) return [];
     return [{ id, clusterId, index, revision: manifest.revision, takenAtMs: Date.parse(manifest.takenAt) }];
   });
 }
@@ -56,7 +58,7 @@ export function decidePieceRetention(facts: RetentionFacts): PieceRetention {
   return {
     expired: stretchesIn(facts.pieces).flatMap(({ pieces }) => pieces.filter((piece) => !isKept.has(piece))),
     kept,
-    baseIds: stretches.flatMap((stretch) => firstBaseOf(stretch, facts)?.id ?? []),
+    baseIds: stretches.flatMap((stretch) => basesToKeep(stretch, facts).map(({ id }) => id)),
     needsBase: current !== undefined && needsBase(current, facts),
   };
 }
@@ -105,6 +107,16 @@ function firstBaseOf(stretch: Stretch, facts: RetentionFacts): LocalBase | undef
   return bases.findLast(({ takenAtMs }) => takenAtMs <= facts.nowMs - facts.windowMs) ?? bases[0];
 }
 
+/** The rules of `keep` can end before the window does. Without later bases, the first one would stay for ever. */
+function basesToKeep(stretch: Stretch, facts: RetentionFacts): LocalBase[] {
+  const first = firstBaseOf(stretch, facts);
+  if (first === undefined) return [];
+  const kept = [first];
+  for (const base of basesIn(stretch, facts))
+    if (base.takenAtMs >= (kept.at(-1) ?? first).takenAtMs + facts.windowMs / 2) kept.push(base);
+  return kept;
+}
+
 function needsBase(stretch: Stretch, facts: RetentionFacts): boolean {
   const base = basesIn(stretch, facts).at(-1);
   if (base === undefined) return true;
@@ -117,7 +129,7 @@ function needsBase(stretch: Stretch, facts: RetentionFacts): boolean {
 function basesIn(stretch: Stretch, { bases }: RetentionFacts): LocalBase[] {
   const [first] = stretch.pieces;
   // A snapshot with entries that the log did not yet have at its time is from another history.
-  const fits = ({ clusterId, index, takenAtMs }: LocalBase & ChainId): boolean =>
+  const fits = ({ clusterId, index, takenAtMs }: LocalBase): boolean =>
     clusterId === first?.clusterId && (stretch.firstIndex > index || takenAtMs >= (first.afterMs ?? 0));
   return basesOf(stretch, bases.filter(fits));
 }

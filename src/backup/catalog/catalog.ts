@@ -56,10 +56,18 @@ export interface CatalogSettings {
   readonly onFailedVerification?: (id: string, problem: string) => void;
 }
 
+/** The pieces of the log, which share the directory. */
+interface LogBeside {
+  /** Returns the IDs of the snapshots that the pieces need. */
+  basesAmong(manifests: readonly SnapshotManifest[]): Promise<readonly string[]>;
+  makeRoom(missingBytes: number): Promise<void>;
+}
+
 /** All snapshots of this host. Only the catalog changes stored snapshots and their manifests. */
 export class Catalog {
   readonly verifiedFiles: VerifiedFiles;
   readonly heldBack = new HeldBack();
+  logBeside: LogBeside | undefined;
   readonly #snapshots: SnapshotDirectory;
   readonly #settings: CatalogSettings;
   readonly #readLocks = new ReadLocks();
@@ -396,12 +404,14 @@ export class Catalog {
    */
   async removeExpired({ justTaken }: { readonly justTaken?: string } = {}): Promise<string[]> {
     await this.#keepEndedHistory(justTaken);
-    return await this.#removeUnused(chooseExpired(await this.list(), this.#retentionRule(justTaken)));
+    const all = await this.list();
+    return await this.#removeUnused(chooseExpired(all, await this.#retentionRule(all, justTaken)));
   }
 
   /** Returns what `removeExpired` would keep and remove now, newest data first. Removes nothing. */
   async decideRetention(): Promise<KeepDecision[]> {
-    return decideRetention(await this.list(), this.#retentionRule());
+    const all = await this.list();
+    return decideRetention(all, await this.#retentionRule(all));
   }
 
   /**
@@ -423,7 +433,8 @@ export class Catalog {
   /**
    * Checks the space for a new file. The space that etcd needs on the same file system stays free.
    *
-   * @param options - With `makeRoom`, first removes the snapshots that `chooseForRoom` returns.
+   * @param options - With `makeRoom`, first removes the snapshots that `chooseForRoom` returns, and then old pieces
+   *   of the log.
    * @returns The removed IDs.
    * @throws {AgentError} `NO_SPACE`
    */
@@ -433,16 +444,24 @@ export class Catalog {
       { directory: this.directory, neededBytes, reservedBytes },
       async (missingBytes) => {
         if (!makeRoom) return [];
-        const rule = { ...this.#retentionRule(), missingBytes };
-        return await this.#removeUnused(chooseForRoom(await this.list(), rule));
+        const all = await this.list();
+        const rule = { ...(await this.#retentionRule(all)), missingBytes };
+        const removed = await this.#removeUnused(chooseForRoom(all, rule));
+        const freedBytes = all.reduce(
+          (sum, { id, sizeBytes }) => sum + (removed.includes(id) ? sizeBytes : 0),
+          0,
+        );
+        if (freedBytes < missingBytes) await this.logBeside?.makeRoom(missingBytes - freedBytes);
+        return removed;
       },
     );
   }
 
-  #retentionRule(justTaken?: string): RetentionRule {
+  async #retentionRule(all: readonly SnapshotManifest[], justTaken?: string): Promise<RetentionRule> {
+    const logBases = (await this.logBeside?.basesAmong(all)) ?? [];
     const { retention = { keep: { last: 24 }, keepReceived: 1 } } = this.#settings;
     const taken = justTaken === undefined ? [] : [justTaken];
-    return { ...retention, protect: new Set([...this.#readLocks.lockedIds(), ...taken]) };
+    return { ...retention, logBases, protect: new Set([...this.#readLocks.lockedIds(), ...taken]) };
   }
 
   async #removeUnused(ids: readonly string[]): Promise<string[]> {

@@ -19,10 +19,13 @@ export interface RetentionRule {
   readonly keepReceived: number;
   /** IDs to keep in any case: in use, or just taken from a member that is behind. */
   readonly protect?: ReadonlySet<string>;
+  /** IDs of the snapshots from which the log is replayed. */
+  readonly logBases?: readonly string[];
 }
 
 /** A reason to keep snapshots, of which each is the only one with its data. */
 const HIGHEST_REVISION = 'highest revision of its cluster';
+const BASE_OF_LOG = 'base of the log';
 export const HAS_LOST_DATA = 'has data that its cluster has lost';
 
 const RECENT_POINT = 'recent point in time';
@@ -34,6 +37,7 @@ const POINTS = { count: 5, withinMs: 24 * 3_600_000 } as const;
  *
  * - pinned and imported snapshots, and those that `findEndedHistory` returned. They are not counted.
  * - the highest revision of each cluster, because no other snapshot contains its data.
+ * - the bases of the log.
  *
  * Points in time have their own rule: see `decidePoints`.
  *
@@ -44,7 +48,7 @@ const POINTS = { count: 5, withinMs: 24 * 3_600_000 } as const;
  */
 export function decideRetention(
   newestFirst: readonly SnapshotManifest[],
-  { keep, keepReceived, protect = new Set() }: RetentionRule,
+  { keep, keepReceived, protect = new Set(), logBases = [] }: RetentionRule,
 ): KeepDecision[] {
   const taken = newestFirst.filter((manifest) => !isPointSnapshot(manifest));
   const own = taken.filter((manifest) => !isReceived(manifest));
@@ -64,6 +68,8 @@ export function decideRetention(
     ),
   ];
   const byId = new Map(decisions.map((decision) => [decision.manifest.id, decision]));
+  for (const { manifest, reasons } of decisions.filter((each) => logBases.includes(each.manifest.id)))
+    byId.set(manifest.id, { manifest, isKept: true, reasons: [...reasons, BASE_OF_LOG] });
   return newestFirst.flatMap(({ id }) => byId.get(id) ?? []);
 }
 
@@ -99,8 +105,8 @@ export function chooseExpired(newestFirst: readonly SnapshotManifest[], rule: Re
 /**
  * Returns the IDs of the snapshots to remove for a new one, in this order. If the expired snapshots do
  * not free enough space, copies from other hosts follow. Then come newer ones, as if only the newest
- * were to be kept, and at last the newest booted one: a new snapshot is worth more than an old one.
- * The newest verified snapshot and pinned ones always stay. If the space cannot be reached, returns
+ * were to be kept, and at last the newest booted one and the bases of the log: a new snapshot is worth
+ * more than an old one. The newest verified snapshot and pinned ones always stay. If the space cannot be reached, returns
  * only the expired ones.
  */
 export function chooseForRoom(
@@ -130,6 +136,7 @@ export function chooseForRoom(
 /** Whether a reason to keep a snapshot does not count if there is no space for a new one. */
 function isDispensable(manifest: SnapshotManifest, reason: string, hasOwn: boolean): boolean {
   if (reason === RECENT_POINT) return hasOwn;
+  if (reason === BASE_OF_LOG) return true;
   if (!isReceived(manifest)) return reason === NEWEST_BOOTED;
   return hasOwn && [NEWEST_BOOTED, NEWEST_VERIFIED, 'last'].includes(reason);
 }
