@@ -48,9 +48,15 @@ export function stretchesOf<P extends PieceSummary>(pieces: readonly P[]): Stret
 }
 
 /** Returns the bases from which a replay can reach the end of a stretch, the oldest first. */
-export function basesOf<B extends Base>({ firstIndex, lastIndex }: Stretch, bases: readonly B[]): B[] {
+export function basesOf<B extends Base>(
+  { firstIndex, lastIndex, pieces }: Stretch,
+  bases: readonly B[],
+): B[] {
+  // A snapshot that is older than its last entry is from an earlier history with the same cluster ID.
+  const beginMs = pieces.find((piece) => piece.firstIndex === firstIndex)?.afterMs ?? 0;
   return bases
     .filter(({ index }) => index >= firstIndex - 1 && index <= lastIndex)
+    .filter(({ index, takenAtMs }) => index < firstIndex || takenAtMs >= beginMs)
     .sort((a, b) => a.index - b.index || a.takenAtMs - b.takenAtMs);
 }
 

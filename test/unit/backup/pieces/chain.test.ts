@@ -62,6 +62,10 @@ test('a time is covered from a base until the first gap', () => {
   ]);
 });
 
+test('a snapshot of an earlier history is no base, although the chain has its index', () => {
+  expect(coveredTimes([samplePiece(11, 20)], [{ index: 15, takenAtMs: 9000 }])).toEqual([]);
+});
+
 test('an idle time is covered, and a pause of the agent only if another host followed the log', () => {
   const afterIdle = { ...samplePiece(11, 20), afterMs: 90_000, firstMs: 90_500, lastMs: 99_000 };
   expect(seconds([samplePiece(2, 10), afterIdle], 5)).toEqual([[5, 99]]);
