@@ -94,6 +94,8 @@ export default defineConfig({
           ...CLUSTER,
           // Each wait in a run has its own limit, and a run that fails must reach its report.
           testTimeout: 900_000,
+          // In the gate, a control plane of Kubernetes needs the other core.
+          maxWorkers: 1,
           sequence: { groupOrder: 5 },
         },
       },

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 
 /** The projects of vitest.config.ts that meet etcd, or the machine. */
-export const SUITES = ['unit', 'contract', 'scenes', 'integration', 'cluster'] as const;
+export const SUITES = ['unit', 'contract', 'scenes', 'integration', 'cluster', 'disasters'] as const;
 export type Suite = (typeof SUITES)[number];
 
 export interface MatrixOptions {
