@@ -50,6 +50,26 @@ groups:
           description: 'If all hosts are lost now, the writes since the last copy are lost. `lifeboat status` shows why no copy was stored.'
           runbook_url: docs/operations.md#lifeboatoffsitecopystale
 
+      - alert: LifeboatWritesAtRisk
+        expr: etcd_lifeboat_writes_at_risk_seconds > etcd_lifeboat_writes_at_risk_limit_seconds
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The off-site store of {{ $labels.instance }} lacks the last {{ $value | humanizeDuration }} of writes'
+          description: 'If all disks fail now, these writes are lost. `lifeboat status --all` shows the cause and the repair.'
+          runbook_url: docs/monitoring.md#lifeboatwritesatrisk
+
+      - alert: LifeboatLogProblem
+        expr: etcd_lifeboat_problem{problem=~"log-not-followed|log-not-offsite|log-no-base|log-proof-failed|log-stays-on-hosts"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has the problem {{ $labels.problem }}'
+          description: 'A restore may not reach every second. `lifeboat doctor` on this host shows the cause and the repair.'
+          runbook_url: docs/monitoring.md#lifeboatlogproblem
+
       - alert: LifeboatOffsiteReadOnly
         expr: etcd_lifeboat_problem{problem="offsite-read-only"} == 1
         for: 15m

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { HostFingerprint, HostSummary } from '../formats/cluster-status.ts';
 import type { AgentStatus } from '../formats/control.ts';
+import type { HostVitals } from '../formats/host-vitals.ts';
 import { findOwnProblems } from '../health/assessment/find-problems.ts';
 import { quorumOfMember } from '../health/assessment/member-quorum.ts';
 import { readMember } from '../health/survey/read-member.ts';
@@ -24,6 +25,7 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     ...(newestBootedAt === undefined ? {} : { newestBootedAt }),
     ...(undated.length === 0 ? {} : { undated }),
     ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
+    ...protectionOf(vitals),
     activity: [...parts.activity.periods],
     vitals,
   };
@@ -47,7 +49,8 @@ export async function fingerprintHost(parts: AgentParts, signal: AbortSignal): P
   const { config, etcd, activity, fence, offsite, operations } = parts;
   const reading = await readMember(etcd, signal).catch(() => undefined);
   const status = reading?.status;
-  const problems = findOwnProblems(config, await readOwnVitals(parts, reading, signal));
+  const vitals = await readOwnVitals(parts, reading, signal);
+  const problems = findOwnProblems(config, vitals);
   const state = [
     [status?.memberId, status?.leaderId, status?.isLearner, quorumOfMember(reading?.member)],
     // The repair of an alarm goes on step by step. The other texts contain sizes and revisions, which always change.
@@ -59,7 +62,12 @@ export async function fingerprintHost(parts: AgentParts, signal: AbortSignal): P
     agent: config.agent.name,
     fingerprint: createHash('sha256').update(JSON.stringify(state)).digest('hex'),
     ...(status === undefined ? {} : { revision: status.revision }),
+    ...protectionOf(vitals),
   };
+}
+
+function protectionOf({ atRisk, log }: HostVitals): Pick<HostSummary, 'atRisk' | 'covered'> {
+  return { atRisk, covered: log?.covered };
 }
 
 function memberState(etcd: AgentStatus['etcd']): HostSummary['member'] {

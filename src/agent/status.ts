@@ -56,6 +56,8 @@ export async function readHost(
             staleAfterSeconds: parts.offsite.staleAfterSeconds,
           },
         }),
+    atRisk: vitals.atRisk,
+    log: vitals.log,
     ...schedulesStatus(parts),
     peers: peersStatus(parts),
     operations: operations.views().slice(0, 3),

@@ -35,8 +35,9 @@ export async function readOwnVitals(
     fence: fenceStatusOf(fence.view, joins.unfinished),
   };
   const settings = config.snapshots.offsite;
-  return {
-    ...(await readVitals(sources, reading, signal)),
-    offsiteHashes: settings && offsiteHashes(settings),
-  };
+  const [vitals, protection] = await Promise.all([
+    readVitals(sources, reading, signal),
+    monitor.protection(reading),
+  ]);
+  return { ...vitals, ...protection, offsiteHashes: settings && offsiteHashes(settings) };
 }

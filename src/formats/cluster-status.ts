@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { hostVitals } from './host-vitals.ts';
 import { agentName, isoTime, revision, versionText } from './identifiers.ts';
+import { atRisk, coveredList } from './log-status.ts';
 import { operationView } from './operation-view.ts';
 import { problem } from './problem.ts';
 import { proposal } from './restore-plan.ts';
@@ -32,6 +33,10 @@ export const hostSummary = z.object({
     .optional(),
   /** The time of the data in the newest off-site copy. */
   offsiteDataAt: isoTime.optional(),
+  /** In a cluster's status, only on hosts with the data of that cluster. Missing from agents of earlier releases. */
+  atRisk: atRisk.optional(),
+  /** From the log on this host. */
+  covered: coveredList.optional(),
   /** The snapshots that this host took, by hour and day. */
   activity: activity.optional(),
   /** Missing from agents of earlier releases. */
@@ -42,9 +47,9 @@ export type HostSummary = z.infer<typeof hostSummary>;
 /** Result of `host.fingerprint`: cheap to compute, so that others can ask often. */
 export const hostFingerprint = z.object({
   agent: agentName,
-  /** Changes when `host.summary` or `host.facts` would change, except for revisions. */
+  /** Changes when `host.summary` or `host.facts` would change, except for the fields below. */
   fingerprint: z.string().max(1024),
-  revision: revision.optional(),
+  ...hostSummary.pick({ revision: true, atRisk: true, covered: true }).shape,
 });
 export type HostFingerprint = z.infer<typeof hostFingerprint>;
 
@@ -61,6 +66,10 @@ export const clusterStatus = z.object({
   quorum: z.enum(['yes', 'no', 'unknown']),
   /** One sentence about what would be lost with all disks. */
   offsite: z.string(),
+  /** The same as a number. */
+  atRisk: atRisk.optional(),
+  /** The times to which the log on any host can go back. Missing without a log. */
+  covered: coveredList.optional(),
   hosts: z.array(
     hostSummary.omit({ activity: true, vitals: true }).extend({
       release,

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
 import { limitedRecord } from './limited-record.ts';
+import { atRisk, logStatus } from './log-status.ts';
 import { disagreement } from './member-agreement.ts';
 import { storeFindings } from './offsite/store-claim.ts';
 
@@ -63,5 +64,8 @@ export const hostVitals = z.object({
   /** See `offsiteHashes`. */
   offsiteHashes: limitedRecord(64, z.string().max(64)).optional(),
   offsite: storeFindings.optional(),
+  atRisk: atRisk.optional(),
+  /** Missing without `snapshots.log`. */
+  log: logStatus.optional(),
 });
 export type HostVitals = z.infer<typeof hostVitals>;

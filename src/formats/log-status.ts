@@ -23,20 +23,22 @@ export type CoveredList = z.infer<typeof coveredList>;
 
 /** The log on one host with `snapshots.log`. */
 export const logStatus = z.object({
-  /** From the pieces and snapshots of this host. Both are missing if these cannot be read. */
+  /** From the pieces and snapshots of this host. Missing while that is unknown. */
   covered: coveredList.optional(),
   sizeBytes: sizeBytes.optional(),
   /** Why the agent gets no new entries, although its member has quorum. */
   notFollowed: text.optional(),
-  /** Where no snapshot fits the newest pieces. */
-  lacksBase: z.enum(['host', 'store']).optional(),
+  /** No snapshot on this host fits the newest pieces. */
+  lacksBase: z.boolean().optional(),
+  /** No copy fits the newest pieces in the store. */
+  storeLacksBase: z.boolean().optional(),
   /** The agent that uploads the log. */
   uploader: agentName.optional(),
   /** Why the last upload of this host failed. */
   uploadProblem: text.optional(),
   /** The log has passwords, and the store gets no encrypted files. */
   staysOnHosts: z.boolean().optional(),
-  /** Set if the last proof failed. Has no message, because one can contain keys. */
-  failedProof: z.object({ at: isoTime, code: z.string().max(64) }).optional(),
+  /** Set if the last proof failed. */
+  failedProof: z.object({ at: isoTime, message: text }).optional(),
 });
 export type LogStatus = z.infer<typeof logStatus>;

@@ -16,6 +16,11 @@ export const PROBLEM_IDS = [
   'offsite-read-only',
   'offsite-shared',
   'no-offsite-copy',
+  'log-not-followed',
+  'log-not-offsite',
+  'log-no-base',
+  'log-proof-failed',
+  'log-stays-on-hosts',
 ] as const;
 export type ProblemId = (typeof PROBLEM_IDS)[number];
 

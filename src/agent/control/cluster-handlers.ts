@@ -64,12 +64,12 @@ export async function readOperation(
   return mostInformed(views, parts.history.record.generations);
 }
 
-/** Returns the revisions, and a text that changes with the state of any host. */
+/** Returns what changes all the time, and a text that changes with the state of any host. */
 export async function readFingerprints(parts: AgentParts, signal: AbortSignal): Promise<Fingerprints> {
   const results = await askAll(parts, 'host.fingerprint', signal);
   return {
     fingerprint: results.map(({ agent, fingerprint }) => `${agent} ${fingerprint}`).join('\n'),
-    revisions: new Map(results.map(({ agent, revision }) => [agent, revision])),
+    hosts: results,
   };
 }
 

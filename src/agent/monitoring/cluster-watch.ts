@@ -2,11 +2,11 @@ import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import { sleepUnlessAborted } from '../../base/time-limit.ts';
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { ClusterStatus, HostFingerprint } from '../../formats/cluster-status.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
-import { offsiteText, withOperation } from '../../health/assessment/summarize-cluster.ts';
+import { describeProtection, withOperation } from '../../health/assessment/summarize-cluster.ts';
 import type { Subscribe } from '../http/event-stream.ts';
 
 const INTERVAL_MS = 5000;
@@ -21,8 +21,8 @@ const COMPLETE_INTERVAL_MS = 300_000;
 export interface Fingerprints {
   /** Changes with the state of any host. */
   readonly fingerprint: string;
-  /** By agent. */
-  readonly revisions: ReadonlyMap<string, number | undefined>;
+  /** What changes all the time. */
+  readonly hosts: readonly Omit<HostFingerprint, 'fingerprint'>[];
 }
 
 interface ClusterWatchOptions {
@@ -94,7 +94,7 @@ export class ClusterWatch {
     }
   }
 
-  /** Sends new revisions until the state of a host changes. */
+  /** Sends new revisions, losses and covered times until the state of a host changes. */
   async #untilChange(status: ClusterStatus, fingerprint: string, signal: AbortSignal): Promise<void> {
     const { clock, readFingerprints } = this.#options;
     const untilMs = clock.now() + COMPLETE_INTERVAL_MS;
@@ -106,10 +106,10 @@ export class ClusterWatch {
       if (signal.aborted) return;
       const found = await readFingerprints(signal);
       if (found.fingerprint !== fingerprint) return;
-      const hosts = status.hosts.map((host) => ({ ...host, revision: found.revisions.get(host.agent) }));
+      const hosts = status.hosts.map((host) => withNewest(host, found));
       const nowMs = clock.now();
       const at = new Date(nowMs).toISOString();
-      this.#send({ ...status, hosts, at, offsite: offsiteText(hosts, nowMs) }, signal);
+      this.#send({ ...status, hosts, at, ...describeProtection(hosts, nowMs) }, signal);
     }
   }
 
@@ -143,6 +143,14 @@ export class ClusterWatch {
     this.#latest = JSON.stringify(pageStatus(status));
     for (const viewer of this.#viewers) viewer(this.#latest);
   }
+}
+
+type Host = ClusterStatus['hosts'][number];
+
+function withNewest(host: Host, { hosts }: Fingerprints): Host {
+  const { revision, atRisk, covered } = hosts.find(({ agent }) => agent === host.agent) ?? {};
+  // Only the complete read tells whose numbers count.
+  return { ...host, revision, ...(host.atRisk && { atRisk, covered: covered ?? host.covered }) };
 }
 
 /**

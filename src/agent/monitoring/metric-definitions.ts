@@ -79,6 +79,14 @@ export const METRICS = {
     type: 'gauge',
     help: 'Age at which the newest off-site copy counts as stale: twice snapshots.offsite.everyMinutes. Missing if no copies are configured.',
   },
+  etcd_lifeboat_writes_at_risk_seconds: {
+    type: 'gauge',
+    help: 'What would be lost if all disks failed now: the oldest acknowledged write that the off-site store lacks is at most this old. 0 if the store has all writes. +Inf without a store. Missing while this host cannot tell.',
+  },
+  etcd_lifeboat_writes_at_risk_limit_seconds: {
+    type: 'gauge',
+    help: 'The writes at risk stay below this while the uploads work. If the log is uploaded: three times snapshots.log.everySeconds and a minute. Otherwise the ages at which a snapshot and a copy are stale, added up. Missing if this host stores no copies.',
+  },
   etcd_lifeboat_failed_verifications_total: {
     type: 'counter',
     help: 'Failed verifications since the agent started. new: a new snapshot, which was not stored. stored: a stored snapshot, which now has the grade failed.',

@@ -14,6 +14,7 @@ export function metricSamples(status: AgentStatus, facts: MonitorFacts): Sample[
     ...problemSamples(status),
     ...snapshotSamples(status, facts),
     ...offsiteSamples(status),
+    ...riskSamples(status),
     ...scheduleSamples('etcd_lifeboat_schedule', status.schedule),
     ...testRestoreSamples(status, facts),
     ...etcdSamples(status.etcd),
@@ -78,6 +79,15 @@ function offsiteSamples({ offsite }: AgentStatus): Sample[] {
     ...(newestAt === undefined
       ? []
       : [sample('etcd_lifeboat_newest_offsite_copy_timestamp_seconds', seconds(newestAt))]),
+  ];
+}
+
+function riskSamples({ atRisk }: AgentStatus): Sample[] {
+  const lost = atRisk?.what === 'everything' ? Infinity : atRisk?.seconds;
+  const limit = atRisk?.limitSeconds;
+  return [
+    ...(lost === undefined ? [] : [sample('etcd_lifeboat_writes_at_risk_seconds', lost)]),
+    ...(limit === undefined ? [] : [sample('etcd_lifeboat_writes_at_risk_limit_seconds', limit)]),
   ];
 }
 

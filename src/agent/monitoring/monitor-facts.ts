@@ -1,7 +1,9 @@
 import type { FileSystemSpace } from '../../base/free-space.ts';
 import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
 import type { DoctorCheck } from '../../formats/doctor-report.ts';
+import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import type { MemberReading } from '../../health/survey/read-member.ts';
 import type { AuditState } from '../../host/audit/audit-log.ts';
 import type { AuditCounts } from '../../host/audit/audit-tally.ts';
 import type { CertificateExpiry } from './certificate-expiry.ts';
@@ -26,6 +28,8 @@ export interface Monitor {
   earlyProblems(): Promise<readonly DoctorCheck[]>;
   /** As `EtcdClient.quotaBytes`. */
   quotaBytes(): Promise<number | undefined>;
+  /** What the store lacks, and what the log covers. `reading` is `undefined` if the member does not respond. */
+  protection(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'log'>>;
   /** Stops the programs that a check has started. */
   close(): void;
 }

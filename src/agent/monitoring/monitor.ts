@@ -7,6 +7,7 @@ import { testRestoreStaleAfterSeconds, staleAfterSeconds } from '../stale-snapsh
 import { readCertificateExpiries } from './certificate-expiry.ts';
 import { memoize } from './memoize.ts';
 import type { Monitor, MonitorFacts } from './monitor-facts.ts';
+import { Protection, type ProtectionParts } from './protection.ts';
 import { checkReadiness } from './readiness.ts';
 
 type MonitoredParts = Pick<
@@ -22,7 +23,8 @@ type MonitoredParts = Pick<
   | 'testRestoreSchedule'
   | 'tally'
   | 'clock'
-> & { readonly verifyStateWritable: () => Promise<void> };
+> &
+  ProtectionParts & { readonly verifyStateWritable: () => Promise<void> };
 
 const SUPERVISOR_CACHE_MS = 60_000;
 const SUPERVISOR_PROBLEM_CACHE_MS = 10_000;
@@ -37,6 +39,7 @@ export function openMonitor(parts: MonitoredParts): Monitor {
   const stale = staleAfterSeconds(config, schedule);
   const checkSupervisor = openSupervisorCheck(parts, closing.signal);
   const earlyProblems = openEarlyChecks(parts, closing.signal);
+  const protection = new Protection(parts, closing.signal);
   return {
     facts: async () => ({
       operation: operationOf(operations),
@@ -65,6 +68,7 @@ export function openMonitor(parts: MonitoredParts): Monitor {
     earlyProblems: () =>
       withinTime(earlyProblems(), { clock, timeoutMs: CHECK_TIMEOUT_MS, what: 'the checks' }).catch(() => []),
     quotaBytes: openQuota(parts, closing.signal),
+    protection: (reading) => protection.read(reading),
     close: () => {
       closing.abort();
     },

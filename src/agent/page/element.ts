@@ -13,10 +13,17 @@ export function element(
 
 /** Creates an icon from a `<symbol>` of index.html. `label` is for screen readers, if the icon says more than the text. */
 export function icon(symbol: string, label?: string): SVGElement {
-  const svg = document.createElementNS(SVG, 'svg');
-  const use = filled(document.createElementNS(SVG, 'use'), { href: `#icon-${symbol}` }, []);
+  const use = svgElement('use', { href: `#icon-${symbol}` });
   const role = label === undefined ? { 'aria-hidden': 'true' } : { role: 'img', 'aria-label': label };
-  return filled(svg, { class: `icon icon-${symbol}`, ...role }, [use]);
+  return svgElement('svg', { class: `icon icon-${symbol}`, ...role }, use);
+}
+
+export function svgElement(
+  name: keyof SVGElementTagNameMap,
+  attributes: Attributes,
+  ...children: readonly Child[]
+): SVGElement {
+  return filled(document.createElementNS(SVG, name), attributes, children);
 }
 
 const SVG = 'http://www.w3.org/2000/svg';

@@ -2,6 +2,7 @@ import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { TimelinePeriod } from '../../formats/timeline.ts';
 import { fillTimeline } from '../../health/assessment/timeline.ts';
 import { countEvents } from './count-events.ts';
+import { coveredStrip } from './covered-strip.ts';
 import { element } from './element.ts';
 
 const STRIPS = [
@@ -9,9 +10,9 @@ const STRIPS = [
   { title: 'Last 8 weeks', oldest: '8 weeks ago', newest: 'today', hours: 24, count: 56 },
 ] as const;
 
-/** The snapshots and restores of all hosts, by hour and by day. */
-export function timelineSection({ timeline }: ClusterStatus, nowMs: number): Element[] {
-  return STRIPS.map((strip) => {
+/** The times that the log covers. Then the snapshots and restores of all hosts, by hour and by day. */
+export function timelineSection({ timeline, covered }: ClusterStatus, nowMs: number): Element[] {
+  const strips = STRIPS.map((strip) => {
     const periods = fillTimeline(timeline, strip, nowMs);
     const sum = countEvents(periods);
     return element(
@@ -27,6 +28,7 @@ export function timelineSection({ timeline }: ClusterStatus, nowMs: number): Ele
       ),
     );
   });
+  return covered === undefined ? strips : [coveredStrip(covered, nowMs), ...strips];
 }
 
 function periodBox(period: TimelinePeriod): Element {

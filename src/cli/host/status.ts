@@ -6,6 +6,7 @@ import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
+import { coveredText, gapsOf, rangesOf, rangeText } from '../../health/assessment/covered-text.ts';
 import { isAboutLostData } from '../../health/assessment/describe-fence.ts';
 import {
   SNAPSHOT_AHEAD_COMMAND,
@@ -13,6 +14,7 @@ import {
   type SnapshotAhead,
 } from '../../health/assessment/find-snapshot-ahead.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { riskText } from '../../health/assessment/writes-at-risk.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { operationBlock } from '../restore/operation-block.ts';
 import type { RunInSession, Session } from '../session.ts';
@@ -121,8 +123,10 @@ export function statusText(status: AgentStatus, nowMs: number, paint: Paint): st
       lines: formatFields([
         ...snapshotFields(status.snapshots, nowMs, paint),
         ...offsiteFields(status.offsite, nowMs, paint),
+        ['at risk', status.atRisk && `${riskText(status.atRisk)}, if all disks failed now`],
       ]),
     },
+    { title: 'log', lines: formatFields(logFields(status.log)) },
     { title: 'schedule', lines: formatFields(scheduleFields(status.schedule, nowMs)) },
     { title: 'test restores', lines: formatFields(testRestoreFields(status, nowMs)) },
     { title: 'peers', lines: peerLines(status.peers, nowMs, paint) },
@@ -275,6 +279,18 @@ function offsiteFields(
     ['off-site now', running && `${progressLine(running)}, last progress ${formatAge(running.at, nowMs)}`],
     ['WAITS', waiting && paint('red', waiting.problem)],
     ['waits since', waiting && `${formatAge(waiting.since, nowMs)}, ${nextAttempt(waiting, nowMs)}`],
+  ];
+}
+
+function logFields(log: AgentStatus['log']): Field[] {
+  if (log === undefined) return [];
+  const { covered, sizeBytes, uploader } = log;
+  const lastGap = gapsOf(rangesOf(covered ?? [])).at(-1);
+  return [
+    ['goes back', covered === undefined ? 'unknown' : coveredText(covered)],
+    ['last gap', lastGap && rangeText(lastGap)],
+    ['pieces', sizeBytes === undefined ? undefined : formatBytes(sizeBytes)],
+    ['uploaded by', uploader],
   ];
 }
 

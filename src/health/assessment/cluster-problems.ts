@@ -5,6 +5,7 @@ import { servingHosts, type ClusterEvidence } from './evidence.ts';
 import { findProblems, mostUrgentFirst } from './find-problems.ts';
 import type { KnownProblem, ReportingHost } from './problem-facts.ts';
 import { unknownQuota } from './space-problems.ts';
+import { knowsOffsiteCopy } from './writes-at-risk.ts';
 
 /** Returns the problems of all hosts, and those that only the whole cluster shows. Pure. */
 export function findClusterProblems(
@@ -33,13 +34,6 @@ export function findClusterProblems(
     ...unreported,
     ...(onlyReads || summaries.some(knowsOffsiteCopy) ? [] : [noOffsiteCopy(hosts)]),
   ]);
-}
-
-export function knowsOffsiteCopy({
-  offsiteDataAt,
-  undated = [],
-}: Pick<HostSummary, 'offsiteDataAt' | 'undated'>): boolean {
-  return offsiteDataAt !== undefined || undated.includes('offsite');
 }
 
 function noOffsiteCopy(hosts: readonly ReportingHost[]): KnownProblem {

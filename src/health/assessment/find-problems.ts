@@ -5,6 +5,7 @@ import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
 import { isAboutLostData } from './describe-fence.ts';
 import { strayText } from './find-strays.ts';
+import { logProblems } from './log-problems.ts';
 import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
 import { spaceProblems, unknownQuotas } from './space-problems.ts';
@@ -24,6 +25,7 @@ export function findProblems(facts: ProblemFacts): KnownProblem[] {
     ...servingStrays(facts),
     ...facts.hosts.flatMap(auditProblems),
     ...offsiteProblems(facts.hosts),
+    ...logProblems(facts.hosts),
   ]);
 }
 

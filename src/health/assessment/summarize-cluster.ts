@@ -1,16 +1,17 @@
-import { formatRoughAge } from '../../base/age.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { StatusProblem } from '../../formats/problem.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
 import { assessCluster, type ClusterAssessment } from './assess-cluster.ts';
-import { findClusterProblems, knowsOffsiteCopy } from './cluster-problems.ts';
+import { findClusterProblems } from './cluster-problems.ts';
+import { mergeCovered } from './covered-times.ts';
 import { isOver } from './current-operation.ts';
 import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
-import { clusterOfHost, isWipedHost, servingHosts, type ClusterEvidence } from './evidence.ts';
+import { clusterOfHost, hasDataOf, isWipedHost, servingHosts, type ClusterEvidence } from './evidence.ts';
 import { withStraysWiped } from './find-strays.ts';
 import { recommendActions } from './recommend-actions.ts';
 import { mergeTimeline } from './timeline.ts';
+import { describeRisk } from './writes-at-risk.ts';
 
 /**
  * Returns the state of the cluster and the next commands, from the facts of all hosts. Pure.
@@ -37,16 +38,13 @@ export function summarizeCluster(
   const save = hasOnlySurvivors(evidence, assessment)
     ? saveSurvivor(evidence, assessment, { summaries, silentSinceMs })
     : [];
+  const hosts = hostsOf(evidence, assessment, summaries);
   return {
     at: new Date(nowMs).toISOString(),
     ...headlineOf(evidence, assessment, problems),
     quorum: 'unknown' in quorum ? 'unknown' : quorum.value ? 'yes' : 'no',
-    offsite: offsiteText(summaries, nowMs),
-    hosts: summaries
-      .map(({ activity: _, vitals: _vitals, ...host }) =>
-        wiped.includes(host.agent) ? { ...host, isWiped: true } : host,
-      )
-      .sort((a, b) => (a.agent < b.agent ? -1 : 1)),
+    ...describeProtection(hosts, nowMs),
+    hosts: hosts.map((host) => (wiped.includes(host.agent) ? { ...host, isWiped: true } : host)),
     silent: evidence.silent.map(({ agent, message, mismatch }) => ({
       agent,
       message,
@@ -127,20 +125,27 @@ function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessmen
   return `${serving} of ${members === 1 ? '1 member serves' : `${members} members serve`}`;
 }
 
-/** Returns one sentence about what would be lost with all disks. */
-export function offsiteText(
-  hosts: readonly Pick<HostSummary, 'offsiteDataAt' | 'undated'>[],
+/** Returns what the store and the log protect, from the parts that the hosts tell. */
+export function describeProtection(
+  hosts: ClusterStatus['hosts'],
   nowMs: number,
-): string {
-  if (!hosts.some(knowsOffsiteCopy))
-    return 'If all disks failed now, all data would be lost: no off-site copy is known.';
-  const newest = hosts
-    .flatMap(({ offsiteDataAt }) => offsiteDataAt ?? [])
-    .sort()
-    .at(-1);
-  return newest === undefined
-    ? 'If all disks failed now, you could restore data of unknown age.'
-    : `If all disks failed now, you could restore the data from ${formatRoughAge(newest, nowMs)}.`;
+): Pick<ClusterStatus, 'atRisk' | 'covered' | 'offsite'> {
+  const covered = mergeCovered(hosts.map((host) => host.covered));
+  return { ...describeRisk(hosts, nowMs), ...(covered && { covered }) };
+}
+
+/** A stray or a replaced member has writes of its own, which say nothing about the cluster. */
+function hostsOf(
+  { hosts }: ClusterEvidence,
+  { clusterId }: ClusterAssessment,
+  summaries: readonly HostSummary[],
+): ClusterStatus['hosts'] {
+  return summaries
+    .map(({ activity: _, vitals: _vitals, atRisk, covered, ...host }) => {
+      const isMember = hosts.some((each) => each.agent === host.agent && hasDataOf(each, clusterId));
+      return isMember && atRisk !== undefined ? { ...host, atRisk, ...(covered && { covered }) } : host;
+    })
+    .sort((a, b) => (a.agent < b.agent ? -1 : 1));
 }
 
 function nextActions(

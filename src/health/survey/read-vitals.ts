@@ -42,6 +42,7 @@ export async function readVitals(
       : undefined,
     hasOffsiteStore: config.snapshots.offsite !== undefined,
     offsite,
+    log: config.snapshots.log && {},
   };
 }
 

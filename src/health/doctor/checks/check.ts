@@ -42,6 +42,7 @@ export const CHECK_IDS = [
   'snapshots.space',
   'snapshots.shared',
   'snapshots.offsite',
+  'snapshots.log',
   'monitoring.listener',
 ] as const;
 

@@ -2,6 +2,7 @@ import { formatBytes } from '../../../base/units.ts';
 import { MAX_HINT_LENGTH } from '../../../formats/doctor-report.ts';
 import type { HostVitals } from '../../../formats/host-vitals.ts';
 import type { ProblemId, RepairStep } from '../../../formats/problem.ts';
+import { coveredText } from '../../assessment/covered-text.ts';
 import type { KnownProblem } from '../../assessment/problem-facts.ts';
 import { ok, skipped, type Check, type CheckId } from './check.ts';
 
@@ -19,6 +20,11 @@ const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
   'offsite-read-only': 'snapshots.offsite',
   'offsite-shared': 'snapshots.offsite',
   'no-offsite-copy': 'snapshots.offsite',
+  'log-not-followed': 'snapshots.log',
+  'log-not-offsite': 'snapshots.log',
+  'log-no-base': 'snapshots.log',
+  'log-proof-failed': 'snapshots.log',
+  'log-stays-on-hosts': 'snapshots.log',
 };
 
 /** The checks that `checkProblems` returns. */
@@ -28,6 +34,7 @@ export const PROBLEM_CHECKS = [
   'etcd.quota',
   'etcd.agreement',
   'restore.history',
+  'snapshots.log',
 ] as const;
 
 /** What the running agent knows about its audit log. */
@@ -43,12 +50,12 @@ interface AuditEnd {
  */
 export function checkProblems(
   problems: readonly KnownProblem[],
-  { member }: HostVitals,
+  { member, log }: HostVitals,
   audit: AuditEnd | undefined,
 ): Check[] {
   // The check of the store reports its problems itself, after a new look.
   const found = problems.map(checkOfProblem).filter(({ id }) => id !== 'snapshots.offsite');
-  const others = [...memberChecks(member, problems), ...agentChecks(audit)];
+  const others = [...memberChecks(member, problems), ...agentChecks(audit), logCheck(log, member)];
   return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id))];
 }
 
@@ -77,6 +84,20 @@ function memberChecks(member: HostVitals['member'], problems: readonly KnownProb
       ? { id: 'etcd.quota', status: 'fail', found: size, hint: 'See the check `etcd.alarms`.' }
       : ok('etcd.quota', size),
   ];
+}
+
+function logCheck(log: HostVitals['log'], member: HostVitals['member']): Check {
+  const id = 'snapshots.log';
+  // No warning, because the installation works as it was set up. A skipped check with a hint is always shown.
+  if (log === undefined) {
+    return {
+      ...skipped(id, '`snapshots.log` is not set, so a restore loses all writes since its snapshot'),
+      hint: 'To go back to any second, add `log: {}` to `snapshots` on each host, and reload the agents: see docs/point-in-time.md.',
+    };
+  }
+  if (member?.hasQuorum !== true) return skipped(id, 'the member does not serve');
+  if (log.covered === undefined) return skipped(id, 'no running agent has read the log yet');
+  return ok(id, `a restore can go back ${coveredText(log.covered)}`);
 }
 
 function agentChecks(audit: AuditEnd | undefined): Check[] {

@@ -622,3 +622,28 @@ tests:
                   certificate: 'etcd_client',
                 },
             }
+  - name: writes at risk beyond the limit; h2 is idle, and h3 has no store
+    interval: 1m
+    input_series:
+      - { series: 'etcd_lifeboat_writes_at_risk_seconds{instance="h1:7401"}', values: '8x9 60+60x19 8x10' }
+      - { series: 'etcd_lifeboat_writes_at_risk_limit_seconds{instance="h1:7401"}', values: '90x40' }
+      - { series: 'etcd_lifeboat_writes_at_risk_seconds{instance="h2:7401"}', values: '0x40' }
+      - { series: 'etcd_lifeboat_writes_at_risk_limit_seconds{instance="h2:7401"}', values: '90x40' }
+      - { series: 'etcd_lifeboat_writes_at_risk_seconds{instance="h3:7401"}', values: '+Inf+0x40' }
+    alert_rule_test:
+      - { alertname: LifeboatWritesAtRisk, eval_time: 15m, exp_alerts: [] }
+      - alertname: LifeboatWritesAtRisk
+        eval_time: 17m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'warning' } }
+      - { alertname: LifeboatWritesAtRisk, eval_time: 31m, exp_alerts: [] }
+  - name: a problem with the log that lasts, and a short one
+    interval: 1m
+    input_series:
+      - { series: 'etcd_lifeboat_problem{instance="h1:7401", problem="log-not-followed"}', values: '1x30' }
+      - { series: 'etcd_lifeboat_problem{instance="h2:7401", problem="log-no-base"}', values: '0x8 1x5 0x15' }
+    alert_rule_test:
+      - alertname: LifeboatLogProblem
+        eval_time: 12m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', problem: 'log-not-followed', severity: 'warning' } }

@@ -36,8 +36,8 @@ function watchHost(fingerprintAt: (reading: number) => string, { phases = [] }: 
     },
     readFingerprints: () => {
       read.fingerprints += 1;
-      const revisions = new Map([['h1', read.fingerprints]]);
-      return Promise.resolve({ fingerprint: fingerprintAt(read.fingerprints), revisions });
+      const hosts = [{ agent: 'h1', revision: read.fingerprints }];
+      return Promise.resolve({ fingerprint: fingerprintAt(read.fingerprints), hosts });
     },
     readOperation: () => {
       const phase = left.shift();

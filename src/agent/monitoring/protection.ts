@@ -1,0 +1,146 @@
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import { withinTime } from '../../base/within-time.ts';
+import type { HostVitals } from '../../formats/host-vitals.ts';
+import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
+import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
+import { writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
+import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
+import type { AgentParts } from '../agent-parts.ts';
+import { staleAfterSeconds } from '../stale-snapshot.ts';
+
+export type ProtectionParts = Pick<
+  AgentParts,
+  'archive' | 'catalog' | 'clock' | 'config' | 'etcd' | 'logUploads' | 'offsite' | 'operations' | 'schedule'
+>;
+
+/** A disk that hangs must not delay the status. */
+const DISK_TIMEOUT_MS = 1000;
+const WATCH_INTERVAL_MS = 15_000;
+/** Another host has taken over the uploads by then. */
+const TAKE_OVER_SECONDS = 60;
+
+/** Tells how well the store and the log protect the data of this host. */
+export class Protection {
+  readonly #parts: ProtectionParts;
+  readonly #signal: AbortSignal;
+  readonly #startedAtMs: number;
+  /** The last time at which nothing would have been lost. */
+  #completeAtMs: number | undefined;
+
+  constructor(parts: ProtectionParts, signal: AbortSignal) {
+    this.#parts = parts;
+    this.#signal = signal;
+    this.#startedAtMs = parts.clock.now();
+    if (parts.offsite !== undefined) void this.#watch();
+  }
+
+  /** @param reading - `undefined` if the member does not respond. */
+  async read(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'log'>> {
+    const [stored] = await Promise.all([this.#readStored(), this.#catchUp(reading)]);
+    const atRisk = this.#measure(reading);
+    return {
+      atRisk: { ...atRisk, limitSeconds: this.#limitSeconds() },
+      log: this.#describe(reading, stored),
+    };
+  }
+
+  /** Without the log, only this tells that the first write after idle hours is seconds old. */
+  async #watch(): Promise<void> {
+    const { clock, etcd } = this.#parts;
+    while (await sleepUnlessAborted(clock, WATCH_INTERVAL_MS, this.#signal)) {
+      if (this.#storedLog() !== undefined) continue;
+      this.#measure(await readMember(etcd, AbortSignal.timeout(WATCH_INTERVAL_MS)).catch(() => undefined));
+    }
+  }
+
+  #measure(reading: MemberReading | undefined): AtRisk {
+    const { clock, offsite, logUploads } = this.#parts;
+    const { newest, dataAt } = offsite?.state ?? {};
+    const { completeAtMs, withheld } = logUploads?.state ?? {};
+    const log = this.#storedLog();
+    const facts = {
+      hasStore: offsite !== undefined,
+      member: withheld?.reason === 'stray' ? undefined : memberOf(reading),
+      ...{ copy: newest, log },
+      completeAtMs: [this.#completeAtMs, log && completeAtMs, timeOf(dataAt)],
+    };
+    const { sinceMs = this.#completeAtMs, ...atRisk } = writesAtRisk(facts, clock.now());
+    this.#completeAtMs = sinceMs;
+    return atRisk.what === 'writes' && this.#awaitsUploads() ? { what: 'unknown' } : atRisk;
+  }
+
+  /** Otherwise, each start would show the age of the newest copy for some seconds. */
+  #awaitsUploads(): boolean {
+    const { clock, logUploads } = this.#parts;
+    if (logUploads === undefined) return false;
+    const { hasBase, problem, withheld } = logUploads.state;
+    return (
+      (hasBase ?? problem ?? withheld) === undefined &&
+      clock.now() - this.#startedAtMs < TAKE_OVER_SECONDS * 1000
+    );
+  }
+
+  #storedLog(): RiskFacts['log'] {
+    const { archive, logUploads } = this.#parts;
+    if (archive === undefined || logUploads?.state.hasBase !== true) return undefined;
+    const { stored, completeAtMs = 0 } = logUploads.state;
+    const { lastIndex = 0, appendedAtMs = this.#startedAtMs } = archive.state;
+    // Entries that write nothing wait for the next write.
+    const waiting = completeAtMs >= appendedAtMs ? lastIndex : 0;
+    return stored && { clusterId: stored.clusterId, index: Math.max(stored.lastIndex, waiting) };
+  }
+
+  /** Only the entry itself tells a write from a health check, and an old problem may be over. */
+  async #catchUp(reading: MemberReading | undefined): Promise<void> {
+    const { archive } = this.#parts;
+    if (archive === undefined || reading?.member.hasQuorum !== true) return;
+    const { lastIndex = 0, problem } = archive.state;
+    const seemsStored = lastIndex < reading.status.raftIndex && this.#storedLog()?.index === lastIndex;
+    if (seemsStored || problem !== undefined)
+      await archive.lookNow(AbortSignal.timeout(DISK_TIMEOUT_MS)).catch(() => undefined);
+  }
+
+  async #readStored(): Promise<LogFacts['stored']> {
+    const { archive, catalog, clock } = this.#parts;
+    if (archive === undefined) return undefined;
+    const lists = Promise.all([archive.source.list({}, this.#signal), catalog.list()]);
+    return await withinTime(lists, { clock, timeoutMs: DISK_TIMEOUT_MS, what: 'listing the pieces' }).then(
+      ([pieces, manifests]) => ({ pieces, manifests }),
+      () => undefined,
+    );
+  }
+
+  #describe(reading: MemberReading | undefined, stored: LogFacts['stored']): LogStatus | undefined {
+    const { archive, clock, logUploads, operations } = this.#parts;
+    if (archive === undefined) return undefined;
+    const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
+    const facts = {
+      ...{ archive: archive.state, startedAtMs: this.#startedAtMs, stored },
+      canFollow: reading?.member.hasQuorum === true && operations.active === undefined,
+    };
+    return {
+      ...describeLog(facts, clock.now()),
+      ...{ uploader, storeLacksBase: hasBase === false, uploadProblem: problem?.message.slice(0, 2048) },
+      ...(withheld?.reason === 'passwords' ? { staysOnHosts: true } : {}),
+    };
+  }
+
+  #limitSeconds(): number | undefined {
+    const { config, logUploads, offsite, schedule } = this.#parts;
+    if (offsite === undefined || offsite.context.findings.current?.isReadOnly === true) return undefined;
+    const { log } = config.snapshots;
+    if (log !== undefined && logUploads?.state.withheld === undefined)
+      return 3 * log.everySeconds + TAKE_OVER_SECONDS;
+    return offsite.staleAfterSeconds + (staleAfterSeconds(config, schedule) ?? 0);
+  }
+}
+
+function memberOf(reading: MemberReading | undefined): RiskFacts['member'] {
+  if (reading === undefined) return undefined;
+  const { clusterId, revision, raftIndex: index } = reading.status;
+  return { clusterId, revision, index, hasQuorum: reading.member.hasQuorum === true };
+}
+
+function timeOf(isoTime: string | undefined): number | undefined {
+  return isoTime === undefined ? undefined : Date.parse(isoTime);
+}

@@ -1,0 +1,59 @@
+import type { ArchiveState } from '../../backup/archive/log-archive.ts';
+import { localBasesOf } from '../../backup/archive/piece-retention.ts';
+import { basesOf, coveredTimes, isSameChain, stretchesOf } from '../../backup/pieces/coverage.ts';
+import { formatDuration } from '../../base/units.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import { lastLogProof } from '../../formats/log-proof.ts';
+import type { LogStatus } from '../../formats/log-status.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { coveredListOf } from './covered-times.ts';
+
+/** Each start and each election has a look or two with a problem. */
+const PROBLEM_GRACE_MS = 5000;
+/** For a look that has much to read, and for the snapshot that the agent takes after a gap. */
+const WORK_GRACE_MS = 60_000;
+
+/** What a host knows about its log. Times are milliseconds since 1970. */
+export interface LogFacts {
+  readonly archive: ArchiveState;
+  /** Whether the member has quorum, and no restore runs. Otherwise, other problems name the cause. */
+  readonly canFollow: boolean;
+  readonly startedAtMs: number;
+  /** Missing if the disk does not answer. */
+  readonly stored:
+    { readonly pieces: readonly PieceSummary[]; readonly manifests: readonly SnapshotManifest[] } | undefined;
+}
+
+/** Returns what the pieces of a host cover, and what is wrong with them. Pure. */
+export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
+  const { archive, canFollow, stored } = facts;
+  const notFollowed = canFollow ? whyNotFollowed(facts, nowMs) : undefined;
+  if (stored === undefined) return { notFollowed };
+  const { chain } = archive;
+  const pieces = stored.pieces.filter((piece) => chain !== undefined && isSameChain(piece, chain));
+  const bases = localBasesOf(stored.manifests).filter(({ clusterId }) => clusterId === chain?.clusterId);
+  const newest = stretchesOf(pieces).at(-1);
+  const beganMs = Math.min(...(newest?.pieces ?? []).map(({ firstMs = Infinity }) => firstMs));
+  const isDue = newest !== undefined && canFollow && nowMs - beganMs > WORK_GRACE_MS;
+  return {
+    covered: chain && coveredListOf(coveredTimes(pieces, bases)),
+    sizeBytes: stored.pieces.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    notFollowed,
+    lacksBase: isDue && basesOf(newest, bases).length === 0,
+    failedProof: failedProofOf(stored.manifests),
+  };
+}
+
+function whyNotFollowed({ archive, startedAtMs }: LogFacts, nowMs: number): string | undefined {
+  const { problem, lookedAtMs = startedAtMs } = archive;
+  const ageMs = nowMs - lookedAtMs;
+  if (problem !== undefined) return ageMs > PROBLEM_GRACE_MS ? problem.slice(0, 2048) : undefined;
+  return ageMs > WORK_GRACE_MS
+    ? `it has not reached the end of the member's log for ${formatDuration(ageMs)}. A disk is slow, or hangs`
+    : undefined;
+}
+
+function failedProofOf(manifests: readonly SnapshotManifest[]): LogStatus['failedProof'] {
+  const proof = lastLogProof(manifests);
+  return proof?.outcome === 'failed' ? { at: proof.at, message: proof.message } : undefined;
+}

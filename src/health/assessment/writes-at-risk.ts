@@ -1,0 +1,110 @@
+import { formatRoughAge, MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
+import { formatDuration } from '../../base/units.ts';
+import type { HostSummary } from '../../formats/cluster-status.ts';
+import type { AtRisk } from '../../formats/log-status.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+
+// What would be lost if all disks failed now. Times are milliseconds since 1970. Pure.
+
+/** What one host knows about its member and about the store. */
+export interface RiskFacts {
+  readonly hasStore: boolean;
+  /** Missing if it does not respond. `index` is the last committed entry. */
+  readonly member?:
+    | {
+        readonly clusterId: string;
+        readonly revision: number;
+        readonly index: number;
+        readonly hasQuorum: boolean;
+      }
+    | undefined;
+  /** The newest usable copy. */
+  readonly copy?: Pick<SnapshotManifest, 'clusterId' | 'revision' | 'consistentIndex'> | undefined;
+  /** The store has a base, and after it all writes up to this entry. */
+  readonly log?: { readonly clusterId: string; readonly index: number } | undefined;
+  /** Times at which the store had all acknowledged writes. */
+  readonly completeAtMs: readonly (number | undefined)[];
+}
+
+/** Returns the loss as one host sees it, and the last time at which it would have been nothing. */
+export function writesAtRisk(facts: RiskFacts, nowMs: number): AtRisk & { readonly sinceMs?: number } {
+  if (!facts.hasStore) return { what: 'everything' };
+  const position = comparePositions(facts);
+  if (position === 'stored') return { what: 'nothing', seconds: 0, sinceMs: nowMs };
+  // A time in the future is from a wrong clock, and would hide a loss.
+  const times = facts.completeAtMs
+    .flatMap((ms) => ms ?? [])
+    .filter((ms) => ms <= nowMs + MAX_CLOCK_DIFFERENCE_MS);
+  if (position === 'unknown' || times.length === 0) return { what: 'unknown' };
+  const sinceMs = Math.min(nowMs, Math.max(...times));
+  return { what: 'writes', seconds: Math.max(1, Math.ceil((nowMs - sinceMs) / 1000)), sinceMs };
+}
+
+function comparePositions({ member, copy, log }: RiskFacts): 'stored' | 'ahead' | 'unknown' {
+  if (member === undefined) return 'unknown';
+  const own = copy?.clusterId === member.clusterId ? copy : undefined;
+  // The member lags, or it has lost its data and got the same cluster ID again.
+  if (own !== undefined && own.revision > member.revision) return 'unknown';
+  if (!isStored(member, own, log?.clusterId === member.clusterId ? log : undefined)) return 'ahead';
+  // The others can have acknowledged more.
+  return member.hasQuorum ? 'stored' : 'unknown';
+}
+
+function isStored(
+  member: NonNullable<RiskFacts['member']>,
+  copy: RiskFacts['copy'],
+  log: RiskFacts['log'],
+): boolean {
+  // Only the index shows changes of leases and users. Without the log, it also counts entries that write nothing.
+  const usesLog = log !== undefined && log.index >= (copy?.consistentIndex ?? 0);
+  return usesLog ? log.index >= member.index : copy?.revision === member.revision;
+}
+
+type Host = Pick<HostSummary, 'atRisk' | 'offsiteDataAt' | 'undated'>;
+
+export function knowsOffsiteCopy({
+  offsiteDataAt,
+  undated = [],
+}: Pick<HostSummary, 'offsiteDataAt' | 'undated'>): boolean {
+  return offsiteDataAt !== undefined || undated.includes('offsite');
+}
+
+/** Each host tells an upper bound, so the lowest one holds. A host that knows less changes nothing. */
+function clusterAtRisk(hosts: readonly Host[]): AtRisk {
+  const bounds = hosts.flatMap(({ atRisk }) => atRisk?.seconds ?? []);
+  if (bounds.length === 0) return { what: hosts.some(knowsOffsiteCopy) ? 'unknown' : 'everything' };
+  const seconds = Math.min(...bounds);
+  return { what: seconds === 0 ? 'nothing' : 'writes', seconds };
+}
+
+/** Returns the loss of the cluster, also as one sentence. */
+export function describeRisk(
+  hosts: readonly Host[],
+  nowMs: number,
+): { readonly atRisk: AtRisk; readonly offsite: string } {
+  const atRisk = clusterAtRisk(hosts);
+  const sentence = (text: string) => ({ atRisk, offsite: `If all disks failed now, ${text}.` });
+  if (atRisk.what === 'everything') return sentence('all data would be lost: no off-site copy is known');
+  if (atRisk.what !== 'unknown') return sentence(`${riskText(atRisk)} would be lost`);
+  const newest = hosts
+    .flatMap(({ offsiteDataAt }) => offsiteDataAt ?? [])
+    .sort()
+    .at(-1);
+  return sentence(
+    newest === undefined
+      ? 'you could restore data of unknown age'
+      : `the loss is unknown. The last copy is from ${formatRoughAge(newest, nowMs)}`,
+  );
+}
+
+/** Returns a few words, such as `the last 12 s of writes`. */
+export function riskText({ what, seconds = 0 }: AtRisk): string {
+  const span = seconds < 60 ? `${seconds} s` : formatDuration(seconds * 1000);
+  const texts = {
+    nothing: '0 s of writes',
+    writes: `the last ${span} of writes`,
+    everything: 'all data',
+    unknown: 'unknown',
+  };
+  return texts[what];
+}
