@@ -12,6 +12,7 @@ import { cutSnapshot } from './cut-snapshot.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
 import { pointManifest, type MadePoint } from './point-manifest.ts';
 import { replayLog } from './replay-log.ts';
+import { shrinkDatabase } from './shrink-database.ts';
 
 export type PointToMake = {
   /** A verified snapshot in the catalog of this host. */
@@ -65,8 +66,8 @@ export async function makePointSnapshot(
     // The end of a log is known only now.
     const stored = await findStored(context, written.madeFrom);
     if (stored !== undefined) return stored;
-    const file = await hashAndVerify(context, { path: draft.path, onProgress }, signal);
-    requireExpected(file.keyspace, revision, expected);
+    const toFinish = { path: draft.path, revision, expected, baseBytes: base.sizeBytes, onProgress };
+    const file = await finish(context, toFinish, signal);
     const manifest = pointManifest({
       ...written,
       ...file,
@@ -131,19 +132,35 @@ async function write(
   return { ...written, logEnd, madeFrom: `${madeFrom}, from a member in term ${term}` };
 }
 
-async function hashAndVerify(
-  { verifier, threadProgram, stallMs, clock }: PointContext,
-  { path, onProgress }: { readonly path: string; readonly onProgress: OnPointProgress },
+interface FileToFinish extends Pick<Written, 'revision'> {
+  readonly expected: Written['expected'];
+  readonly path: string;
+  readonly baseBytes: number;
+  readonly onProgress: OnPointProgress;
+}
+
+/** Verifies a written database, and appends its trailer. */
+async function finish(
+  context: PointContext,
+  { path, revision, expected, baseBytes, onProgress }: FileToFinish,
   signal: AbortSignal,
 ): Promise<Pick<MadePoint, 'sha256' | 'sizeBytes' | 'keyspace'>> {
-  const { size: bodyBytes } = await stat(path);
+  const { verifier, threadProgram, stallMs, clock } = context;
+  const { size: totalBytes } = await stat(path);
   const reporting = (phase: string) => (bytes: number) => {
-    onProgress({ phase, bytes, totalBytes: bodyBytes });
+    onProgress({ phase, bytes, totalBytes });
   };
+  const verify = async (wanted: Written['expected']): Promise<SoundKeyspace> => {
+    const verification = await verifier.verifyKeyspace(path, { signal, onBytes: reporting('verifying') });
+    const sound = requireSound('the new snapshot', verification);
+    requireExpected(sound, revision, wanted);
+    return sound;
+  };
+  let keyspace = await verify(expected);
+  if (await shrinkDatabase(context, { path, keyspace, baseBytes }, signal)) keyspace = await verify(keyspace);
   const hashing = { threadProgram, stallMs, clock, signal, onBytes: reporting('hashing') };
-  const { sha256, sizeBytes } = await appendTrailer({ path, bodyBytes }, hashing);
-  const verification = await verifier.verifyKeyspace(path, { signal, onBytes: reporting('verifying') });
-  return { sha256, sizeBytes, keyspace: requireSound('the new snapshot', verification) };
+  const { sha256, sizeBytes } = await appendTrailer({ path, bodyBytes: keyspace.sizeBytes }, hashing);
+  return { sha256, sizeBytes, keyspace };
 }
 
 function requireExpected(

@@ -5,6 +5,7 @@ import { damagedPage } from './damage.ts';
 import { encodeBucket, encodePage, type Child, type PageContent } from './encode-page.ts';
 import { encodeMetaPage, readMeta } from './meta.ts';
 import type { PageFile } from './page-file.ts';
+import { treeOf } from './rewrite-database.ts';
 import type { TreePage } from './tree-page.ts';
 
 /** How to change a bucket. The bucket is created if it is missing. */
@@ -39,7 +40,6 @@ export interface DatabaseChanges {
 /** The limits for a bucket that is written as one page. Those of etcd have a few entries. */
 const MAX_ENTRIES = 10_000;
 const MAX_BYTES = 16 << 20;
-const LEAF_ENTRIES = 100;
 
 /**
  * Computes the new pages for changed buckets. Writes nothing.
@@ -108,7 +108,7 @@ class AddedPages {
 function contentOf(change: BucketChange, bucket: Bucket | undefined, added: AddedPages): PageContent {
   switch (change.action) {
     case 'replace':
-      return treeOf(sorted(withPairs(new Map(), change.entries)), added);
+      return treeOf(sorted(withPairs(new Map(), change.entries)), (content) => added.add(content));
     case 'cut':
       return bucket === undefined ? { entries: [] } : cutRoot({ bucket, added, from: change.from });
     case 'put':
@@ -122,15 +122,6 @@ function contentOf(change: BucketChange, bucket: Bucket | undefined, added: Adde
         ? { entries: [{ ...change.entry, isBucket: false }] }
         : appendTo({ bucket, added, entry: change.entry }, readRoot(bucket), 0);
   }
-}
-
-/** The count of a page has 16 bits, so many entries need several leaves. */
-function treeOf(all: readonly Entry[], added: AddedPages): PageContent {
-  if (all.length <= MAX_ENTRIES) return { entries: all };
-  const children = all.flatMap(({ key }, at) =>
-    at % LEAF_ENTRIES === 0 ? [{ key, page: added.add({ entries: all.slice(at, at + LEAF_ENTRIES) }) }] : [],
-  );
-  return { children };
 }
 
 function keyText(key: Buffer): string {

@@ -22,7 +22,7 @@ export function writeChanges(path: string, { pages, sizeBytes, meta }: DatabaseC
   }
 }
 
-function writeFully(fd: number, { position, bytes }: FileWrite): void {
+export function writeFully(fd: number, { position, bytes }: FileWrite): void {
   for (let written = 0; written < bytes.length;) {
     written += writeSync(fd, bytes, written, bytes.length - written, position + written);
   }

@@ -4,6 +4,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { syncDirectory, writeDurably } from '../../base/files/durable-file.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile } from '../bbolt/page-file.ts';
+import { rewriteDatabase } from '../bbolt/rewrite-database.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
 import { readLeases } from '../mvcc/stored-leases.ts';
@@ -84,6 +85,7 @@ export const MEMBER_JOBS = {
     keepMembership(membership);
   },
   'cut-database': cutDatabase,
+  'rewrite-database': rewriteDatabase,
   'read-lease-ids': ({ path }: { readonly path: string }) => {
     using file = openPageFile(path);
     return [...readLeases(file).keys()];

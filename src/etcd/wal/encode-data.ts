@@ -1,4 +1,4 @@
-import { bytesField, numberField } from './encode-protobuf.ts';
+import { bytesField, numberField, numbersThenBytes } from './encode-protobuf.ts';
 import type { LogIdentity, LogPosition } from './record-data.ts';
 
 // The counterparts of the functions in record-data.ts. IDs have 16 lower-case hex digits. etcd writes
@@ -12,16 +12,11 @@ export function encodeMetadata({ memberId, clusterId }: LogIdentity): Buffer {
 export interface NewEntry extends LogPosition {
   readonly changesMembers: boolean;
   /** etcd skips an entry without a payload. */
-  readonly payload?: Buffer;
+  readonly payload?: Buffer | undefined;
 }
 
 export function encodeEntry({ changesMembers, term, index, payload }: NewEntry): Buffer {
-  return Buffer.concat([
-    numberField(1, changesMembers ? 1 : 0),
-    numberField(2, term),
-    numberField(3, index),
-    ...(payload === undefined ? [] : [bytesField(4, payload)]),
-  ]);
+  return numbersThenBytes([changesMembers ? 1 : 0, term, index], payload);
 }
 
 /** @param context - The member as JSON, see `MemberChange`. */

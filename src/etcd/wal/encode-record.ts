@@ -1,5 +1,5 @@
 import { continueCrc } from './checksum.ts';
-import { bytesField, numberField } from './encode-protobuf.ts';
+import { numbersThenBytes } from './encode-protobuf.ts';
 import { FRAME_LENGTH_BYTES, recordTypeNumber, type RecordType } from './record.ts';
 
 /** A record to write. Only `crc` records have no data. */
@@ -15,16 +15,12 @@ export class RecordEncoder {
   /** Returns the frame of a record: its length, the record, and the padding (etcd: server/storage/wal/encoder.go). */
   encode({ type, data }: NewRecord): Buffer {
     if (data !== undefined) this.#sum = continueCrc(this.#sum, data);
-    const record = Buffer.concat([
-      numberField(1, recordTypeNumber(type)),
-      numberField(2, this.#sum),
-      ...(data === undefined ? [] : [bytesField(3, data)]),
-    ]);
+    const record = numbersThenBytes([recordTypeNumber(type), this.#sum], data);
     const paddingBytes = -record.length & 7;
-    const frame = Buffer.alloc(FRAME_LENGTH_BYTES + record.length + paddingBytes);
+    const frame = Buffer.allocUnsafe(FRAME_LENGTH_BYTES + record.length + paddingBytes).fill(0);
     frame.writeUInt32LE(record.length, 0);
     if (paddingBytes > 0) frame.writeUInt8(0x80 | paddingBytes, FRAME_LENGTH_BYTES - 1);
-    record.copy(frame, FRAME_LENGTH_BYTES);
+    frame.set(record, FRAME_LENGTH_BYTES);
     return frame;
   }
 }

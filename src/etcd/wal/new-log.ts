@@ -55,12 +55,15 @@ export function firstRecords({ members, ...identity }: NewLog): NewRecord[] {
 
 export function requestRecord({ members }: Pick<NewLog, 'members'>, request: NewRequest): NewRecord {
   const { position, payload } = request;
-  const entry = { changesMembers: false, term: FIRST_TERM, index: members.length + position };
-  return { type: 'entry', data: encodeEntry(payload === undefined ? entry : { ...entry, payload }) };
+  const entry = { changesMembers: false, term: FIRST_TERM, index: members.length + position, payload };
+  return { type: 'entry', data: encodeEntry(entry) };
 }
 
 /** Returns the records at the end of a new log. They commit the entries. */
-export function lastRecords({ members, committed }: Pick<NewLog, 'members' | 'committed'>, requests: number): NewRecord[] {
+export function lastRecords(
+  { members, committed }: Pick<NewLog, 'members' | 'committed'>,
+  requests: number,
+): NewRecord[] {
   const ids = members.map(({ id }) => id);
   const commitIndex = members.length + (committed ?? requests);
   return [

@@ -1,0 +1,35 @@
+import { rename } from 'node:fs/promises';
+import { runInThread } from '../../base/threads/run-in-thread.ts';
+import type { SoundKeyspace } from '../catalog/check-structure.ts';
+import type { PointContext } from './point-context.ts';
+
+/** A file with fewer free pages is as large as the database of the cluster was. */
+const MIN_FREE_SHARE = 0.05;
+/** Each round adds a few pages. That is no reason to write a large file again. */
+const SMALL_GROWTH_BYTES = 256 << 10;
+
+/**
+ * Removes the free pages of a verified database that has grown. In a replay, writes are far ahead of the
+ * compactions, and etcd's quota counts free pages too. So a restored cluster could refuse writes.
+ *
+ * @returns Whether the file was replaced.
+ * @throws {AgentError} `NO_SPACE`, and the file system's error.
+ */
+export async function shrinkDatabase(
+  { catalog, threadProgram }: PointContext,
+  {
+    path,
+    keyspace,
+    baseBytes,
+  }: { readonly path: string; readonly keyspace: SoundKeyspace; readonly baseBytes: number },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { sizeBytes, pagesInUse, pageSizeBytes } = keyspace;
+  const usedBytes = pagesInUse * pageSizeBytes;
+  if (sizeBytes <= Math.max(baseBytes + SMALL_GROWTH_BYTES, usedBytes / (1 - MIN_FREE_SHARE))) return false;
+  await catalog.requireSpace(usedBytes);
+  const to = `${path}.shrunk`;
+  await runInThread(threadProgram, { job: 'rewrite-database', params: { from: path, to } }, { signal });
+  await rename(to, path);
+  return true;
+}
