@@ -22,6 +22,7 @@ function base(consistentIndex: number, at: number, more: Partial<SnapshotManifes
   return {
     ...chain,
     grade: 'hashed',
+    alarms: [],
     verifications: [],
     consistentIndex,
     takenAt: iso(at),
