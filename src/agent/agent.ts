@@ -9,6 +9,7 @@ import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
 import { BackgroundSaves } from './control/background-saves.ts';
+import { changesHandler } from './control/changes-handler.ts';
 import { statusHandlers, summaryMethods } from './control/cluster-handlers.ts';
 import { distrustHandler } from './control/distrust-handler.ts';
 import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
@@ -20,6 +21,7 @@ import { openPlanStore } from './control/plan-store.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
 import { testRestoreHandlers, snapshotHandlers } from './control/snapshot-handlers.ts';
+import { followLog } from './follow-log.ts';
 import { openControlServer, type ControlServer } from './http/control-server.ts';
 import { openMonitor } from './monitoring/monitor.ts';
 import { listenerState, openMonitoring } from './monitoring/open-monitoring.ts';
@@ -33,7 +35,7 @@ import { openMembership } from './open-membership.ts';
 import { openOffsite } from './open-offsite.ts';
 import { openRestores } from './open-restores.ts';
 import { openSignerList } from './open-signers.ts';
-import { openTestRestores } from './open-test-restores.ts';
+import { openTestRestores, pointContextOf } from './open-test-restores.ts';
 import { watchCluster } from './record-members.ts';
 import { scheduleSnapshots } from './scheduled-snapshots.ts';
 import { scheduleTestRestores, stopForRestores } from './scheduled-test-restores.ts';
@@ -131,6 +133,7 @@ async function open(
       ...doctorHandlers(parts, options.environment),
       ...memberHandlers(parts),
       ...idHandlers(parts),
+      ...changesHandler(parts, pointContextOf(options, local)),
       ...auditHandlers(parts),
       ...inviteHandler(parts),
       ...distrustHandler(parts),
@@ -175,6 +178,7 @@ async function openServices(
     watching.abort();
     await watched;
   });
+  followLog({ ...base, ...started }, opened);
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {
     await schedule?.close();
