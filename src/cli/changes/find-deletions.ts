@@ -68,8 +68,7 @@ export class DeletionFinder {
   add([revision, kind, key]: KeyChange, atMs: number | undefined, isCounted = true): void {
     if (this.#removal?.revision !== revision) this.#endWrite();
     if (kind === 'put') {
-      if (this.#open.length > 0) this.#written.set(bytesOf(key), revision);
-      if (this.#written.size > MAX_WRITTEN_KEYS) this.#close(({ isTermination }) => !isTermination);
+      this.#addPut(key, revision);
       return;
     }
     const object = this.#removal === undefined ? parseObjectKey(key, this.#etcdPrefix) : undefined;
@@ -87,6 +86,14 @@ export class DeletionFinder {
     this.#endWrite();
     this.#close(() => true);
     return this.#largest;
+  }
+
+  #addPut(key: string, revision: number): void {
+    if (this.#open.length === 0) return;
+    this.#written.set(bytesOf(key), revision);
+    // A key that is back, such as a lock, must not begin the run of later deletions.
+    const isOver = this.#written.size > MAX_WRITTEN_KEYS;
+    this.#close((run) => !run.isTermination && (isOver || (run.keyCount === 1 && run.prefix === key)));
   }
 
   #endWrite(): void {
@@ -113,7 +120,7 @@ export class DeletionFinder {
     // A run cannot bring back a value that was written after it began.
     const [joined] = this.#open
       .filter((run) => !isTermination && run.area === area && run.firstRevision > writtenRevision)
-      .sort(largestFirst);
+      .sort((a, b) => b.keyCount - a.keyCount);
     if (joined !== undefined) return joined;
     const smallest = this.#open.length < MAX_OPEN ? undefined : this.#open.toSorted(keptLongest).at(-1);
     this.#close((run) => run === smallest);

@@ -17,7 +17,7 @@ interface Line {
 
 async function changes({ lab }: Scene, ...args: string[]): Promise<Line[]> {
   const { stdout, stderr, exitCode } = await lab.cli(lab.host(0), '-o', 'json', 'changes', ...args);
-  expect({ exitCode, stdout, stderr }).toMatchObject({ exitCode: 0 });
+  expect(exitCode, stdout + stderr).toBe(0);
   expect(stdout).not.toContain('value of');
   return stdout.split('\n').map((line) => JSON.parse(line) as Line);
 }
