@@ -42,6 +42,11 @@ export interface FileToOpen {
   readonly identities: readonly string[];
 }
 
+export interface HeaderToOpen {
+  readonly bytes: Uint8Array;
+  readonly identities: readonly string[];
+}
+
 /** Read and hashed at once, also while the throttle is on. */
 const SEAL_BLOCK_BYTES = 256 << 10;
 /** Without these syncs, Linux writes the data of half a minute at once, and etcd waits for it. */
@@ -50,6 +55,9 @@ const THROTTLED_SYNC_BYTES = 8 << 20;
 /** The jobs that run in worker threads. They block. `to` must not exist, and an incomplete file can remain there. */
 export const SEALING_JOBS = {
   'seal-file': (file: FileToSeal, onBytes) => withCodes(sealFile(file, onBytes)),
+  'make-header': makeHeader,
+  'open-header': async ({ bytes, identities }: HeaderToOpen) =>
+    (await openHeader(Buffer.from(bytes), identities)).fileKey,
   'hash-sealed': hashSealed,
   'open-sealed': (file: FileToOpen, onBytes) => withCodes(openSealed(file, onBytes)),
 } as const satisfies Record<string, RunJob>;

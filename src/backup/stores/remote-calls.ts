@@ -1,7 +1,12 @@
 import { MessageChannel } from 'node:worker_threads';
 import { AgentError } from '../../base/agent-error.ts';
 import { changeIn } from '../../base/directory-access.ts';
-import { runInThread, type ThreadOptions, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import {
+  runInThread,
+  type ThreadJob,
+  type ThreadOptions,
+  type ThreadProgram,
+} from '../../base/threads/run-in-thread.ts';
 import { ThreadCalls } from '../../base/threads/thread-calls.ts';
 import type {
   AccessToCheck,
@@ -15,6 +20,7 @@ import type { RemoteSettings } from './remote-settings.ts';
 import { StoreSession } from './store-session.ts';
 
 type Without<J extends StoreJob> = Omit<J, 'store'>;
+type Priority = Pick<ThreadJob, 'keepsPriority'>;
 
 /**
  * Calls a remote store in a thread of its own, one for each call. So the agent never loads the AWS SDK, and a file server
@@ -34,12 +40,18 @@ export class RemoteCalls {
   }
 
   /** Runs work with many small calls, all in one thread. The thread has ended when the promise settles. */
-  async inSession<T>(signal: AbortSignal, work: (session: StoreSession) => Promise<T>): Promise<T> {
+  async inSession<T>(
+    signal: AbortSignal,
+    work: (session: StoreSession) => Promise<T>,
+    priority: Priority = {},
+  ): Promise<T> {
     const { port1, port2: port } = new MessageChannel();
     const calls = new ThreadCalls<SessionMethods>(port1);
-    const thread = this.#run('session', { port }, { signal, ports: [port] }).catch((error: unknown) => {
-      calls.end(error);
-    });
+    const thread = this.#run('session', { port }, { signal, ports: [port] }, priority).catch(
+      (error: unknown) => {
+        calls.end(error);
+      },
+    );
     try {
       return await work(new StoreSession(calls));
     } finally {
@@ -82,10 +94,10 @@ export class RemoteCalls {
     return (await this.#run('check-access', { mayWrite }, { signal })) as StoreAccess;
   }
 
-  async #run(job: string, params: object, options: ThreadOptions): Promise<unknown> {
+  async #run(job: string, params: object, options: ThreadOptions, priority: Priority = {}): Promise<unknown> {
     const store = this.#store;
     const run = async (changes: ThreadOptions): Promise<unknown> =>
-      await runInThread(this.#program, { job, params: { ...params, store } }, changes);
+      await runInThread(this.#program, { job, params: { ...params, store }, ...priority }, changes);
     if ('s3' in store) return await run(options);
     // Nothing in the thread notices that a file server hangs.
     return await changeIn(

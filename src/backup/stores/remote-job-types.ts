@@ -2,7 +2,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { Throttle } from '../../base/threads/throttle.ts';
 import type { RemoteSettings } from './remote-settings.ts';
-import type { AccessOptions, RemoteFile } from './remote-store.ts';
+import type { AccessOptions, ByteRange, RemoteFile } from './remote-store.ts';
 
 /** Parameters and results of `REMOTE_JOBS`, apart from the jobs, so that the agent does not load the AWS SDK. */
 export interface StoreJob {
@@ -56,12 +56,18 @@ export interface SessionMethods {
   }) => Promise<RemoteFile[] | undefined>;
   readonly readText: (name: string) => Promise<TextOfFile | undefined>;
   readonly putIfAbsent: (file: { readonly name: string; readonly text: string }) => Promise<boolean>;
+  readonly readBytes: (
+    part: { readonly name: string } & Required<ByteRange>,
+  ) => Promise<BytesOfFile | undefined>;
+  readonly putNew: (file: { readonly name: string; readonly bytes: Uint8Array }) => Promise<boolean>;
   readonly remove: (name: string) => Promise<void>;
   readonly timeMs: (options: AccessOptions) => Promise<number>;
   readonly likelyTimeMs: (options: AccessOptions) => Promise<number>;
 }
 
 export type TextOfFile = { readonly text: string } | { readonly failure: ReadFailure };
+
+export type BytesOfFile = { readonly bytes: Uint8Array } | { readonly failure: ReadFailure };
 
 /** Why one file cannot be read. */
 export interface ReadFailure {

@@ -49,7 +49,7 @@ export interface RemoteStore {
    * @returns False if the name is taken. The stored file stays as it is. Some S3 servers ignore the
    *   condition and replace the file, so the caller must not depend on it alone.
    */
-  putIfAbsent(name: string, content: Uint8Array, signal: AbortSignal): Promise<boolean>;
+  putIfAbsent(name: string, content: Uint8Array, signal: AbortSignal, options?: PutOptions): Promise<boolean>;
 
   /**
    * Uploads a local file. After a crash or an error, the next call with the same file sends only the
@@ -112,6 +112,11 @@ export interface RemoteStore {
 
   /** Whether a replaced or removed file can be brought back. `undefined` if the store does not say. */
   keepsVersions(signal: AbortSignal): Promise<boolean | undefined>;
+}
+
+export interface PutOptions {
+  /** Nobody can have taken the name before. A bucket then gets only one request. */
+  readonly isNameRandom?: boolean;
 }
 
 export interface AccessOptions {

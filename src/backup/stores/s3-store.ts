@@ -9,6 +9,7 @@ import {
   UNFINISHED_UPLOAD_MS,
   type AccessOptions,
   type ByteRange,
+  type PutOptions,
   type RemoteFile,
   type RemoteStore,
   type UploadOptions,
@@ -55,10 +56,15 @@ export class S3Store implements RemoteStore {
     return new S3Store(await openS3Client(settings, silenceTimeoutMs), settings, clock);
   }
 
-  async putIfAbsent(name: string, content: Uint8Array, signal: AbortSignal): Promise<boolean> {
+  async putIfAbsent(
+    name: string,
+    content: Uint8Array,
+    signal: AbortSignal,
+    { isNameRandom = false }: PutOptions = {},
+  ): Promise<boolean> {
     requireRemoteName(name);
     // Not every server honours the condition.
-    if ((await listedSize(this.#bucket, name, signal)) !== undefined) return false;
+    if (!isNameRandom && (await listedSize(this.#bucket, name, signal)) !== undefined) return false;
     try {
       await this.#bucket.create(name, signal, (condition) =>
         this.#bucket.put(name, { content }, { signal, condition }),

@@ -4,7 +4,7 @@ import { collect, inBatches } from '../../base/batches.ts';
 import type { Clock } from '../../base/clock.ts';
 import { atPath } from '../../base/file-system-error.ts';
 import type { ReadFailure, SessionMethods, TextOfFile } from './remote-job-types.ts';
-import type { RemoteFile, RemoteStore } from './remote-store.ts';
+import type { ByteRange, RemoteFile, RemoteStore } from './remote-store.ts';
 import { answerOf } from './s3-errors.ts';
 
 /** Manifests and signatures are much smaller. */
@@ -29,6 +29,8 @@ export function sessionMethods(store: RemoteStore, clock: Clock, signal: AbortSi
     },
     readText: (name) => readText(store, name, signal),
     putIfAbsent: ({ name, text }) => store.putIfAbsent(name, Buffer.from(text), signal),
+    readBytes: (part) => readBytes(store, part, signal),
+    putNew: ({ name, bytes }) => store.putIfAbsent(name, bytes, signal, { isNameRandom: true }),
     remove: (name) => store.remove(name, signal),
     timeMs: async (options) => (await store.clockOffsetMs(signal, options)) + clock.now(),
     likelyTimeMs: async (options) =>
@@ -41,11 +43,22 @@ async function readText(
   name: string,
   signal: AbortSignal,
 ): Promise<TextOfFile | undefined> {
-  let chunks: Uint8Array[];
+  const read = await readBytes(store, { name, startByte: 0, lengthBytes: MAX_TEXT_BYTES + 1 }, signal);
+  if (read === undefined || 'failure' in read) return read;
+  if (read.bytes.length <= MAX_TEXT_BYTES) return { text: read.bytes.toString('utf8') };
+  const message = `${name} has more than ${MAX_TEXT_BYTES} bytes`;
+  return { failure: { kind: 'state', code: 'FILE_UNREADABLE', message } };
+}
+
+async function readBytes(
+  store: RemoteStore,
+  { name, ...range }: { readonly name: string } & ByteRange,
+  signal: AbortSignal,
+): Promise<{ readonly bytes: Buffer } | { readonly failure: ReadFailure } | undefined> {
   try {
-    const range = { startByte: 0, lengthBytes: MAX_TEXT_BYTES + 1 };
     // An error in the middle of a file has no path.
-    chunks = await atPath(join(store.location, name), collect(store.read(name, range, signal)));
+    const chunks = await atPath(join(store.location, name), collect(store.read(name, range, signal)));
+    return { bytes: Buffer.concat(chunks) };
   } catch (thrown) {
     if (thrown instanceof AgentError && thrown.code === 'REMOTE_FILE_UNKNOWN') return undefined;
     const error = asAgentError(thrown);
@@ -53,10 +66,6 @@ async function readText(
     if (kind === undefined) throw thrown;
     return { failure: { kind, code: error.code, message: error.message } };
   }
-  const bytes = Buffer.concat(chunks);
-  if (bytes.length <= MAX_TEXT_BYTES) return { text: bytes.toString('utf8') };
-  const message = `${name} has more than ${MAX_TEXT_BYTES} bytes`;
-  return { failure: { kind: 'state', code: 'FILE_UNREADABLE', message } };
 }
 
 /** Returns `undefined` if the cause is not one file: the network, the credentials, a busy server. */

@@ -1,6 +1,6 @@
 import type { ThreadCalls } from '../../base/threads/thread-calls.ts';
-import type { SessionMethods, TextOfFile } from './remote-job-types.ts';
-import type { AccessOptions, RemoteFile } from './remote-store.ts';
+import type { BytesOfFile, SessionMethods, TextOfFile } from './remote-job-types.ts';
+import type { AccessOptions, ByteRange, RemoteFile } from './remote-store.ts';
 
 /** Hides the time that a request travels. A server does not limit so few. */
 export const CALLS_AT_ONCE = 16;
@@ -32,6 +32,16 @@ export class StoreSession {
   /** See `RemoteStore.putIfAbsent`. */
   async putIfAbsent(name: string, text: string): Promise<boolean> {
     return await this.#calls.call('putIfAbsent', { name, text });
+  }
+
+  /** Like `readText`, for a part of any file. */
+  async readBytes(name: string, range: Required<ByteRange>): Promise<BytesOfFile | undefined> {
+    return await this.#calls.call('readBytes', { name, ...range });
+  }
+
+  /** Like `putIfAbsent`, for a name with a random part. */
+  async putNew(name: string, bytes: Uint8Array): Promise<boolean> {
+    return await this.#calls.call('putNew', { name, bytes });
   }
 
   /** See `RemoteStore.remove`. */

@@ -1,3 +1,4 @@
+import { readClusterVersion } from './cluster-version.ts';
 import { clusterCalls, type ClusterCalls } from './cluster.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
 import { EtcdConnection } from './connection.ts';
@@ -19,6 +20,8 @@ export interface EtcdClient extends MaintenanceCalls, ClusterCalls, KeyValueCall
   holdsV2Keys(signal: AbortSignal): Promise<boolean>;
   /** See `readQuota` in quota.ts. */
   quotaBytes(signal: AbortSignal): Promise<number | undefined>;
+  /** See `readClusterVersion`. */
+  clusterVersion(signal: AbortSignal): Promise<string | undefined>;
   /** Running calls and streams continue. New calls fail with `CANCELLED`. */
   close(): void;
 }
@@ -34,6 +37,7 @@ export function connectEtcd(options: EtcdConnectionOptions): EtcdClient {
     snapshot: (signal) => openSnapshotStream(connection, signal),
     holdsV2Keys: (signal) => holdsV2Keys(options, signal),
     quotaBytes: (signal) => readQuota(options, signal),
+    clusterVersion: (signal) => readClusterVersion(options, signal),
     close: () => {
       connection.close();
     },

@@ -1,17 +1,50 @@
 import * as z from 'zod';
-import { agentName, etcdId, sha256Hex } from '../identifiers.ts';
+import { keepAsWritten } from '../as-written.ts';
+import { agentName, etcdId, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
+import { agentSignature } from './copy-manifest.ts';
 
-/** Milliseconds since 1970, by the clock of the agent that followed the log. */
-const timeMs = z.int().nonnegative();
+const index = z.int().nonnegative();
 
-/** How far the store has the log of one chain. */
-export const storedEnd = z.object({
-  clusterId: etcdId,
-  origin: sha256Hex.optional(),
-  lastIndex: z.int().nonnegative(),
-  /** The store has all writes that were committed until this time. */
-  lastMs: timeMs.optional(),
+/** The first line of a piece in the store. The piece follows it, as a file of age or as it is. */
+export const pieceSeal = keepAsWritten(
+  z.object({
+    format: z.literal(1),
+    /** The name of the object, and so all that the name claims. */
+    piece: z.string().max(512),
+    /** Of the bytes after this line. */
+    sizeBytes,
+    sha256: sha256Hex,
+    /** The size of the header of age. Missing if the piece is not encrypted. */
+    ageHeaderBytes: sizeBytes.optional(),
+    /** The store had all entries from this one up to the piece. */
+    sinceIndex: index,
+    by: agentName,
+    at: isoTime,
+    /** See `textToSign`. */
+    signature: agentSignature,
+  }),
+);
+export type PieceSeal = z.infer<typeof pieceSeal>;
+
+export const MAX_STORED_RANGES = 16;
+
+/** What a host knows about the log of one chain in the store. */
+export const storedFacts = z.object({
+  /** Entries without a gap, the oldest first. Earlier ones can be missing here. */
+  ranges: z.array(z.object({ firstIndex: index, lastIndex: index })).max(MAX_STORED_RANGES),
+  /** When the log ended with the last range. Milliseconds since 1970, by the clock of `by`. */
+  lastMs: z.int().nonnegative().optional(),
   /** The agent that uploaded the last piece. */
-  by: agentName,
+  by: agentName.optional(),
+  /** The last entry in the newest copy from which a replay can begin. */
+  baseIndex: index.optional(),
 });
-export type StoredEnd = z.infer<typeof storedEnd>;
+export type StoredFacts = z.infer<typeof storedFacts>;
+
+/** Empty from a host that uploads no log. */
+export const storedLogExchange = z.object({
+  stored: storedFacts
+    .extend({ location: z.string().max(4096), clusterId: etcdId, origin: sha256Hex.optional() })
+    .optional(),
+});
+export type StoredLogExchange = z.infer<typeof storedLogExchange>;

@@ -1,0 +1,61 @@
+import { keepBase, type BaseContext } from '../backup/offsite/log/keep-base.ts';
+import { LogUploader } from '../backup/offsite/log/log-uploader.ts';
+import type { LogUploads } from '../backup/offsite/log/log-uploads.ts';
+import { AgentError } from '../base/agent-error.ts';
+import { crashPoints } from '../base/crash-point.ts';
+import type { PeerHandlers } from '../formats/peer-methods.ts';
+import type { AgentOptions } from './agent-options.ts';
+import type { AgentParts } from './agent-parts.ts';
+import { trackSnapshot } from './control/snapshot-handlers.ts';
+import type { ShutdownStack } from './shutdown-stack.ts';
+
+type Parts = Pick<
+  AgentParts,
+  'config' | 'archive' | 'offsite' | 'etcd' | 'stray' | 'backup' | 'operations' | 'call' | 'log'
+> &
+  Parameters<typeof trackSnapshot>[0];
+
+/** Keeps the log in the off-site store. Returns `undefined` without a store, or without `snapshots.log`. */
+export function openLogUploads(
+  parts: Parts,
+  { environment }: Pick<AgentOptions, 'environment'>,
+  opened: ShutdownStack,
+): LogUploads | undefined {
+  const { config, archive, offsite, etcd, stray, backup, operations, call, log } = parts;
+  const settings = config.snapshots.log;
+  if (settings === undefined || archive === undefined || offsite === undefined) return undefined;
+  const { self, peers } = offsite.context.identity;
+  const context: BaseContext = {
+    ...offsite.context,
+    ...{ archive, etcd, call, log },
+    everyMs: settings.everySeconds * 1000,
+    place: peers.filter(({ name }) => name < self).length,
+    pass: crashPoints(environment.crash),
+    isStray: (signal) => stray.isStray(signal),
+    isRestoring: () => operations.active !== undefined,
+    save: (signal) =>
+      trackSnapshot(
+        parts,
+        () => undefined,
+        (report) => backup.save({ trigger: 'schedule' }, signal, report),
+      ),
+    onStored: offsite.lookNow,
+  };
+  const uploader = new LogUploader(context);
+  const stopping = new AbortController();
+  const ended = Promise.all([uploader.run(stopping.signal), keepBase(context, uploader, stopping.signal)]);
+  opened.onClose('uploads of the log', async () => {
+    stopping.abort(new AgentError('CANCELLED', 'the agent is stopping'));
+    await ended;
+  });
+  return uploader;
+}
+
+/** The method with which the hosts tell each other how far the store has the log. */
+export function logUploadMethods({
+  logUploads,
+}: Pick<AgentParts, 'logUploads'>): Pick<PeerHandlers, 'offsite.log'> {
+  return {
+    'offsite.log': async (_peer, message, signal) => (await logUploads?.exchange(message, signal)) ?? {},
+  };
+}

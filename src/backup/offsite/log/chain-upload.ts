@@ -1,0 +1,88 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ChainId } from '../../../formats/log-piece.ts';
+import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
+import type { LogArchive } from '../../archive/log-archive.ts';
+import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
+import { isWrite } from './entry-kinds.ts';
+import type { Withheld } from './log-uploads.ts';
+import { endOf, gapsOf, mergeFacts, type Lack } from './stored-facts.ts';
+
+/** What this host has of one chain, and what the store has. */
+export class ChainUpload {
+  readonly chain: ChainId;
+  /** The last entry on this host. */
+  lastIndex = 0;
+  facts: StoredFacts = { ranges: [] };
+  /** Whether this host has looked for pieces in the store, and for a base. */
+  readonly hasLooked = { forPieces: false, forBase: false };
+  /** Since when this host has had something that the store lacks, while the store got nothing. */
+  waitingSinceMs: number | undefined;
+  completeAtMs: number | undefined;
+  /** The last result of `findWithheld`. */
+  verdict: { readonly withheld: Withheld | undefined; readonly atMs: number } | undefined;
+  readonly #archive: Pick<LogArchive, 'blocksAfter'>;
+  /** The entries after the end of the store are known up to here, and none of them is a write. */
+  #quietIndex = 0;
+  /** An entry that the store must get. */
+  #wantedIndex = 0;
+  /** The gaps for which this host has nothing, by their `afterIndex`. */
+  readonly #unfillable = new Set<number>();
+
+  constructor(chain: ChainId, archive: Pick<LogArchive, 'blocksAfter'>) {
+    this.chain = chain;
+    this.#archive = archive;
+  }
+
+  /** Up to this entry, the store lacks no write at its end. */
+  get safeIndex(): number {
+    return Math.max(endOf(this.facts), this.#quietIndex);
+  }
+
+  /** Returns whether the store has more entries than this host knew. */
+  learn(facts: StoredFacts): boolean {
+    const { ranges } = this.facts;
+    this.facts = mergeFacts(this.facts, facts);
+    const hasMore = !isDeepStrictEqual(ranges, this.facts.ranges);
+    if (hasMore) this.waitingSinceMs = undefined;
+    return hasMore;
+  }
+
+  /** Returns the oldest entries that this host can add to the store. Reads nothing while the cluster is idle. */
+  async findLack(signal: AbortSignal): Promise<Lack | undefined> {
+    for (const gap of gapsOf(this.facts)) {
+      if (this.#unfillable.has(gap.afterIndex) || this.lastIndex <= gap.afterIndex) continue;
+      const block = await this.firstBlockAfter(gap.afterIndex, signal);
+      if (block !== undefined && block.firstIndex < gap.beforeIndex) return gap;
+      this.#unfillable.add(gap.afterIndex);
+    }
+    if (this.#wantedIndex <= this.safeIndex && this.lastIndex > this.safeIndex) await this.#findWrite(signal);
+    const afterIndex = endOf(this.facts);
+    return this.#wantedIndex > this.safeIndex ? { afterIndex, beforeIndex: Infinity } : undefined;
+  }
+
+  /** This host may not upload what it has for this gap. */
+  giveUp({ afterIndex, beforeIndex }: Lack): void {
+    if (beforeIndex !== Infinity) this.#unfillable.add(afterIndex);
+  }
+
+  async firstBlockAfter(index: number, signal: AbortSignal): Promise<LogBlock | undefined> {
+    for await (const block of this.#archive.blocksAfter(this.chain, index, signal)) return block;
+    return undefined;
+  }
+
+  async #findWrite(signal: AbortSignal): Promise<void> {
+    for await (const block of this.#archive.blocksAfter(this.chain, this.safeIndex, signal)) {
+      const { safeIndex } = this;
+      // Entries that this host has missed can have been writes.
+      const followsGap = safeIndex > 0 && block.firstIndex > safeIndex + 1;
+      const wanted = entriesOf(block).find(
+        (entry) => entry.index > safeIndex && (followsGap || isWrite(entry)),
+      );
+      if (wanted !== undefined) {
+        this.#wantedIndex = wanted.index;
+        return;
+      }
+      this.#quietIndex = block.lastIndex;
+    }
+  }
+}

@@ -1,0 +1,40 @@
+import { bytesIn, numberIn, parseMessage, type Message } from '../../../base/protobuf-message.ts';
+import { requestTypeOf } from '../../../etcd/wal/write-kind.ts';
+import type { LogEntry } from '../../pieces/log-block.ts';
+
+// The numbers are the fields of InternalRaftRequest (etcd: api/etcdserverpb/raft_internal.proto).
+
+/** A range, the checkpoint of a lease, and questions about authentication, users and roles. */
+const WITHOUT_CHANGE: readonly number[] = [3, 11, 1013, 1102, 1106, 1107, 1202];
+const ALARM = 10;
+/** Of AlarmRequest. The action 0 only lists the alarms, as health checks do. */
+const ALARM_ACTION = 1;
+/** A new user, and a new password. */
+const WITH_PASSWORD: readonly number[] = [1100, 1103];
+/** Of both requests. From 3.5 on, the member that gets the request empties it, and sends a hash. */
+const PASSWORD = 2;
+
+/** Whether a restore without this entry can lose something. */
+export function isWrite({ request }: LogEntry): boolean {
+  if (request === undefined) return false;
+  const type = requestTypeOf({ bytes: request, sizeBytes: request.length }) ?? 0;
+  if (type !== ALARM) return !WITHOUT_CHANGE.includes(type);
+  const alarm = partOf(request, type);
+  return alarm === undefined || numberIn(alarm, ALARM_ACTION) !== 0;
+}
+
+/** Whether the entry has a password as clear text. */
+export function hasPassword({ request }: LogEntry): boolean {
+  if (request === undefined) return false;
+  const type = requestTypeOf({ bytes: request, sizeBytes: request.length }) ?? 0;
+  if (!WITH_PASSWORD.includes(type)) return false;
+  const user = partOf(request, type);
+  const password = user && bytesIn(user, PASSWORD);
+  return password === undefined || password.end > password.start;
+}
+
+function partOf(request: Buffer, field: number): Message | undefined {
+  const message = parseMessage(request);
+  const span = message && bytesIn(message, field);
+  return span && parseMessage(request.subarray(span.start, span.end));
+}

@@ -1,0 +1,118 @@
+import { asAgentError } from '../../../base/agent-error.ts';
+import { backoffMs } from '../../../base/backoff.ts';
+import { sleepUnlessAborted } from '../../../base/time-limit.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { canBeLatest } from '../../catalog/grade.ts';
+import { isForRecipients } from '../copy-recipients.ts';
+import { isUsable } from '../list-copies.ts';
+import { lookAtStore } from '../look-at-store.ts';
+import { hasLostData } from '../protect-copies.ts';
+import { pushCopy } from '../push-copy.ts';
+import type { ChainUpload } from './chain-upload.ts';
+import type { LogUploader, UploaderContext } from './log-uploader.ts';
+
+const STEP_MS = 2000;
+/** The schedule of the copies can be about to store one. */
+const UPLOADER_WAITS_MS = 4000;
+/** For each host before this one. The others need this long to see its copy. */
+const OTHERS_WAIT_MS = 60_000;
+const RETRY = { firstMs: 4000, longestMs: 5 * 60_000 };
+
+export interface BaseContext extends UploaderContext {
+  /** A restore needs the disk and the network. */
+  readonly isRestoring: () => boolean;
+  /** Takes a snapshot of the member. */
+  readonly save: (signal: AbortSignal) => Promise<unknown>;
+  /** Called after a new copy. */
+  readonly onStored: () => void;
+}
+
+/** A stretch of the log that has no base. */
+interface Need {
+  readonly upload: ChainUpload;
+  /** Of the stretch. `undefined` while the store has no piece of the chain. */
+  readonly firstIndex: number | undefined;
+  readonly sinceMs: number;
+  attempts: number;
+  nextAtMs: number;
+}
+
+/**
+ * Stores a copy soon after a gap or a new chain, because the pieces are useless without one. Runs until the signal is
+ * aborted, and makes no request while the store has a base.
+ */
+export async function keepBase(
+  context: BaseContext,
+  uploader: LogUploader,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, log } = context;
+  let need: Need | undefined;
+  while (await sleepUnlessAborted(clock, STEP_MS, signal)) {
+    need = nextNeed(context, uploader, need);
+    if (need === undefined || clock.now() < need.nextAtMs) continue;
+    try {
+      await findOrStoreBase(context, need, signal);
+      uploader.tellPeers(need.upload, signal);
+    } catch (thrown) {
+      if (signal.aborted) return;
+      const { code, message } = asAgentError(thrown);
+      log.warn({ code, message }, 'the log in the store has no copy to begin from. The agent tries again');
+    }
+    need.nextAtMs = clock.now() + backoffMs(need.attempts++, RETRY);
+  }
+}
+
+function nextNeed(context: BaseContext, uploader: LogUploader, need: Need | undefined): Need | undefined {
+  const { current: upload, state } = uploader;
+  if (upload?.verdict === undefined || state.withheld !== undefined || state.hasBase === true)
+    return undefined;
+  if (context.isRestoring() || context.cluster().isSuperseded) return undefined;
+  const firstIndex = state.stored?.firstIndex;
+  if (need?.upload === upload && need.firstIndex === firstIndex) return need;
+  return { upload, firstIndex, sinceMs: context.clock.now(), attempts: 0, nextAtMs: 0 };
+}
+
+async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSignal): Promise<void> {
+  const { catalog, recipients, findings, log } = context;
+  const { upload, firstIndex } = need;
+  const fromIndex = (firstIndex ?? (await upload.firstBlockAfter(0, signal))?.firstIndex ?? Infinity) - 1;
+  const fits = (manifest: SnapshotManifest): boolean => isBase(manifest, upload, fromIndex);
+  const findLatest = async (): Promise<SnapshotManifest | undefined> =>
+    (await catalog.list()).find(canBeLatest);
+  let latest = await findLatest();
+  const copy = (await lookAtStore(context, signal)).copies.find(
+    (each) =>
+      isUsable(each) &&
+      isForRecipients(each, recipients) &&
+      fits(each.manifest) &&
+      (latest === undefined || !hasLostData(each.manifest, latest)),
+  );
+  upload.learn({ ranges: [], baseIndex: copy?.manifest.consistentIndex });
+  upload.hasLooked.forBase = true;
+  if (copy !== undefined || findings.current?.isReadOnly === true || !isOwnTurn(context, need)) return;
+  // A cluster without a write needs no snapshot for its log.
+  if (firstIndex !== undefined && (latest === undefined || !fits(latest))) {
+    await context.save(signal);
+    await context.archive.lookNow(signal);
+    upload.lastIndex = Math.max(upload.lastIndex, context.archive.state.lastIndex ?? 0);
+    latest = await findLatest();
+  }
+  if (latest === undefined || !fits(latest)) return;
+  const { manifest } = await pushCopy(context, latest.id, { signal, onProgress: () => undefined });
+  log.info({ id: manifest.id }, 'stored a copy off-site from which the log can be replayed');
+  upload.learn({ ranges: [], baseIndex: manifest.consistentIndex });
+  context.onStored();
+}
+
+function isOwnTurn({ identity, place, clock }: BaseContext, { upload: { facts }, sinceMs }: Need): boolean {
+  const isFirst = facts.by === undefined ? place === 0 : facts.by === identity.self;
+  return Math.abs(clock.now() - sinceMs) >= (isFirst ? UPLOADER_WAITS_MS : (place + 1) * OTHERS_WAIT_MS);
+}
+
+/** A snapshot beyond the log of this host can be from another history of the cluster ID. */
+function isBase(manifest: SnapshotManifest, { chain, lastIndex }: ChainUpload, fromIndex: number): boolean {
+  const { clusterId, consistentIndex = -1, logEnd } = manifest;
+  const isInLog = consistentIndex >= fromIndex && consistentIndex <= lastIndex;
+  return clusterId === chain.clusterId && logEnd === undefined && isInLog;
+}

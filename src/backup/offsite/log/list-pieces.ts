@@ -1,0 +1,98 @@
+import { mapInBatches } from '../../../base/batches.ts';
+import type { PieceSummary } from '../../../formats/log-piece.ts';
+import type { PieceSeal } from '../../../formats/offsite/log-upload.ts';
+import type { StoreSession } from '../../stores/store-session.ts';
+import type { CopyTrust } from '../copy-trust.ts';
+import { LOG_PREFIX, parsePieceName, startOfNames, type NamedPiece } from './piece-names.ts';
+import { downloadPiece } from './sealed-piece.ts';
+
+/** Each can have some MiB. */
+const CHECKS_AT_ONCE = 6;
+
+export interface StoredPiece extends NamedPiece, PieceSummary {
+  /** By the clock of the store. */
+  readonly storedAtMs: number;
+}
+
+export interface PieceList {
+  readonly pieces: readonly StoredPiece[];
+  /** By name, for the pieces that were checked. These include both ends of each stretch. */
+  readonly seals: ReadonlyMap<string, Pick<PieceSeal, 'by' | 'sinceIndex'>>;
+  /** By name, why an object is not in `pieces`. */
+  readonly refused: ReadonlyMap<string, string>;
+}
+
+interface Selection {
+  /** Leaves out the pieces that ended earlier. */
+  readonly sinceMs?: number | undefined;
+  readonly isWanted?: (piece: StoredPiece) => boolean;
+}
+
+/**
+ * Lists the pieces in the store. Anybody who can write there can invent a name, and a day can have 86,400 pieces. So this
+ * checks only those whose names could mislead: see `findDoubtful`. A read checks each piece.
+ *
+ * @throws {AgentError} The errors of `downloadPiece`.
+ */
+export async function listPieces(
+  store: { readonly session: StoreSession; readonly trust: CopyTrust },
+  { sinceMs = 0, isWanted = () => true }: Selection,
+): Promise<PieceList> {
+  const seals = new Map<string, Pick<PieceSeal, 'by' | 'sinceIndex'>>();
+  const refused = new Map<string, string>();
+  let pieces: StoredPiece[] = [];
+  const after = sinceMs > 0 ? startOfNames(sinceMs) : undefined;
+  for await (const { name, sizeBytes, storedAtMs, problem } of store.session.scan(LOG_PREFIX, after)) {
+    const named = problem === undefined ? parsePieceName(name) : undefined;
+    const piece = named && { ...named, sizeBytes, storedAtMs };
+    if (piece === undefined) refused.set(name, problem ?? 'it does not have the name of a piece');
+    else if (piece.endMs >= sinceMs && isWanted(piece)) pieces.push(piece);
+  }
+  const check = async (piece: StoredPiece): Promise<boolean> => {
+    const found = await downloadPiece(store, piece);
+    if ('problem' in found) refused.set(piece.name, found.problem);
+    else seals.set(piece.name, { by: found.seal.by, sinceIndex: found.seal.sinceIndex });
+    return !('problem' in found);
+  };
+  // The reach grows, so that a long run of false pieces needs few rounds.
+  for (let reach = 0, isSettled = false; !isSettled; reach = 2 * reach + 1) {
+    isSettled = true;
+    const unchecked = findDoubtful(pieces, reach).filter(({ name }) => !seals.has(name));
+    for await (const isGood of mapInBatches(unchecked, CHECKS_AT_ONCE, check)) isSettled &&= isGood;
+    pieces = pieces.filter(({ name }) => !refused.has(name));
+  }
+  return { pieces, seals, refused };
+}
+
+/**
+ * Returns the pieces that do not fit exactly between two others of their chain, and `reach` more on each side. Each
+ * other piece can at most fill a gap: it cannot move the end of the log, or claim the time of another piece. Pure.
+ */
+export function findDoubtful<P extends NamedPiece>(pieces: readonly P[], reach: number): P[] {
+  const chainOf = ({ clusterId, origin = '' }: P): string => clusterId + origin;
+  const sorted = pieces.toSorted((a, b) => {
+    if (a.clusterId === b.clusterId && a.origin === b.origin) return a.firstIndex - b.firstIndex;
+    return chainOf(a) < chainOf(b) ? -1 : 1;
+  });
+  const isDoubtful = new Uint8Array(sorted.length);
+  for (let joint = 0; joint <= sorted.length; joint += 1) {
+    if (!fits(sorted[joint - 1], sorted[joint]))
+      isDoubtful.fill(1, Math.max(0, joint - 1 - reach), joint + 1 + reach);
+  }
+  return sorted.filter((_, place) => isDoubtful[place] === 1);
+}
+
+function fits(one: NamedPiece | undefined, next: NamedPiece | undefined): boolean {
+  if (one === undefined || next === undefined) return false;
+  const isSameChain = one.clusterId === next.clusterId && one.origin === next.origin;
+  return (
+    isSameChain &&
+    next.firstIndex === one.lastIndex + 1 &&
+    rises([one.lastMs, next.afterMs, next.firstMs, next.lastMs]) &&
+    rises([one.revisionAtMost, next.revisionAtMost])
+  );
+}
+
+function rises(values: readonly (number | undefined)[]): boolean {
+  return values.every((value, place) => value !== undefined && value >= (values[place - 1] ?? 0));
+}

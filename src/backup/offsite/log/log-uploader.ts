@@ -1,0 +1,248 @@
+import { asAgentError } from '../../../base/agent-error.ts';
+import { backoffMs } from '../../../base/backoff.ts';
+import type { PassPoint } from '../../../base/crash-point.ts';
+import type { Log } from '../../../base/log/log.ts';
+import { orTimeout, sleepUnlessAborted } from '../../../base/time-limit.ts';
+import type { StoredLogExchange } from '../../../formats/offsite/log-upload.ts';
+import type { CallAgent } from '../../../mesh/call-agent.ts';
+import type { LogArchive } from '../../archive/log-archive.ts';
+import { isSameChain } from '../../pieces/coverage.ts';
+import type { OffsiteContext } from '../offsite-context.ts';
+import { ChainUpload } from './chain-upload.ts';
+import { collectBlocks } from './collect-blocks.ts';
+import { findMemberWithheld, findStoreWithheld, type OwnMember } from './find-withheld.ts';
+import type { LogUploads, LogUploadState } from './log-uploads.ts';
+import { PieceStore } from './piece-store.ts';
+import { endOf, patienceMs, type Lack } from './stored-facts.ts';
+
+/** An idle step reads nothing. */
+const STEP_MS = 1000;
+const VERDICT_MS = 10_000;
+/** A member that hangs must not delay the upload of what it has committed. */
+const MEMBER_TIMEOUT_MS = 500;
+const PEER_TIMEOUT_MS = 2000;
+const RETRY = { firstMs: 1000, longestMs: 10_000 };
+/** The length of the agent's log is limited, and an outage can be long. */
+const WARN_EVERY_FAILURES = 30;
+
+export interface UploaderContext extends OffsiteContext, OwnMember {
+  readonly archive: LogArchive;
+  readonly call: CallAgent;
+  readonly everyMs: number;
+  /** See `patienceMs`. */
+  readonly place: number;
+  readonly pass: PassPoint;
+  readonly log: Log;
+}
+
+/**
+ * Uploads the new entries of the log if this host has the leader, if it uploaded the last piece, or if no other host does.
+ * After each piece, it tells the peers how far the store is.
+ */
+export class LogUploader implements LogUploads {
+  readonly #context: UploaderContext;
+  readonly #store: PieceStore;
+  #current: ChainUpload | undefined;
+  /** The chain before a restore or an undo, until the store has its last writes. */
+  #former: ChainUpload | undefined;
+  #uploadedAtMs = -Infinity;
+  #problem: LogUploadState['problem'];
+
+  constructor(context: UploaderContext) {
+    this.#context = context;
+    this.#store = new PieceStore(context, context.everyMs);
+  }
+
+  /** The chain of the member. */
+  get current(): ChainUpload | undefined {
+    const { chain, lastIndex = 0, lookedAtMs } = this.#context.archive.state;
+    if (chain === undefined) return undefined;
+    if (this.#current === undefined || !isSameChain(chain, this.#current.chain)) {
+      this.#former = this.#current;
+      this.#current = new ChainUpload(chain, this.#context.archive);
+    }
+    const upload = this.#current;
+    upload.lastIndex = lastIndex;
+    if (lastIndex > 0 && lastIndex <= upload.safeIndex)
+      upload.completeAtMs = lookedAtMs ?? upload.completeAtMs;
+    return upload;
+  }
+
+  get state(): LogUploadState {
+    const upload = this.current;
+    const withheld = findStoreWithheld(this.#context) ?? upload?.verdict?.withheld;
+    if (withheld !== undefined || upload === undefined) return { withheld };
+    return { ...describe(upload), problem: this.#problem };
+  }
+
+  async exchange(message: StoredLogExchange, signal: AbortSignal): Promise<StoredLogExchange> {
+    await this.#learn(message, signal);
+    return this.#messageOf(this.current);
+  }
+
+  /** Exchanges with each peer what is known about a chain. Leaves out peers that do not answer. */
+  tellPeers(upload: ChainUpload, signal: AbortSignal): void {
+    const { identity, call } = this.#context;
+    const message = this.#messageOf(upload);
+    for (const { name } of identity.peers) {
+      call(name, 'offsite.log', message, { timeoutMs: PEER_TIMEOUT_MS, signal })
+        .then((answer) => this.#learn(answer, signal))
+        .catch(() => undefined);
+    }
+  }
+
+  /** Runs until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#context;
+    for (let waitMs = 0, failures = 0; await sleepUnlessAborted(clock, waitMs, signal);) {
+      try {
+        waitMs = await this.#step(signal);
+        if (this.#problem === undefined) failures = 0;
+      } catch (thrown) {
+        if (signal.aborted) break;
+        const { code, message } = asAgentError(thrown);
+        this.#problem = { message: `${code}: ${message}`, sinceMs: this.#problem?.sinceMs ?? clock.now() };
+        if (failures % WARN_EVERY_FAILURES === 0)
+          log.warn({ code, message }, 'the log could not be stored off-site. The agent tries again');
+        waitMs = backoffMs(failures++, RETRY);
+      }
+    }
+    await this.#store.close();
+  }
+
+  /** Returns how long to wait. */
+  async #step(signal: AbortSignal): Promise<number> {
+    const upload = this.current;
+    if (upload === undefined || findStoreWithheld(this.#context) !== undefined) return STEP_MS;
+    const former = this.#former;
+    const formerMs = former === undefined ? undefined : await this.#advance(former, signal);
+    if (formerMs === undefined && this.#former === former) this.#former = undefined;
+    const waitMs = await this.#advance(upload, signal);
+    if ((waitMs ?? formerMs) === undefined) this.#problem = undefined;
+    return Math.min(STEP_MS, waitMs ?? STEP_MS, formerMs ?? STEP_MS);
+  }
+
+  /** Returns how long to wait, or `undefined` if this host has nothing for the store. */
+  async #advance(upload: ChainUpload, signal: AbortSignal): Promise<number | undefined> {
+    const { clock, everyMs, place, identity } = this.#context;
+    if (await this.#isWithheld(upload, signal)) return undefined;
+    if ((await upload.findLack(signal)) === undefined) return undefined;
+    const nowMs = clock.now();
+    // The clock can have been set back.
+    const waitedMs = Math.abs(nowMs - (upload.waitingSinceMs ??= nowMs));
+    const earlyMs = everyMs - Math.abs(nowMs - this.#uploadedAtMs);
+    if (earlyMs > 0) return earlyMs;
+    const isUploader = upload.facts.by === identity.self;
+    if (isUploader && upload.hasLooked.forPieces) return await this.#upload(upload, signal);
+    const isFirst = isUploader || (await this.#hasLeader(signal));
+    if (!isFirst && waitedMs < patienceMs(everyMs, place)) return STEP_MS;
+    // The uploader can be at work, and only cut off from this host.
+    const hasMore = upload.learn(await this.#store.look(upload, signal));
+    upload.hasLooked.forPieces = true;
+    if (!hasMore) return await this.#upload(upload, signal);
+    this.tellPeers(upload, signal);
+    return isFirst ? await this.#upload(upload, signal) : STEP_MS;
+  }
+
+  async #upload(upload: ChainUpload, signal: AbortSignal): Promise<number> {
+    const { archive, clock } = this.#context;
+    this.#uploadedAtMs = clock.now();
+    await archive.lookNow(orTimeout(signal, MEMBER_TIMEOUT_MS)).catch(() => undefined);
+    const lack = await upload.findLack(signal);
+    try {
+      if (lack === undefined || !(await this.#put(upload, lack, signal))) return this.#context.everyMs;
+    } catch (error) {
+      this.#uploadedAtMs = -Infinity;
+      throw error;
+    }
+    // A backlog does not wait.
+    this.#uploadedAtMs = -Infinity;
+    return 0;
+  }
+
+  /** Returns whether more entries wait. */
+  async #put(upload: ChainUpload, lack: Lack, signal: AbortSignal): Promise<boolean> {
+    const { archive, recipients, identity, pass, log } = this.#context;
+    const { afterIndex, beforeIndex } = lack;
+    const source = archive.blocksAfter(upload.chain, afterIndex, signal);
+    const { blocks, hasMore } = await collectBlocks(source, {
+      beforeIndex,
+      isEncrypted: recipients.length > 0,
+    });
+    if (blocks.length === 0) {
+      upload.giveUp(lack);
+      return false;
+    }
+    const former = upload.facts.by;
+    pass('log-upload/before put');
+    upload.learn(await this.#store.put(upload, blocks, signal));
+    pass('log-upload/after put');
+    this.#problem = undefined;
+    this.tellPeers(upload, signal);
+    if (beforeIndex !== Infinity) {
+      // The rest of the gap needs no new patience.
+      upload.waitingSinceMs = 0;
+      return true;
+    }
+    if (former !== identity.self) {
+      log.info({ afterIndex, former }, 'this host now stores the log off-site');
+      pass('log-upload/after take over');
+    }
+    return hasMore;
+  }
+
+  async #isWithheld(upload: ChainUpload, signal: AbortSignal): Promise<boolean> {
+    const { archive, clock } = this.#context;
+    const { verdict } = upload;
+    const isBusy = upload.lastIndex > upload.safeIndex;
+    const isDue = verdict === undefined || (isBusy && Math.abs(clock.now() - verdict.atMs) > VERDICT_MS);
+    // The member tells nothing about a former chain.
+    if (isDue && upload === this.#current) {
+      const known = { etcdVersion: archive.state.etcdVersion, withheld: verdict?.withheld };
+      if (known.etcdVersion === undefined && upload.lastIndex === 0) return true;
+      const withheld = await findMemberWithheld(this.#context, known, signal);
+      upload.verdict = { withheld, atMs: clock.now() };
+      if (verdict === undefined) this.tellPeers(upload, signal);
+    }
+    return upload.verdict === undefined || upload.verdict.withheld !== undefined;
+  }
+
+  async #hasLeader(signal: AbortSignal): Promise<boolean> {
+    const status = await this.#context.etcd
+      .status(orTimeout(signal, MEMBER_TIMEOUT_MS))
+      .catch(() => undefined);
+    return status !== undefined && status.leaderId === status.memberId;
+  }
+
+  #messageOf(upload: ChainUpload | undefined): StoredLogExchange {
+    if (upload === undefined || upload.verdict?.withheld !== undefined) return {};
+    return { stored: { ...upload.facts, ...upload.chain, location: this.#context.location } };
+  }
+
+  async #learn({ stored }: StoredLogExchange, signal: AbortSignal): Promise<void> {
+    const { location, archive } = this.#context;
+    if (stored?.location !== location) return;
+    const upload = [this.current, this.#former].find((each) => each && isSameChain(each.chain, stored));
+    if (upload === undefined) return;
+    const isAhead = (): boolean => endOf(stored) > (this.current === upload ? upload.lastIndex : Infinity);
+    // Without the origin, only entries that this host has too are surely of its history.
+    if (stored.origin !== upload.chain.origin && isAhead()) {
+      await archive.lookNow(signal);
+      if (isAhead()) return;
+    }
+    if (upload.learn(stored)) this.#problem = undefined;
+  }
+}
+
+function describe(upload: ChainUpload): LogUploadState {
+  const { chain, facts, safeIndex, completeAtMs = facts.lastMs, hasLooked } = upload;
+  const { by, lastMs, baseIndex = -Infinity } = facts;
+  const range = facts.ranges.at(-1);
+  const hasBase = baseIndex >= (range?.firstIndex ?? 0) - 1;
+  return {
+    uploader: by,
+    stored: range && { ...chain, firstIndex: range.firstIndex, lastIndex: safeIndex, lastMs },
+    completeAtMs: completeAtMs && Math.max(completeAtMs, lastMs ?? 0),
+    hasBase: hasBase || hasLooked.forBase ? hasBase : undefined,
+  };
+}

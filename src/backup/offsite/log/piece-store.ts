@@ -1,0 +1,127 @@
+import { randomBytes } from 'node:crypto';
+import { AgentError } from '../../../base/agent-error.ts';
+import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
+import { isSameChain, stretchesOf } from '../../pieces/coverage.ts';
+import type { LogBlock } from '../../pieces/log-block.ts';
+import { encodeHeader, extendedBy, type PieceExtent } from '../../pieces/piece-file.ts';
+import type { AgeHeader } from '../../sealing/age-header.ts';
+import { makeSharedHeader } from '../../sealing/shared-header.ts';
+import { KeptSession } from '../../stores/kept-session.ts';
+import { claimStore } from '../claim-store.ts';
+import { readTrustInStore } from '../copy-trust.ts';
+import { lookBeforeWriting, recordClaim } from '../look-at-store.ts';
+import type { OffsiteContext } from '../offsite-context.ts';
+import type { ChainUpload } from './chain-upload.ts';
+import { listPieces, type PieceList, type StoredPiece } from './list-pieces.ts';
+import { pieceNameOf } from './piece-names.ts';
+import { sealPiece } from './sealed-piece.ts';
+
+const MINUTE_MS = 60_000;
+/** This host can decrypt the pieces of the header that it has in memory. */
+const HEADER_MS = 60 * MINUTE_MS;
+/** A busy cluster has a piece in the first list, and an idle one has few in the last. */
+const LOOK_BACK_MS = [MINUTE_MS, 60 * MINUTE_MS, Infinity];
+
+/** The requests of the uploader. They have a thread of their own, so they never wait for the upload of a copy. */
+export class PieceStore {
+  readonly #context: OffsiteContext;
+  readonly #session: KeptSession;
+  #header: { readonly value: AgeHeader; readonly madeAtMs: number } | undefined;
+
+  constructor(context: OffsiteContext, everyMs: number) {
+    this.#context = context;
+    const idleMs = Math.max(MINUTE_MS, 3 * everyMs);
+    // On a busy host, a thread with a low priority would be late just when there is most to lose.
+    this.#session = new KeptSession(context.store, { idleMs, keepsPriority: true });
+  }
+
+  /**
+   * Returns how far the store has the chain, by its signed pieces.
+   *
+   * @throws {AgentError} The errors of `listPieces`.
+   */
+  async look(upload: ChainUpload, signal: AbortSignal): Promise<StoredFacts> {
+    const { chain, facts, lastIndex } = upload;
+    // A piece that ended before this host began, or after its last entry, can be from another history of the cluster ID.
+    const beganAtMs = (await upload.firstBlockAfter(0, signal))?.afterMs ?? 0;
+    const isWanted = (piece: StoredPiece): boolean =>
+      isSameChain(piece, chain) && piece.lastIndex <= lastIndex;
+    const earliestMs = Math.max(beganAtMs, facts.lastMs ?? 0);
+    return await this.#session.use(signal, async (session) => {
+      const store = { session, trust: await readTrustInStore(this.#context, session) };
+      for (const backMs of LOOK_BACK_MS) {
+        const sinceMs = Math.max(earliestMs, this.#context.clock.now() - backMs);
+        const list = await listPieces(store, { sinceMs, isWanted });
+        if (list.pieces.length > 0) return factsOf(list);
+        if (sinceMs === earliestMs) break;
+      }
+      return { ranges: [] };
+    });
+  }
+
+  /**
+   * Stores blocks as one piece, with one request.
+   *
+   * @returns What the store has got.
+   * @throws {AgentError} The errors of `lookBeforeWriting`, `sealPiece` and `RemoteCalls`.
+   */
+  async put(
+    { chain, facts }: ChainUpload,
+    blocks: readonly LogBlock[],
+    signal: AbortSignal,
+  ): Promise<StoredFacts> {
+    const context = this.#context;
+    const extent = blocks.reduce<PieceExtent | undefined>(extendedBy, undefined);
+    if (extent === undefined) return { ranges: [] };
+    await this.#claim(signal);
+    const { firstIndex, lastIndex, lastMs } = extent;
+    const by = context.identity.self;
+    const name = pieceNameOf(
+      { ...chain, ...extent, endMs: context.clock.now() },
+      randomBytes(4).toString('hex'),
+    );
+    const before = facts.ranges.find((range) => range.lastIndex >= firstIndex - 1);
+    const bytes = await sealPiece(context, {
+      name,
+      parts: [encodeHeader({ version: 1, ...chain, agent: by }), ...blocks.map((block) => block.bytes)],
+      sinceIndex: Math.min(firstIndex, before?.firstIndex ?? firstIndex),
+      ageHeader: await this.#ageHeader(signal),
+    });
+    if (!(await this.#session.use(signal, (session) => session.putNew(name, bytes))))
+      throw new AgentError('REMOTE_REFUSED', `${context.location} already has another ${name}`);
+    return { ranges: [{ firstIndex, lastIndex }], lastMs, by };
+  }
+
+  async close(): Promise<void> {
+    await this.#session.close();
+  }
+
+  /** The first piece can come before the first copy. */
+  async #claim(signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    if (context.claim.file.location === context.location && context.findings.current !== undefined) return;
+    await claimStore(context, await lookBeforeWriting(context, signal), signal);
+    await recordClaim(context, signal);
+  }
+
+  async #ageHeader(signal: AbortSignal): Promise<AgeHeader | undefined> {
+    const { recipients, threadProgram, clock } = this.#context;
+    if (recipients.length === 0) return undefined;
+    if (this.#header === undefined || Math.abs(clock.now() - this.#header.madeAtMs) > HEADER_MS)
+      this.#header = {
+        value: await makeSharedHeader(threadProgram, recipients, signal),
+        madeAtMs: clock.now(),
+      };
+    return this.#header.value;
+  }
+}
+
+function factsOf({ pieces, seals }: PieceList): StoredFacts {
+  const ranges = stretchesOf(pieces).map(({ firstIndex, lastIndex }) => ({ firstIndex, lastIndex }));
+  const first = pieces.reduce((a, b) => (b.firstIndex < a.firstIndex ? b : a));
+  const last = pieces.reduce((a, b) => (b.lastIndex > a.lastIndex ? b : a));
+  // The list has only the newest pieces.
+  const firstIndex = seals.get(first.name)?.sinceIndex ?? first.firstIndex;
+  const earlier = { firstIndex, lastIndex: first.lastIndex };
+  return { ranges: [earlier, ...ranges], lastMs: last.lastMs, by: seals.get(last.name)?.by };
+}
