@@ -8,6 +8,7 @@ import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { trackSnapshot } from './control/snapshot-handlers.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
+import { unlessRestoring } from './unless-restoring.ts';
 
 type Parts = Pick<
   AgentParts,
@@ -25,6 +26,12 @@ export function openLogUploads(
   const settings = config.snapshots.log;
   if (settings === undefined || archive === undefined || offsite === undefined) return undefined;
   const { self, peers } = offsite.context.identity;
+  const save = (signal: AbortSignal): ReturnType<typeof backup.save> =>
+    trackSnapshot(
+      parts,
+      () => undefined,
+      (report) => backup.save({ trigger: 'schedule' }, signal, report),
+    );
   const context: BaseContext = {
     ...offsite.context,
     ...{ archive, etcd, call, log },
@@ -33,12 +40,10 @@ export function openLogUploads(
     pass: crashPoints(environment.crash),
     isStray: (signal) => stray.isStray(signal),
     isRestoring: () => operations.active !== undefined,
-    save: (signal) =>
-      trackSnapshot(
-        parts,
-        () => undefined,
-        (report) => backup.save({ trigger: 'schedule' }, signal, report),
-      ),
+    save: async (closing) => {
+      const taken = await unlessRestoring(operations, save, closing);
+      return taken !== undefined && 'manifest' in taken ? taken.manifest : undefined;
+    },
     onStored: offsite.lookNow,
   };
   const uploader = new LogUploader(context);

@@ -1,4 +1,4 @@
-import { once } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { RemoteCalls } from './remote-calls.ts';
 import type { StoreSession } from './store-session.ts';
@@ -39,9 +39,9 @@ export class KeptSession {
     };
     clearTimeout(open.idleTimer);
     open.users += 1;
-    // A signal of its own, because Node warns about many listeners on one.
-    const aborting = AbortSignal.any([signal]);
-    aborting.addEventListener('abort', end);
+    // Node warns about more than ten listeners.
+    if (open.users > 1) setMaxListeners(0, signal);
+    signal.addEventListener('abort', end);
     try {
       return await work(await open.session);
     } catch (error) {
@@ -49,7 +49,7 @@ export class KeptSession {
       if (asAgentError(error).code !== 'REMOTE_UNAVAILABLE' && this.#open === open) this.#open = undefined;
       throw error;
     } finally {
-      aborting.removeEventListener('abort', end);
+      signal.removeEventListener('abort', end);
       open.users -= 1;
       if (open.users === 0 && this.#open !== open) end();
       else if (open.users === 0) open.idleTimer = setTimeout(end, this.#options.idleMs).unref();

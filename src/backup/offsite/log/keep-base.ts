@@ -11,18 +11,19 @@ import { pushCopy } from '../push-copy.ts';
 import type { ChainUpload } from './chain-upload.ts';
 import type { LogUploader, UploaderContext } from './log-uploader.ts';
 
-const STEP_MS = 2000;
+const STEP_MS = 1000;
 /** The schedule of the copies can be about to store one. */
-const UPLOADER_WAITS_MS = 4000;
+const UPLOADER_WAITS_MS = 2000;
 /** For each host before this one. The others need this long to see its copy. */
 const OTHERS_WAIT_MS = 60_000;
-const RETRY = { firstMs: 4000, longestMs: 5 * 60_000 };
+const ATTEMPTS_WITHOUT_SNAPSHOT = 4;
+const RETRY = { firstMs: 1000, longestMs: 5 * 60_000 };
 
 export interface BaseContext extends UploaderContext {
   /** A restore needs the disk and the network. */
   readonly isRestoring: () => boolean;
-  /** Takes a snapshot of the member. */
-  readonly save: (signal: AbortSignal) => Promise<unknown>;
+  /** Takes a snapshot of the member, unless a restore begins. */
+  readonly save: (signal: AbortSignal) => Promise<SnapshotManifest | undefined>;
   /** Called after a new copy. */
   readonly onStored: () => void;
 }
@@ -74,34 +75,39 @@ function nextNeed(context: BaseContext, uploader: LogUploader, need: Need | unde
 }
 
 async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSignal): Promise<void> {
-  const { catalog, recipients, findings, log } = context;
+  const { catalog, recipients, findings } = context;
   const { upload, firstIndex } = need;
   const fromIndex = (firstIndex ?? (await upload.firstBlockAfter(0, signal))?.firstIndex ?? Infinity) - 1;
-  const fits = (manifest: SnapshotManifest): boolean => isBase(manifest, upload, fromIndex);
-  const findLatest = async (): Promise<SnapshotManifest | undefined> =>
-    (await catalog.list()).find(canBeLatest);
-  let latest = await findLatest();
+  const latest = (await catalog.list()).find(canBeLatest);
   const copy = (await lookAtStore(context, signal)).copies.find(
     (each) =>
       isUsable(each) &&
       isForRecipients(each, recipients) &&
-      fits(each.manifest) &&
+      isBase(each.manifest, upload, fromIndex) &&
       (latest === undefined || !hasLostData(each.manifest, latest)),
   );
   upload.learn({ ranges: [], baseIndex: copy?.manifest.consistentIndex });
   upload.hasLooked.forBase = true;
   if (copy !== undefined || findings.current?.isReadOnly === true || !isOwnTurn(context, need)) return;
-  // A cluster without a write needs no snapshot for its log.
-  if (firstIndex !== undefined && (latest === undefined || !fits(latest))) {
-    await context.save(signal);
-    await context.archive.lookNow(signal);
-    upload.lastIndex = Math.max(upload.lastIndex, context.archive.state.lastIndex ?? 0);
-    latest = await findLatest();
+  if (latest !== undefined && isBase(latest, upload, fromIndex))
+    await storeBase(context, upload, latest, signal);
+  // After a gap on this host, the agent takes a snapshot anyway. So wait for that first.
+  else if (firstIndex !== undefined && need.attempts >= ATTEMPTS_WITHOUT_SNAPSHOT) {
+    const taken = await context.save(signal);
+    if (taken !== undefined) await storeBase(context, upload, taken, signal);
   }
-  if (latest === undefined || !fits(latest)) return;
-  const { manifest } = await pushCopy(context, latest.id, { signal, onProgress: () => undefined });
-  log.info({ id: manifest.id }, 'stored a copy off-site from which the log can be replayed');
-  upload.learn({ ranges: [], baseIndex: manifest.consistentIndex });
+}
+
+async function storeBase(
+  context: BaseContext,
+  upload: ChainUpload,
+  { id }: SnapshotManifest,
+  signal: AbortSignal,
+): Promise<void> {
+  const { manifest } = await pushCopy(context, id, { signal, onProgress: () => undefined });
+  context.log.info({ id: manifest.id }, 'stored a copy off-site as the base of the log');
+  if (canBeLatest(manifest) && manifest.clusterId === upload.chain.clusterId)
+    upload.learn({ ranges: [], baseIndex: manifest.consistentIndex });
   context.onStored();
 }
 

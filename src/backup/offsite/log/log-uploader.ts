@@ -2,7 +2,7 @@ import { asAgentError } from '../../../base/agent-error.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import type { PassPoint } from '../../../base/crash-point.ts';
 import type { Log } from '../../../base/log/log.ts';
-import { orTimeout, sleepUnlessAborted } from '../../../base/time-limit.ts';
+import { sleepUnlessAborted } from '../../../base/time-limit.ts';
 import type { StoredLogExchange } from '../../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
 import type { LogArchive } from '../../archive/log-archive.ts';
@@ -134,7 +134,7 @@ export class LogUploader implements LogUploads {
     if (earlyMs > 0) return earlyMs;
     const isUploader = upload.facts.by === identity.self;
     if (isUploader && upload.hasLooked.forPieces) return await this.#upload(upload, signal);
-    const isFirst = isUploader || (await this.#hasLeader(signal));
+    const isFirst = isUploader || (await this.#hasLeader());
     if (!isFirst && waitedMs < patienceMs(everyMs, place)) return STEP_MS;
     // The uploader can be at work, and only cut off from this host.
     const hasMore = upload.learn(await this.#store.look(upload, signal));
@@ -145,19 +145,14 @@ export class LogUploader implements LogUploads {
   }
 
   async #upload(upload: ChainUpload, signal: AbortSignal): Promise<number> {
-    const { archive, clock } = this.#context;
-    this.#uploadedAtMs = clock.now();
-    await archive.lookNow(orTimeout(signal, MEMBER_TIMEOUT_MS)).catch(() => undefined);
+    const { archive, clock, everyMs } = this.#context;
+    const startedAtMs = clock.now();
+    await archive.lookNow(AbortSignal.timeout(MEMBER_TIMEOUT_MS)).catch(() => undefined);
     const lack = await upload.findLack(signal);
-    try {
-      if (lack === undefined || !(await this.#put(upload, lack, signal))) return this.#context.everyMs;
-    } catch (error) {
-      this.#uploadedAtMs = -Infinity;
-      throw error;
-    }
     // A backlog does not wait.
-    this.#uploadedAtMs = -Infinity;
-    return 0;
+    if (lack !== undefined && (await this.#put(upload, lack, signal))) return 0;
+    this.#uploadedAtMs = startedAtMs;
+    return Math.max(0, startedAtMs + everyMs - clock.now());
   }
 
   /** Returns whether more entries wait. */
@@ -207,9 +202,9 @@ export class LogUploader implements LogUploads {
     return upload.verdict === undefined || upload.verdict.withheld !== undefined;
   }
 
-  async #hasLeader(signal: AbortSignal): Promise<boolean> {
+  async #hasLeader(): Promise<boolean> {
     const status = await this.#context.etcd
-      .status(orTimeout(signal, MEMBER_TIMEOUT_MS))
+      .status(AbortSignal.timeout(MEMBER_TIMEOUT_MS))
       .catch(() => undefined);
     return status !== undefined && status.leaderId === status.memberId;
   }
