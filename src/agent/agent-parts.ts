@@ -2,6 +2,7 @@ import type { LogArchive } from '../backup/archive/log-archive.ts';
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import type { KeepPolicy } from '../backup/catalog/keep-rules.ts';
 import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
+import type { LogUploads } from '../backup/offsite/log/log-uploads.ts';
 import type { OffsiteContext } from '../backup/offsite/offsite-context.ts';
 import type { LogSource } from '../backup/pieces/log-source.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
@@ -82,6 +83,8 @@ export interface AgentParts {
   readonly call: CallAgent;
   /** The off-site copies. `undefined` if none are configured. */
   readonly offsite: Offsite | undefined;
+  /** The log in the off-site store. `undefined` without a store, or without `snapshots.log`. */
+  readonly logUploads: LogUploads | undefined;
   readonly schedule: Schedule | undefined;
   /** The schedule of the test restores. */
   readonly testRestoreSchedule: Schedule | undefined;

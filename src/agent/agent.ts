@@ -31,6 +31,7 @@ import { openAgentList } from './open-agent-list.ts';
 import { openAgreement } from './open-agreement.ts';
 import { openCopies } from './open-copies.ts';
 import { openLocalParts, type LocalParts } from './open-local-parts.ts';
+import { logUploadMethods, openLogUploads } from './open-log-uploads.ts';
 import { openMembership } from './open-membership.ts';
 import { openOffsite } from './open-offsite.ts';
 import { openRestores } from './open-restores.ts';
@@ -115,6 +116,7 @@ async function open(
     ...doctorMethods(parts, options.environment),
     ...summaryMethods(parts),
     ...offsiteMethods(parts),
+    ...logUploadMethods(parts),
   });
   const plans = await openPlanStore(stateDir, base.clock, log);
   const backgroundSaves = new BackgroundSaves(parts);
@@ -161,7 +163,7 @@ async function openServices(
   opened: ShutdownStack,
 ): Promise<AgentParts> {
   const { config, configFile, configInForce, log } = options;
-  const started = {
+  const opening = {
     config,
     configFile,
     configInForce,
@@ -172,6 +174,7 @@ async function openServices(
     tally: { failedVerifications: 0 },
     log,
   };
+  const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   const watching = new AbortController();
   const watched = watchCluster({ ...base, config }, watching.signal);
   opened.onClose('cluster watch', async () => {

@@ -32,6 +32,7 @@ import {
   memberFacts,
   memberLinks,
 } from './membership.ts';
+import { storedLogExchange } from './offsite/log-upload.ts';
 import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
 import {
@@ -97,6 +98,8 @@ export const PEER_METHODS = {
   'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
   /** Which off-site store the cluster of each side owns. */
   'offsite.exchange': { since: 2, params: claimExchange, result: claimExchange },
+  /** How far the off-site store has the log. */
+  'offsite.log': { since: 2, params: storedLogExchange, result: storedLogExchange },
   'restore.advance': { since: 1, params: advanceRequest, result: participantReport },
   'restore.control-plane': { since: 2, params: outcomeRequest, result: controlPlaneState },
   'restore.gate': { since: 1, params: gateRequest, result: gateFacts },
