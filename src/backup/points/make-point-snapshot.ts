@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { rename, stat } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
 import type { IncludedFiles } from '../../formats/included-files.ts';
-import { pointRecordOf } from '../../formats/point-snapshot.ts';
+import { MADE_FOR_POINT, pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { ReplayRun, ReplayTarget } from '../../host/temporary-etcd/replay-types.ts';
 import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
@@ -105,7 +105,13 @@ async function findStored(
   madeFrom: string | undefined,
 ): Promise<SnapshotManifest | undefined> {
   if (madeFrom === undefined) return undefined;
-  return (await catalog.list()).find((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom);
+  const all = await catalog.list();
+  const stored = all.find((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom);
+  // Retention counts from the time of this record.
+  return (
+    stored &&
+    (await catalog.recordVerification(stored.id, { grade: 'hashed', by: MADE_FOR_POINT + madeFrom }))
+  );
 }
 
 async function write(

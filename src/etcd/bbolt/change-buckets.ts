@@ -5,7 +5,7 @@ import { damagedPage } from './damage.ts';
 import { encodeBucket, encodePage, type Child, type PageContent } from './encode-page.ts';
 import { encodeMetaPage, readMeta } from './meta.ts';
 import type { PageFile } from './page-file.ts';
-import { treeOf } from './rewrite-database.ts';
+import { treeOf } from './tree-of.ts';
 import type { TreePage } from './tree-page.ts';
 
 /** How to change a bucket. The bucket is created if it is missing. */

@@ -49,8 +49,7 @@ export class Round {
 
   /** Returns the requests to write for a run. */
   add({ entries, atMs, revisionAtMost }: ReplayRun): (Buffer | undefined)[] {
-    const revision = revisionOf(this.#rules.target);
-    const isBelow = revision === undefined || (revisionAtMost ?? Infinity) < revision;
+    const isBelow = isBelowTarget(revisionAtMost, this.#rules.target);
     if (!isBelow && revisionAtMost !== undefined) this.#runsPastTarget += 1;
     const requests: (Buffer | undefined)[] = [];
     for (const { index, term, request } of entries) {
@@ -91,6 +90,11 @@ export function revisionOf(target: ReplayTarget): number | undefined {
  */
 export function nextStop(reached: number, missingRevisions: number, stopCount: number): number {
   return Math.min(reached + missingRevisions, stopCount - 1);
+}
+
+function isBelowTarget(revisionAtMost: number | undefined, target: ReplayTarget): boolean {
+  const revision = revisionOf(target);
+  return revision === undefined || (revisionAtMost ?? Infinity) < revision;
 }
 
 function canWrite(bytes: Buffer | undefined): boolean {
