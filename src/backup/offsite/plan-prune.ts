@@ -15,7 +15,19 @@ import {
   type Verdict,
 } from './copy-retention.ts';
 import { readTrustInStore } from './copy-trust.ts';
+import { isUsable } from './list-copies.ts';
+import { expirePieces, type StoredBase } from './log/expire-pieces.ts';
+import { listPieces, type StoredPiece } from './log/list-pieces.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import type { StoreContext } from './offsite-context.ts';
+
+export interface PruneRules {
+  readonly keep: KeepPolicy;
+  /** How long the pieces of the log stay. Default: a day, also for a cluster that no longer keeps its log. */
+  readonly logWindowMs?: number | undefined;
+}
+
+const DEFAULT_LOG_WINDOW_MS = 24 * 3_600_000;
 
 export interface PrunePlan {
   /** For each copy. Newest data first, and last those that no host of this cluster signed. */
@@ -24,6 +36,8 @@ export interface PrunePlan {
   readonly guards: readonly Verdict['copy'][];
   /** See `findLeftovers`. */
   readonly leftovers: readonly string[];
+  /** See `expirePieces`. */
+  readonly expiredPieces: readonly StoredPiece[];
   readonly storeNowMs: number;
 }
 
@@ -36,29 +50,42 @@ export interface PrunePlan {
 export async function planPrune(
   session: StoreSession,
   context: StoreContext,
-  keep: KeepPolicy,
+  { keep, logWindowMs = DEFAULT_LOG_WINDOW_MS }: PruneRules,
 ): Promise<PrunePlan> {
   const trust = await readTrustInStore(context, session);
   const storeNowMs = await session.timeMs();
-  const { assumedManifests, ...plan } = await withDirectories(session, (list) => {
+  const { assumedManifests, bases, ...plan } = await withDirectories(session, (list) => {
     const reader = new CopyReader({ session, trust, storeNowMs, skipsRecords: true });
     return decide(list(), reader, { keep, lineage: context.lineage });
   });
   await requireAbsent(session, assumedManifests);
-  await requireAbsent(session, findAssumedAbsent(plan.verdicts, storeNowMs));
-  return { ...plan, storeNowMs };
+  const { pieces } = await listPieces({ session, trust }, {});
+  const { expired, baseIds } = expirePieces(pieces, bases, storeNowMs - logWindowMs);
+  const verdicts = plan.verdicts.map((verdict) =>
+    verdict.isKept || !baseIds.has(verdict.copy.manifest.id)
+      ? verdict
+      : { ...verdict, isKept: true, reasons: ['base of the log'] },
+  );
+  await requireAbsent(session, findAssumedAbsent(verdicts, storeNowMs));
+  return { ...plan, verdicts, expiredPieces: expired, storeNowMs };
 }
 
-/** @returns `assumedManifests`: see `findAssumedManifests`. */
+interface Decided extends Pick<PrunePlan, 'verdicts' | 'guards' | 'leftovers'> {
+  /** See `findAssumedManifests`. */
+  readonly assumedManifests: readonly string[];
+  readonly bases: readonly StoredBase[];
+}
+
 async function decide(
   directories: AsyncIterable<CopyDirectory>,
   reader: CopyReader,
   rules: CopyRules,
-): Promise<Omit<PrunePlan, 'storeNowMs'> & { readonly assumedManifests: readonly string[] }> {
+): Promise<Decided> {
   const fold = new RetentionFold(rules);
   const untrusted: Verdict[] = [];
   const leftovers: string[] = [];
   const assumedManifests: string[] = [];
+  const bases: StoredBase[] = [];
   const read = async (directory: CopyDirectory) => ({ directory, ...(await reader.read(directory)) });
   for await (const { directory, copy, unusable } of mapInBatches(directories, CALLS_AT_ONCE, read)) {
     if (copy === undefined && unusable !== undefined) continue;
@@ -67,6 +94,7 @@ async function decide(
     leftovers.push(...names);
     assumedManifests.push(...findAssumedManifests(names, directory.files));
     if (copy === undefined) continue;
+    bases.push(...asBase(copy));
     if (copy.signatureProblem === undefined) fold.add(copy);
     else
       untrusted.push({
@@ -77,7 +105,19 @@ async function decide(
   }
   await reader.finish();
   const verdicts = fold.end();
-  return { verdicts: [...verdicts, ...untrusted], guards: findGuards(verdicts), leftovers, assumedManifests };
+  return {
+    verdicts: [...verdicts, ...untrusted],
+    guards: findGuards(verdicts),
+    leftovers,
+    assumedManifests,
+    bases,
+  };
+}
+
+function asBase(copy: OffsiteCopy): StoredBase[] {
+  const { id, clusterId, consistentIndex: index, logEnd, takenAt } = copy.manifest;
+  if (!isUsable(copy) || clusterId === undefined || index === undefined || logEnd !== undefined) return [];
+  return [{ id, clusterId, index, takenAtMs: Date.parse(takenAt) }];
 }
 
 /** Asks for each file by its name. A server can leave out files of a list without a sign. */

@@ -1,6 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { collect, mapInBatches } from '../../base/batches.ts';
-import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
 import {
   COPIES_PREFIX,
@@ -13,15 +12,15 @@ import {
   recordNameOf,
 } from './copy-names.ts';
 import { isRemovable, MARKED_MS, whyNotNow, type CopyFacts, type Verdict } from './copy-retention.ts';
+import { LOG_PREFIX } from './log/piece-names.ts';
 import type { StoreContext } from './offsite-context.ts';
-import { planPrune, type PrunePlan } from './plan-prune.ts';
+import { planPrune, type PrunePlan, type PruneRules } from './plan-prune.ts';
 import { removeInSession } from './remove-files.ts';
 
 /** The length of a message is limited. */
 const MAX_NAMED = 50;
 
-export interface PruneRequest {
-  readonly keep: KeepPolicy;
+export interface PruneRequest extends PruneRules {
   /** Only decides. */
   readonly dryRun: boolean;
   /** Called after each removal, one call at a time. */
@@ -30,6 +29,14 @@ export interface PruneRequest {
   readonly onLeftover?: (leftover: Leftover) => void;
   /** Called after some removals, with numbers of copies. */
   readonly onBatch?: (done: number, total: number) => void;
+  /** Called with the sum so far after some pieces of the log were removed, also in a dry run. */
+  readonly onPieces?: (pieces: PrunedPieces, total: number) => void;
+}
+
+export interface PrunedPieces {
+  readonly count: number;
+  readonly sizeBytes: number;
+  readonly fate: 'removable' | 'removed';
 }
 
 export interface Leftover {
@@ -46,7 +53,7 @@ export interface PrunedCopy {
 
 /**
  * Removes the copies that no rule keeps and that a host marked at least a day ago. Also removes the files
- * of interrupted uploads and removals. Several hosts can do this at the same time.
+ * of interrupted uploads and removals, and expired pieces of the log. Several hosts can do this at the same time.
  *
  * A removal begins with the manifest, so a copy without its file is never listed. After a failure or a
  * crash, the next call removes the rest, at the latest after two days.
@@ -73,12 +80,17 @@ export async function pruneCopies(
     request.onLeftover?.(leftover);
   };
   try {
+    const prefixes = [COPIES_PREFIX];
     const pruned = await store.inSession(signal, async (session) => {
-      const plan = await planPrune(session, context, request.keep);
-      return await carryOut(session, plan, { ...request, onRemoved, onLeftover });
+      const plan = await planPrune(session, context, request);
+      const copies = await carryOut(session, plan, { ...request, onRemoved, onLeftover });
+      await removePieces(session, plan, request);
+      if (plan.expiredPieces.length > 0) prefixes.push(LOG_PREFIX);
+      return copies;
     });
-    for (const name of request.dryRun ? [] : await store.removeUnfinishedUploads(COPIES_PREFIX, { signal })) {
-      onLeftover({ name, kind: 'unfinished-upload', fate: 'removed' });
+    for (const prefix of request.dryRun ? [] : prefixes) {
+      for (const name of await store.removeUnfinishedUploads(prefix, { signal }))
+        onLeftover({ name, kind: 'unfinished-upload', fate: 'removed' });
     }
     return pruned;
   } catch (error) {
@@ -117,6 +129,20 @@ async function carryOut(
       ? { ...planned, fate: 'removed' }
       : { ...planned, fate: 'kept', reasons: [reason] };
   });
+}
+
+async function removePieces(
+  session: StoreSession,
+  { expiredPieces }: PrunePlan,
+  { dryRun, onPieces }: PruneRequest,
+): Promise<void> {
+  let [count, sizeBytes] = [0, 0];
+  for (const batch of growingBatches(expiredPieces)) {
+    if (!dryRun) await allOrFirstError(batch.map(({ name }) => removeInSession(session, name)));
+    count += batch.length;
+    sizeBytes += batch.reduce((sum, piece) => sum + piece.sizeBytes, 0);
+    onPieces?.({ count, sizeBytes, fate: dryRun ? 'removable' : 'removed' }, expiredPieces.length);
+  }
 }
 
 function describe(verdict: Verdict, storeNowMs: number): PrunedCopy {

@@ -91,6 +91,10 @@ export const OFFSITE_METHODS = {
   'snapshot.prune-offsite': {
     params: z.strictObject({ dryRun: z.boolean(), credentials, requestedBy }),
     result: pruneResult.extend({
+      /** The expired pieces of the log. Missing if there are none. */
+      pieces: z
+        .object({ count: z.number(), sizeBytes: z.number(), fate: z.enum(['removable', 'removed']) })
+        .optional(),
       /** What belongs to no copy: the rest of interrupted uploads and removals. */
       leftovers: z
         .array(

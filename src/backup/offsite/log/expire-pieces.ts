@@ -1,0 +1,60 @@
+import { basesOf, isSameChain, stretchesOf, type Base, type Stretch } from '../../pieces/coverage.ts';
+import { MAX_CLOCK_OFFSET_MS } from '../../stores/remote-store.ts';
+import type { StoredPiece } from './list-pieces.ts';
+
+// Which pieces `prune` removes from the store, and which copies it must leave for the others. Pure.
+
+/** A usable copy. */
+export interface StoredBase extends Base {
+  readonly id: string;
+  readonly clusterId: string;
+}
+
+export interface PieceExpiry {
+  /** The oldest first, so that an interrupted removal leaves no gap. */
+  readonly expired: readonly StoredPiece[];
+  readonly baseIds: ReadonlySet<string>;
+}
+
+/**
+ * Keeps what a replay to any time in the window needs: the last copy before the window, and the pieces after it. The
+ * pieces after the last copy of a cluster that has stopped stay, too: they have its last writes.
+ *
+ * @param windowStartMs - By the clock of the store.
+ */
+export function expirePieces(
+  pieces: readonly StoredPiece[],
+  bases: readonly StoredBase[],
+  windowStartMs: number,
+): PieceExpiry {
+  const lastStoredMs = pieces.reduce((latest, { storedAtMs }) => Math.max(latest, storedAtMs), 0);
+  const kept = new Set(pieces.filter(({ storedAtMs }) => storedAtMs >= windowStartMs));
+  const baseIds = new Set<string>();
+  const chains = new Map(pieces.map((piece) => [piece.clusterId + (piece.origin ?? ''), piece]));
+  for (const chain of chains.values()) {
+    const ofCluster = bases.filter(({ clusterId }) => clusterId === chain.clusterId);
+    for (const stretch of stretchesOf(pieces.filter((piece) => isSameChain(piece, chain)))) {
+      if (stretch.pieces.every(({ storedAtMs }) => storedAtMs < Math.min(windowStartMs, lastStoredMs)))
+        continue;
+      const needed = neededBases(stretch, ofCluster, windowStartMs);
+      for (const { id } of needed) baseIds.add(id);
+      for (const piece of stretch.pieces) if (needed.some((base) => follows(piece, base))) kept.add(piece);
+    }
+  }
+  const expired = pieces.filter((piece) => !kept.has(piece)).sort((a, b) => a.endMs - b.endMs);
+  return { expired, baseIds };
+}
+
+/** The first base in the window takes the place of the one before it later. Without it, no piece could ever go. */
+function neededBases(stretch: Stretch, bases: readonly StoredBase[], windowStartMs: number): StoredBase[] {
+  const byTime = basesOf(stretch, bases).sort((a, b) => a.takenAtMs - b.takenAtMs);
+  return [
+    byTime.findLast(({ takenAtMs }) => takenAtMs <= windowStartMs),
+    byTime.find(({ takenAtMs }) => takenAtMs > windowStartMs),
+  ].filter((base) => base !== undefined);
+}
+
+/** The time counts, too: a copy from an earlier history of the cluster ID can have any index. */
+function follows({ lastIndex, endMs }: StoredPiece, { index, takenAtMs }: Base): boolean {
+  return lastIndex > index || endMs > takenAtMs + MAX_CLOCK_OFFSET_MS;
+}
