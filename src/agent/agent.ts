@@ -21,6 +21,7 @@ import { openPlanStore } from './control/plan-store.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
 import { testRestoreHandlers, snapshotHandlers } from './control/snapshot-handlers.ts';
+import { followLog } from './follow-log.ts';
 import { openControlServer, type ControlServer } from './http/control-server.ts';
 import { openMonitor } from './monitoring/monitor.ts';
 import { listenerState, openMonitoring } from './monitoring/open-monitoring.ts';
@@ -30,6 +31,7 @@ import { openAgentList } from './open-agent-list.ts';
 import { openAgreement } from './open-agreement.ts';
 import { openCopies } from './open-copies.ts';
 import { openLocalParts, type LocalParts } from './open-local-parts.ts';
+import { logUploadMethods, openLogUploads } from './open-log-uploads.ts';
 import { openMembership } from './open-membership.ts';
 import { openOffsite } from './open-offsite.ts';
 import { openRestores } from './open-restores.ts';
@@ -114,6 +116,7 @@ async function open(
     ...doctorMethods(parts, options.environment),
     ...summaryMethods(parts),
     ...offsiteMethods(parts),
+    ...logUploadMethods(parts),
   });
   const plans = await openPlanStore(stateDir, base.clock, log);
   const backgroundSaves = new BackgroundSaves(parts);
@@ -160,7 +163,7 @@ async function openServices(
   opened: ShutdownStack,
 ): Promise<AgentParts> {
   const { config, configFile, configInForce, log } = options;
-  const started = {
+  const opening = {
     config,
     configFile,
     configInForce,
@@ -171,12 +174,14 @@ async function openServices(
     tally: { failedVerifications: 0 },
     log,
   };
+  const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   const watching = new AbortController();
   const watched = watchCluster({ ...base, config }, watching.signal);
   opened.onClose('cluster watch', async () => {
     watching.abort();
     await watched;
   });
+  followLog({ ...base, ...started }, opened);
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {
     await schedule?.close();

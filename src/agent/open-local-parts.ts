@@ -59,9 +59,10 @@ export async function openLocalParts(
   opened.onClose('etcd connection', () => {
     etcd.close();
   });
+  const reservedBytes = (): Promise<number> => etcdReserveBytes(etcdOnDisk(config, etcd), snapshots.path);
   const catalog = new Catalog(snapshots, {
     retention: retentionSettings(config),
-    reservedBytes: () => etcdReserveBytes(etcdOnDisk(config, etcd), snapshots.path),
+    reservedBytes,
     lineage: (manifest) => history.relationOf(manifest),
     agent: config.agent.name,
     clock,
@@ -96,7 +97,7 @@ export async function openLocalParts(
     supervisor,
     etcd,
     ...taking,
-    ...openArchive(config),
+    ...openArchive({ config, environment, log }, { catalog, etcd, clock, reservedBytes }),
     journalId,
     release,
   };
