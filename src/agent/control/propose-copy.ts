@@ -5,10 +5,12 @@ import { openStoredLog } from '../../backup/offsite/log/stored-log.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { chooseNewest } from '../../backup/points/choose-point.ts';
 import { chainsOf } from '../../backup/points/log-chains.ts';
-import { lastTimeOf } from '../../backup/points/point-bases.ts';
+import { lastTimeOf, type Route } from '../../backup/points/point-bases.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -123,22 +125,42 @@ async function withStoredLog(
   // A restore discarded what such a cluster wrote later.
   if (copy === undefined || context.lineage({ ...copy, revision: Infinity }) === 'discarded')
     return { newest: copy };
-  const pieces = await openStoredLog({ context, identities: [] }).list({}, signal);
-  const { route } = chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId) ?? {};
-  const untilMs = route && lastTimeOf(route);
-  if (route === undefined || untilMs === undefined || route.revisionAtMost <= copy.revision)
-    return { newest: copy };
+  // `--at now` never gives less than the copy, so it is also right if the log is unknown.
+  const unknown = { revisionAtMost: copy.revision, untilMs: Date.parse(copy.takenAt) };
+  const log = await findLogAfter(context, copy, signal).catch(() => unknown);
+  if (log === undefined) return { newest: copy };
+  const { revisionAtMost, untilMs } = log;
   const fetched = (await context.catalog.list()).find(
     (one) =>
       isPointSnapshot(one) &&
       isVerified(one) &&
       one.clusterId === copy.clusterId &&
-      (one.revision >= route.revisionAtMost ||
+      (one.revision >= revisionAtMost ||
         (one.revision >= copy.revision && Date.parse(one.takenAt) === untilMs)),
   );
-  return fetched
-    ? { newest: fetched }
-    : { newest: copy, log: { revisionAtMost: route.revisionAtMost, untilMs } };
+  return fetched ? { newest: fetched } : { newest: copy, log };
+}
+
+async function findLogAfter(
+  context: OffsiteContext,
+  copy: SnapshotManifest,
+  signal: AbortSignal,
+): Promise<LogAfterCopy | undefined> {
+  const store = openStoredLog({ context, identities: [] });
+  const routeIn = (pieces: readonly PieceSummary[]): Route | undefined =>
+    chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId)?.route;
+  try {
+    const recent = await store.list({ sinceMs: Date.parse(copy.takenAt) - MAX_CLOCK_DIFFERENCE_MS }, signal);
+    if (recent.length === 0) return undefined;
+    // The index in a snapshot of etcd 3.4 can be that of a much earlier write.
+    const route = routeIn(recent) ?? routeIn(await store.list({}, signal));
+    const untilMs = route && lastTimeOf(route);
+    if (route === undefined || untilMs === undefined || route.revisionAtMost <= copy.revision)
+      return undefined;
+    return { revisionAtMost: route.revisionAtMost, untilMs };
+  } finally {
+    await store.close();
+  }
 }
 
 /** Returns the copy with the newest data. After the loss of all hosts, its cluster is not the present one. */

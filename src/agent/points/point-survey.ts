@@ -1,7 +1,8 @@
 import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
-import { isUsable, listLiveCopies } from '../../backup/offsite/list-copies.ts';
-import { openStoredLog } from '../../backup/offsite/log/stored-log.ts';
+import { isUsable, listCopies, listLiveCopies } from '../../backup/offsite/list-copies.ts';
+import { openStoredLog, type StoredLog } from '../../backup/offsite/log/stored-log.ts';
+import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { fetchFromHolders } from '../../backup/peers/fetch-copies.ts';
 import { fetchIncludedFiles } from '../../backup/peers/included-transfer.ts';
 import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
@@ -16,7 +17,7 @@ import type { AgentParts } from '../agent-parts.ts';
 import { gatherLog, type SilentSource } from '../gather-log.ts';
 
 /** A store that does not respond must not hold up a restore. */
-const STORE_TIMEOUT_MS = 10_000;
+const STORE_TIMEOUT_MS = { now: 10_000, past: 30_000 };
 const LOOK_TIMEOUT_MS = 5000;
 
 /** One request for a point in time. */
@@ -31,12 +32,14 @@ export interface PointTask {
 }
 
 /** The snapshots and pieces from which a point can be made. */
-export interface PointSurvey extends PointSources<Piece> {
+export interface PointSurvey extends PointSources<Piece>, AsyncDisposable {
   readonly hosts: HostsBeforePlan;
   /** The copy with the newest data, if the store was asked. */
   readonly newestCopy: SnapshotManifest | undefined;
   readonly silent: readonly SilentSource[];
-  /** Why the store gave no piece, if no other piece can help. */
+  /** Returns the objects in the store that were refused so far. */
+  readonly storeProblems: () => readonly string[];
+  /** The errors of a wrong key. */
   readonly refusals: readonly AgentError[];
 }
 
@@ -47,22 +50,30 @@ export function lacksKey({ parts: { offsite }, identities }: PointTask): boolean
 export async function surveyPoints(
   task: PointTask,
   hosts: HostsBeforePlan,
-  { withStore }: { readonly withStore: boolean },
+  { withStore, isPast }: { readonly withStore: boolean; readonly isPast: boolean },
 ): Promise<PointSurvey> {
   const { parts, without, signal } = task;
   task.onProgress({ phase: 'listing the log' });
   await parts.archive?.lookNow(orTimeout(signal, LOOK_TIMEOUT_MS)).catch(() => undefined);
   const refusals: AgentError[] = [];
-  const store = withStore ? storeOf(task, refusals) : undefined;
+  const context = withStore ? parts.offsite?.context : undefined;
+  const storedLog = context && openStoredLog({ context, identities: task.identities });
+  // An operator who brings a key asks for the store, and waits for it.
+  const limited =
+    task.identities.length > 0 ? signal : orTimeout(signal, STORE_TIMEOUT_MS[isPast ? 'past' : 'now']);
+  const store = storedLog && sourceOf(storedLog, refusals, limited);
   const [log, stored] = await Promise.all([
     gatherLog(parts, { store, without }, signal),
-    withStore ? listStored(task) : undefined,
+    context && listStored(context, isPast, limited),
   ]);
+  signal.throwIfAborted();
   const { clusterId, generations } = hosts.assessment;
   const onHosts = hosts.sound.map(({ manifest }) => manifest);
   const copies = (stored?.copies ?? []).filter(({ id }) => !hosts.knownIds.has(id));
   return {
     ...{ hosts, generations, refusals, chains: log.chains, newestCopy: stored?.newest },
+    storeProblems: () => storedLog?.problems ?? [],
+    [Symbol.asyncDispose]: async () => await storedLog?.close(),
     snapshots: [...onHosts, ...copies],
     lineage: (position) => snapshotRelation(position, clusterId, generations),
     silent: [...log.silent, ...(stored?.silent ?? [])].filter(
@@ -97,20 +108,14 @@ export async function bringHere(
   return await catalog.get(id);
 }
 
-/** An operator who brings a key asks for the store, and waits for it. */
-function limited({ identities, signal }: PointTask): AbortSignal {
-  return identities.length > 0 ? signal : orTimeout(signal, STORE_TIMEOUT_MS);
-}
-
 /** `readChain` reports every piece that it cannot read as a gap. A wrong key is none. */
-function storeOf(task: PointTask, refusals: AgentError[]): LogSource | undefined {
-  const { offsite } = task.parts;
-  if (offsite === undefined) return undefined;
-  const store = openStoredLog({ context: offsite.context, identities: task.identities });
+function sourceOf(store: StoredLog, refusals: AgentError[], listing: AbortSignal): LogSource {
   return {
     name: store.name,
-    list: (options) => store.list(options, limited(task)),
-    readAhead: (pieces, signal) => store.readAhead?.(pieces, signal),
+    list: (options) => store.list(options, listing),
+    readAhead: (pieces) => {
+      store.readAhead(pieces);
+    },
     async *read(piece, signal) {
       try {
         yield* store.read(piece, signal);
@@ -128,15 +133,13 @@ interface Stored {
   readonly silent?: readonly SilentSource[];
 }
 
-async function listStored(task: PointTask): Promise<Stored | undefined> {
-  const context = task.parts.offsite?.context;
-  if (context === undefined) return undefined;
+/** The base of an old point can be a copy that is marked as expired. */
+async function listStored(context: OffsiteContext, isPast: boolean, signal: AbortSignal): Promise<Stored> {
   try {
-    const listed = await listLiveCopies(context, limited(task));
+    const listed = await (isPast ? listCopies : listLiveCopies)(context, signal);
     const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
     return { copies, newest: findNewestOfAll(listed, context).copy?.manifest };
   } catch (error) {
-    task.signal.throwIfAborted();
     return { copies: [], silent: [{ name: context.location, problem: asAgentError(error).message }] };
   }
 }

@@ -37,7 +37,10 @@ interface Wish {
  * @throws {AgentError} `LOG_GAP`, `POINT_UNAVAILABLE`, `IDENTITY_REJECTED`, and the errors of `makePointSnapshot`.
  */
 export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign }: Wish): Promise<Reached> {
-  const survey = await surveyPoints(task, hosts, { withStore: !lacksKey(task) });
+  await using survey = await surveyPoints(task, hosts, {
+    withStore: !lacksKey(task),
+    isPast: wanted.by !== 'now',
+  });
   const silence = survey.silent.map(({ name, problem }) => `The log of ${name} was not read: ${problem}`);
   try {
     const found = await (wanted.by === 'now'
@@ -46,7 +49,8 @@ export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign 
     const { manifest } = found;
     const isOnHost = found.holders.length > 0;
     if (!isOnHost) await bringHere(task, manifest, []);
-    const ofSilence = wanted.by === 'now' ? silence.map((text) => `${text}.`) : [];
+    const ofSilence =
+      wanted.by === 'now' ? [...silence, ...survey.storeProblems()].map((text) => `${text}.`) : [];
     const warnings = [...found.warnings, ...ofSilence, ...warningsAbout(manifest, survey)];
     const holders = isOnHost ? found.holders : [task.parts.config.agent.name];
     return { manifest, holders, point: { ...describe(manifest, wanted), warnings } };
@@ -55,7 +59,7 @@ export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign 
     const error = asAgentError(thrown);
     if (error.code !== 'LOG_GAP' && error.code !== 'POINT_UNAVAILABLE') throw error;
     const advice = await adviceForStore(task, { wanted, hosts }, 0);
-    throw withNotes(error, [...silence, ...advice]);
+    throw withNotes(error, [...silence, ...survey.storeProblems(), ...advice]);
   }
 }
 
@@ -66,7 +70,7 @@ export async function adviceForStore(
   reachedRevision: number,
 ): Promise<string[]> {
   if (!lacksKey(task)) return [];
-  const survey = await surveyPoints(task, hosts, { withStore: true });
+  await using survey = await surveyPoints(task, hosts, { withStore: true, isPast: wanted.by !== 'now' });
   const way = `but only the secret key opens it. Run \`${fetchPointCommand(wanted)}\``;
   if (wanted.by === 'now') {
     const newest = newestSnapshot(survey, true);

@@ -50,7 +50,8 @@ export function restoreLostData(
     snapshot && {
       ...proposal,
       what: snapshotAheadText(snapshot, etcd.revision),
-      command: plan,
+      // The log can continue that snapshot.
+      command: hosts.every(({ followsLog }) => followsLog === true) ? `${plan} --at now` : plan,
     }
   );
 }

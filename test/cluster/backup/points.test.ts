@@ -1,0 +1,171 @@
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { readdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import type { ControlResult } from '../../../src/formats/control.ts';
+import { makeCertificates } from '../../support/certificates.ts';
+import { killProcessesNaming, type LabHost } from '../../support/lab-cluster.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import {
+  contentsOf,
+  expectContentsEverywhere,
+  openHealthyScene,
+  PATIENT,
+  putKeys,
+  refused,
+  run,
+  save,
+  threeOf,
+  type Scene,
+} from '../restore-scene.ts';
+
+type Plan = ControlResult<'restore.plan'>;
+type Fetched = ControlResult<'snapshot.point'> & { readonly next: readonly string[] };
+
+/** Writes one revision, and returns it with a time at which the host has it in its log. */
+async function write(
+  { lab }: Scene,
+  host: LabHost,
+  prefix: string,
+): Promise<{ revision: number; at: string }> {
+  await putKeys(host, 3, prefix);
+  // The list of changes lets the agent look at the log.
+  await lab.cli(host, 'changes', '--since', 'now');
+  const { revision = 0 } = (await lab.ask(host, 'status', {})).etcd;
+  return { revision, at: new Date().toISOString() };
+}
+
+async function piecesOf(host: LabHost): Promise<string[]> {
+  const files = await readdir(host.directory, { recursive: true });
+  return files
+    .filter((file) => file.endsWith('.piece'))
+    .sort()
+    .map((file) => join(host.directory, file));
+}
+
+test('the plain restore has the writes that only the log of a member on another host has', async () => {
+  await using scene = await openHealthyScene({ hosts: 3, overrides: () => ({ snapshots: { log: {} } }) });
+  const { lab } = scene;
+  const [h1, h2, h3] = threeOf(scene);
+  await write(scene, h3, '/a/');
+  const saved = await save(scene, h3);
+  const early = await write(scene, h3, '/b/');
+  const late = await write(scene, h3, '/c/');
+  expect(await refused(scene, h1, 'restore', 'plan')).toMatchObject({ code: 'GUARD_QUORUM_ALIVE' });
+  for (const host of scene.hosts) await lab.stopAgent(host, 'SIGKILL');
+  await putKeys(h3, 3, '/last/');
+  const held = await contentsOf(scene, h3);
+  for (const host of scene.hosts) await killProcessesNaming(`${host.directory}/`);
+  for (const { directory } of [h1, h2])
+    for (const name of ['etcd', 'state/snapshots']) await rm(join(directory, name), { recursive: true });
+  await Promise.all(scene.hosts.map((host) => lab.startAgent(host)));
+  await expect
+    .poll(async () => (await lab.ask(h1, 'cluster.status', {})).proposals.at(-1)?.command, PATIENT)
+    .toBe('lifeboat restore run');
+
+  const atTime = await lab.json<Plan>(h1, 'restore', 'plan', '--at', early.at);
+  expect(atTime).toMatchObject({ point: early, decided: { snapshot: { revision: early.revision } } });
+  const { stdout } = await lab.cli(h2, 'restore', 'plan', '--revision', `${late.revision}`);
+  expect(stdout).toMatch(new RegExp(`Point in time\n.*UTC\n +local time.*\n +revision +${late.revision}\n`));
+  const plain = await lab.json<Plan>(h1, 'restore', 'plan');
+  expect(plain.point).toMatchObject({
+    by: 'now',
+    isDefault: true,
+    revision: late.revision + 1,
+    warnings: [],
+  });
+  const latest = await lab.json<Plan>(h1, 'restore', 'plan', '--snapshot', 'latest');
+  expect(latest.point).toBeUndefined();
+  expect(latest.decided.snapshot.revision).toBeLessThanOrEqual(late.revision);
+  expect(latest.decided.snapshot.revision).toBeGreaterThanOrEqual(saved.revision);
+
+  expect((await run(scene, h1, plain)).view.phase).toBe('finished');
+  await expectContentsEverywhere(scene, held);
+  // The time belongs to the cluster before the restore.
+  const fetched = await lab.json<Fetched>(h2, 'snapshot', 'fetch', '--at', early.at);
+  expect(fetched.manifest).toMatchObject({ revision: early.revision, clusterId: saved.clusterId });
+});
+
+test('a gap on the host is refused with both ends, and the store alone has every point', async () => {
+  await using store = await temporaryDirectory(MOUNTED);
+  await using keys = await temporaryDirectory();
+  const { caFile, certs } = await makeCertificates(keys.path, ['h1']);
+  const identity = await generateX25519Identity();
+  const key = ['--identity-file', join(keys.path, 'backup.key')] as const;
+  await writeFile(key[1], identity);
+  const offsite = {
+    directory: { path: join(store.path, 'copies') },
+    encryptTo: [await identityToRecipient(identity)],
+  };
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    configure: ({ mesh = {}, ...config }) => ({
+      ...config,
+      snapshots: { offsite, log: { everySeconds: 1 } },
+      mesh: { listen: mesh['listen'], peers: [], tls: { caFile, ...certs['h1'] } },
+    }),
+  });
+  const { lab } = scene;
+  const host = lab.host(0);
+  const restart = async (): Promise<void> => {
+    await lab.stopAgent(host, 'SIGTERM');
+    await lab.startAgent(host);
+    await lab.untilHealthy();
+  };
+  await write(scene, host, '/a/');
+  await save(scene, host);
+  await lab.json(host, 'snapshot', 'push');
+  const before = await write(scene, host, '/b/');
+  await restart();
+  const known = await piecesOf(host);
+  const inGap = await write(scene, host, '/c/');
+  await restart();
+  const ofGap = (await piecesOf(host)).filter((piece) => !known.includes(piece));
+  await write(scene, host, '/d/');
+  await save(scene, host);
+  const last = await write(scene, host, '/e/');
+  await expect
+    .poll(
+      async () => (await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now')).point.warnings,
+      PATIENT,
+    )
+    .toEqual([]);
+  await expect
+    .poll(async () => (await readdir(store.path, { recursive: true })).join('\n'), PATIENT)
+    .toMatch(new RegExp(`log/.*_${last.revision}_`));
+  for (const piece of ofGap) await rm(piece);
+
+  const { code, message } = await refused(
+    scene,
+    host,
+    'restore',
+    'plan',
+    '--discard-current',
+    '--at',
+    inGap.at,
+  );
+  expect(code).toBe('LOG_GAP');
+  expect(message).toContain(`lifeboat snapshot fetch --at ${inGap.at.replace('.000', '')} --identity-file`);
+  const [, ...ends] = /can be restored are (\S+) and (\S+Z)/.exec(message) ?? [];
+  const revisions: number[] = [];
+  for (const end of ends)
+    revisions.push((await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', end)).point.revision);
+  expect(revisions).toEqual([before.revision, last.revision - 1]);
+
+  await lab.ctl(host, 'del', '--prefix', '/b/');
+  const restoreKeys = ['snapshot', 'restore-keys', '/b/000001', '--at', before.at, '--yes'];
+  expect(await lab.cli(host, '--config', host.configFile, ...restoreKeys)).toMatchObject({ exitCode: 0 });
+  expect((await lab.ctl(host, 'get', '--prefix', '/b/', '--keys-only')).trim()).toBe('/b/000001');
+
+  await lab.stopAgent(host, 'SIGTERM');
+  for (const name of ['etcd', 'state']) await rm(join(host.directory, name), { recursive: true });
+  await restart();
+  const { proposals } = await lab.ask(host, 'cluster.status', {});
+  expect(proposals.at(-1)?.command).toBe('lifeboat snapshot fetch --at now --identity-file PATH');
+  const fetched = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', inGap.at, ...key);
+  expect(fetched.manifest).toMatchObject({ revision: inGap.revision, keyCount: 9 });
+  expect(fetched.next).toEqual([expect.stringContaining(`restore plan --snapshot ${fetched.manifest.id}`)]);
+  const newest = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now', ...key);
+  expect(newest.manifest.revision).toBeGreaterThanOrEqual(last.revision);
+});
