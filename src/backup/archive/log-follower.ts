@@ -16,6 +16,8 @@ const ASK_UNWELL_MS = 1000;
 const CATCH_UP_MS = 30_000;
 /** A look begins again after a swapped directory, and once more for another history in it. */
 const MAX_BEGINNINGS = 3;
+/** The file can have committed entries a moment before the member has applied them. */
+const MAX_APPLY_CHECKS = 5;
 
 /** Copies the committed entries of the member's log to the pieces, one look at a time. */
 export class LogFollower {
@@ -126,11 +128,24 @@ export class LogFollower {
     const index = appender.unmarkedIndex;
     if (index !== undefined) {
       const atMs = this.#parts.clock.now();
-      const later = status && (await this.#parts.status(signal));
-      await appender.mark(atMs, isOfLog(later, identity) ? revisionAtMost(index, status, later) : undefined);
+      const earlier = await this.#whenApplied(index, status, signal);
+      const later = isOfLog(earlier, identity) ? await this.#parts.status(signal) : undefined;
+      await appender.mark(atMs, isOfLog(later, identity) ? revisionAtMost(index, earlier, later) : undefined);
       this.#ended = undefined;
     }
     return problemOf(status, appender);
+  }
+
+  /** With a bound that is too high, `lifeboat changes` would date the next write back to this look, also hours later. */
+  async #whenApplied(
+    index: number,
+    first: MemberStatus | undefined,
+    signal: AbortSignal,
+  ): Promise<MemberStatus | undefined> {
+    let status = first;
+    for (let count = 0; count < MAX_APPLY_CHECKS && (status?.raftAppliedIndex ?? index) < index; count += 1)
+      status = await this.#parts.status(signal);
+    return status;
   }
 }
 
