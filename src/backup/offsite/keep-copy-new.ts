@@ -47,6 +47,8 @@ export interface CopyState {
   newestAt?: string;
   /** The time of the data in this copy. Unknown for an imported or copied file. */
   dataAt?: string | undefined;
+  /** Where the data of this copy ends. */
+  newest?: Pick<SnapshotManifest, 'clusterId' | 'revision' | 'consistentIndex'>;
   /** What this host does now, and since when there was no progress. */
   running?: TransferProgress & { readonly at: string };
   /** Why the last attempt failed. `since`: the first failure after the last success. */
@@ -219,8 +221,8 @@ async function upload(
 }
 
 /** Returns what the status shows if this is the newest copy. */
-export function stateWith(copy: CopyManifest): Pick<CopyState, 'newestAt' | 'dataAt'> {
-  return { newestAt: copy.stored.at, dataAt: dataTimeOf(copy) };
+export function stateWith(copy: CopyManifest): Pick<CopyState, 'newestAt' | 'dataAt' | 'newest'> {
+  return { newestAt: copy.stored.at, dataAt: dataTimeOf(copy), newest: copy };
 }
 
 function dataTimeOf(manifest: SnapshotManifest): string | undefined {

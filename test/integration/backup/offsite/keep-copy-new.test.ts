@@ -180,7 +180,10 @@ test.each([
 test('the copy of an imported file has no date, is stored once, and is marked after a test restore', async () => {
   const { path, secretFile, time, visit, h1 } = await openHosts();
   const { id, revision } = await h1.importFile(FIRST ?? '', {}, signal);
-  expect((await visit('h1')).state).toEqual({ newestAt: new Date(time.nowMs).toISOString() });
+  expect((await visit('h1')).state).toEqual({
+    newestAt: new Date(time.nowMs).toISOString(),
+    newest: expect.anything() as unknown,
+  });
   const store = new RemoteCalls(remoteThread, { directory: { path } });
   const identity = { self: 'h1', peers: [], secretFile };
   await storeCopy({ store, identity, clock: systemClock }, { revision: revision + 1 });
