@@ -22,7 +22,7 @@ export async function describeKeptCluster(
   await writeFile(
     environment,
     [
-      `export LIFEBOAT_SOCKET='${host.socket}' ETCDCTL_ENDPOINTS='${endpoints}'`,
+      `export LIFEBOAT_SOCKET='${host.socket}' LIFEBOAT_CONFIG='${host.configFile}' ETCDCTL_ENDPOINTS='${endpoints}'`,
       `lifeboat() { '${process.execPath}' '${LIFEBOAT}' "$@"; }`,
       `etcdctl() { '${etcdBinary('etcdctl')}' "$@"; }`,
       '',

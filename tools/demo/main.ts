@@ -9,7 +9,7 @@ import { describeKeptCluster } from './kept-cluster.ts';
 
 const USAGE = `npm run demo [-- [--verbose] [--keep]]
 
-Three etcd members on this machine lose quorum, and lifeboat restores them.
+Three etcd members on this machine lose keys, and then quorum. lifeboat restores both.
 
   --verbose  show every command with its complete output
   --keep     leave the restored cluster and its web page running

@@ -5,13 +5,14 @@ type Style = 'bold' | 'cyan' | 'green' | 'red';
 /** Prints the demo on standard output. Details appear only with `--verbose`. */
 export class Output {
   readonly isVerbose: boolean;
+  #isEmpty = true;
 
   constructor(isVerbose: boolean) {
     this.isVerbose = isVerbose;
   }
 
   step(title: string): void {
-    this.line(`\n${paint('bold', title)}`);
+    this.line(`${this.#isEmpty ? '' : '\n'}${paint('bold', title)}`);
   }
 
   /** Prints a command as the operator types it. */
@@ -20,6 +21,7 @@ export class Output {
   }
 
   line(text: string): void {
+    this.#isEmpty = false;
     process.stdout.write(`${text}\n`);
   }
 

@@ -14,6 +14,7 @@ import { restoreAndConfirm } from './confirm-restore.ts';
 import { countKeys, memberFacts, type MemberFacts } from './member-facts.ts';
 import type { Output } from './output.ts';
 import { showDetails, typeCommand } from './type-command.ts';
+import { deleteAndBringBack } from './undo-deletion.ts';
 
 const FIRST_KEYS = 5000;
 /** The client writes at least this number of keys before the disks are lost. */
@@ -29,17 +30,19 @@ interface Demo {
 }
 
 /**
- * Starts a cluster, destroys a majority of its members, restores it and checks the result.
+ * Starts a cluster, and brings deleted keys back. Then destroys a majority of its members, restores it and checks the result.
  *
  * @returns The restored cluster, which is still running.
  * @throws {Error} for the first check that fails. The cluster is then still running, too.
  */
 export async function runDemo(directory: string, output: Output): Promise<LabCluster> {
-  const lab = await startLab({ hosts: 3, directory, agentsOutlive: true });
+  const overrides = (): { snapshots: { log: object } } => ({ snapshots: { log: {} } });
+  const lab = await startLab({ hosts: 3, directory, agentsOutlive: true, overrides });
   await lab.untilHealthy();
   const [survivor, ...lost] = [lab.host(0), lab.host(1), lab.host(2)];
   const demo: Demo = { lab, output, survivor, lost };
   const before = await startWithKeys(demo);
+  await undoDeletion(demo);
   const keys = await loseDisks(demo);
   await showLostQuorum(demo);
   output.step(`One command restores the cluster from the data of ${survivor.name}`);
@@ -50,6 +53,7 @@ export async function runDemo(directory: string, output: Output): Promise<LabClu
 
 async function startWithKeys({ lab, output, survivor }: Demo): Promise<MemberFacts> {
   await putInTransactions({ endpoint: survivor.clientUrl }, FIRST_KEYS, 100);
+  await lab.json(survivor, 'snapshot', 'save');
   const keys = await countKeys(lab, survivor, FIRST_KEYS);
   check(keys === FIRST_KEYS, 'all keys are written', String(keys));
   output.step(
@@ -57,6 +61,14 @@ async function startWithKeys({ lab, output, survivor }: Demo): Promise<MemberFac
   );
   await showDetails(survivor, ['lifeboat status --all', MEMBER_TABLE], output);
   return await memberFacts(lab, survivor);
+}
+
+async function undoDeletion({ lab, output, survivor }: Demo): Promise<void> {
+  output.step('A mistake deletes a prefix, and the log brings it back from one second earlier');
+  await deleteAndBringBack(survivor, 'key-', output);
+  const keys = await countKeys(lab, survivor, FIRST_KEYS);
+  check(keys === FIRST_KEYS, 'all deleted keys are back', String(keys));
+  output.line(`All ${formatCount(keys)} keys are back.`);
 }
 
 /** @returns The number of keys that etcd acknowledged. */

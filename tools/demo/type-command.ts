@@ -3,6 +3,8 @@ import { etcdBinary } from '../../test/support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../test/support/lab-cluster.ts';
 import type { Output } from './output.ts';
 
+const COLUMNS = 80;
+
 export interface Result {
   readonly exitCode: number;
   /** Standard output and standard error, in the order in which they were written. */
@@ -11,16 +13,29 @@ export interface Result {
 
 /**
  * Runs a command line such as `lifeboat status --all` on a host, and prints it with its output. Without
- * `--verbose`, prints only the last line of the output.
+ * `--verbose`, prints only one line of the output.
+ *
+ * @param choose - Returns that line, if any. Default: the last one.
  */
-export async function typeCommand(host: LabHost, commandLine: string, output: Output): Promise<Result> {
+export async function typeCommand(
+  host: LabHost,
+  commandLine: string,
+  output: Output,
+  choose = (lines: readonly string[]): string | undefined => lines.at(-1),
+): Promise<Result> {
   const [program, ...args] = commandLine.split(' ');
   const [file, ...words] =
     program === 'lifeboat' ? [process.execPath, LIFEBOAT, ...args] : [etcdBinary('etcdctl'), ...args];
-  const env = { LIFEBOAT_SOCKET: host.socket, ETCDCTL_ENDPOINTS: host.clientUrl };
+  const env = {
+    LIFEBOAT_SOCKET: host.socket,
+    LIFEBOAT_CONFIG: host.configFile,
+    ETCDCTL_ENDPOINTS: host.clientUrl,
+  };
   output.command(commandLine);
   const { exitCode = -1, all } = await execa(file, words, { env, all: true, reject: false, stdin: 'ignore' });
-  output.line(output.isVerbose ? all : (all.split('\n').at(-1) ?? ''));
+  const line = choose(all.split('\n'));
+  if (output.isVerbose) output.line(all);
+  else if (line !== undefined) output.line(line.length > COLUMNS ? `${line.slice(0, COLUMNS - 1)}…` : line);
   return { exitCode, text: all };
 }
 

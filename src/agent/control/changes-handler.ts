@@ -3,6 +3,8 @@ import { WriteTimes } from '../../backup/changes/log-marks.ts';
 import { HistoryWalk, replaysOf, type HistoryFile } from '../../backup/changes/walk-history.ts';
 import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
+import type { Chain } from '../../backup/points/log-chains.ts';
+import { routesOf } from '../../backup/points/point-bases.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
@@ -39,11 +41,12 @@ async function listChanges(
   const problems: string[] = [];
   const onProblem = (problem: string): void => void problems.push(problem);
   const { clusterId, member, runningRevision } = await findMember(parts, points, onProblem, signal);
-  const pieces = await findPieces(parts, onProblem, signal);
+  const chains = await findChains(parts, onProblem, signal);
+  const pieces = chains[0]?.pieces ?? [];
   const snapshots = snapshotsOfHistory(await parts.catalog.list(), clusterId);
   const stored = snapshots.map((manifest) => fileOf(parts, manifest));
   const files = member === undefined ? stored : [member, ...stored];
-  const replays = replaysOf(pieces, snapshots);
+  const replays = replaysOf(routesOf(chains, snapshots));
   const { afterRevision, lastRevision } = await chooseRevisions({ pieces, snapshots }, query, signal);
   const knownRevision = runningRevision ?? Math.max(0, ...files.map(({ revision }) => revision));
   const possibleRevision =
@@ -114,11 +117,12 @@ async function findMember(
   }
 }
 
-async function findPieces(
+/** Returns the chain of the member, if there is one. */
+async function findChains(
   parts: AgentParts,
   onProblem: (problem: string) => void,
   signal: AbortSignal,
-): Promise<readonly Piece[]> {
+): Promise<Chain<Piece>[]> {
   const { archive } = parts;
   await archive?.lookNow(signal);
   const { chains, silent } = await gatherLog(parts, {}, signal);
@@ -127,7 +131,7 @@ async function findPieces(
   const own = archive?.state.chain;
   const current = chains.filter(({ relation }) => relation === 'current');
   const chain = current.find(({ pieces }) => own === undefined || pieces.every((p) => isSameChain(p, own)));
-  return chain?.pieces ?? [];
+  return chain === undefined ? [] : [chain];
 }
 
 function fileOf({ catalog }: AgentParts, manifest: SnapshotManifest): HistoryFile {

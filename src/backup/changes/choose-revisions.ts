@@ -1,5 +1,4 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { canBeLatest } from '../catalog/grade.ts';
@@ -21,7 +20,7 @@ export function snapshotsOfHistory(
   manifests: readonly SnapshotManifest[],
   clusterId: string | undefined,
 ): SnapshotManifest[] {
-  const own = manifests.filter((each) => each.clusterId === clusterId && !isPointSnapshot(each));
+  const own = manifests.filter((each) => each.clusterId === clusterId);
   // A cluster that lost data uses its revisions again.
   const endedMs = Math.max(...own.filter(({ endsHistory }) => endsHistory).map(takenMsOf));
   return own.filter((each) => canBeLatest(each) && takenMsOf(each) > endedMs);

@@ -3,10 +3,9 @@ import { runInThread } from '../../base/threads/run-in-thread.ts';
 import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
 import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/changes.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { stretchesOf } from '../pieces/coverage.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { readChain, type EntryRun } from '../pieces/read-chain.ts';
-import { highestRevisionOf } from '../points/log-chains.ts';
+import type { Route } from '../points/point-bases.ts';
 import type { OnPointProgress, PointContext } from '../points/point-context.ts';
 import { replayLog } from '../points/replay-log.ts';
 import type { ChangeBatch, ChangesToRead, Compacted } from './read-changes.ts';
@@ -45,15 +44,11 @@ export interface HistoryToWalk {
 const BATCH_BYTES = 4 << 20;
 
 /** Returns the possible replays, the one with the newest base first. Pure. */
-export function replaysOf(pieces: readonly Piece[], snapshots: readonly SnapshotManifest[]): Replay[] {
-  return stretchesOf(pieces)
-    .flatMap(({ firstIndex, ...stretch }) => {
-      const revisionAtMost = highestRevisionOf(stretch);
-      return snapshots
-        .filter(({ logEnd }) => logEnd === undefined)
-        .filter(({ consistentIndex: index = -1 }) => index >= firstIndex - 1 && index < stretch.lastIndex)
-        .map((base) => ({ ...stretch, base, revisionAtMost }));
-    })
+export function replaysOf(routes: readonly Route<Piece>[]): Replay[] {
+  return routes
+    .flatMap(({ bases, pieces, lastIndex, revisionAtMost }) =>
+      bases.map(({ manifest: base }) => ({ base, pieces, lastIndex, revisionAtMost })),
+    )
     .sort((a, b) => b.base.revision - a.base.revision);
 }
 

@@ -48,12 +48,13 @@ test('with the log, compacted writes are listed with their times, and the last l
   await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
   using etcd = clientOf(scene);
   const host = scene.lab.host(0);
+  await putKeys(host, 1);
   await save(scene, host);
   // The first look at the log gives no time.
   await changes(scene);
   await putKeys(host, 200, '/app/');
-  const beforeMs = Date.now();
   const { revision } = await etcd.deleteRange(APP, signal);
+  const deletedMs = Date.now();
   await compact(etcd);
   await etcd.put({ key: '/app/new', value: 'value of new' }, signal);
 
@@ -67,7 +68,7 @@ test('with the log, compacted writes are listed with their times, and the last l
   ]);
   const time = lines[2]?.time ?? '';
   expect(await changes(scene, '--since', time, '--until', time)).toContainEqual(lines[2]);
-  expect(Date.parse(time)).toBeGreaterThan(beforeMs - 6000);
+  expect(Date.parse(time) - 1000).toBeLessThan(deletedMs);
   await followAdvice(scene, lines);
   expect((await etcd.range({ ...APP, countOnly: true }, signal)).count).toBe(201);
 });

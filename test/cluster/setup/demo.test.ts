@@ -18,6 +18,7 @@ test('the demo restores all acknowledged keys in 30 lines, and keeps the cluster
   expect(lines.slice(MOST_LINES)).toEqual([]);
   expect(lines.filter((line) => line.length > MOST_COLUMNS)).toEqual([]);
 
+  expect(all).toMatch(/ DELETE +5,000 keys: .*\n.* restore-keys .* --at .*\nAll 5,000 keys are back/);
   const restored = find(all, /^3 members, (\S+) keys, 0 lost, .* of downtime$/m).replace(',', '');
   const environment = find(all, /^Use it in sh: (\. \S+)$/m);
   const members = await runInShell(`${environment}; etcdctl endpoint hashkv --cluster`);
