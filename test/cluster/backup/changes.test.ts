@@ -27,7 +27,8 @@ async function followAdvice({ lab }: Scene, lines: readonly Line[]): Promise<voi
   const host = lab.host(0);
   for (const command of lines.at(-1)?.next ?? []) {
     const words = [...command.split(' ').slice(3), ...(command.includes('restore-keys') ? ['--yes'] : [])];
-    expect(await lab.cli(host, '--config', host.configFile, ...words)).toMatchObject({ exitCode: 0 });
+    const { exitCode, stderr } = await lab.cli(host, '--config', host.configFile, ...words);
+    expect(exitCode, stderr).toBe(0);
   }
 }
 
