@@ -203,7 +203,7 @@ snapshots:
   # large values, seconds for a million small keys.
   #compareHashUpToMiB: 16
 
-  # Without a schedule, the agent takes snapshots only on command.
+  # Without a schedule, the agent takes snapshots only on command, and as a base for `log`.
   schedule:
     # As in crontab(5): minute, hour, day of month, month, day of week, or for example '@hourly'.
     # The quotes are required, because `*` and `@` are special in YAML.

@@ -44,7 +44,8 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
     const isReady = archive.state.problem === undefined && !backup.isRunning && clock.now() >= retry.afterMs;
     if (!archive.keeper.needsBase || !isReady) continue;
     try {
-      await takeBase(parts, archive, signal);
+      // A second snapshot of the same revision would be no better.
+      await takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
     } catch (error) {
       if (!signal.aborted)
         log.warn({ problem: messageOf(error) }, 'cannot take a snapshot as the base of the log');
@@ -54,8 +55,12 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
   }
 }
 
-async function takeBase(parts: Parts, archive: Archive, closing: AbortSignal): Promise<void> {
-  const { backup, operations, log } = parts;
+async function takeBase(
+  parts: Parts & { readonly archive: Archive },
+  { skipUnchanged }: { readonly skipUnchanged: boolean },
+  closing: AbortSignal,
+): Promise<void> {
+  const { archive, backup, operations, log } = parts;
   closing.throwIfAborted();
   // A snapshot since the last tidying can be ahead of the pieces.
   await archive.lookNow(closing);
@@ -64,7 +69,7 @@ async function takeBase(parts: Parts, archive: Archive, closing: AbortSignal): P
     trackSnapshot(
       parts,
       () => undefined,
-      (report) => backup.save({ trigger: 'schedule', skipUnchanged: false }, signal, report),
+      (report) => backup.save({ trigger: 'schedule', skipUnchanged }, signal, report),
     );
   const taken = await unlessRestoring(operations, save, closing);
   if (taken === undefined || 'skipped' in taken) return;

@@ -7,14 +7,14 @@ import { walDirOf } from '../etcd/data-directory/paths.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 
-type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'clock'> & {
+type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'stray' | 'clock'> & {
   readonly reservedBytes: () => Promise<number>;
 };
 
 /** Opens the pieces of the log. The archive reads nothing until `followLog` starts it. */
 export function openArchive(
   { config, environment, log }: Pick<AgentOptions, 'config' | 'environment' | 'log'>,
-  { catalog, ...parts }: Parts,
+  { catalog, stray, ...parts }: Parts,
 ): { readonly archive: Archive | undefined; readonly localLog: LogSource } {
   const { directory, log: settings } = config.snapshots;
   const localLog = new StoredPieces(directory, config.agent.name);
@@ -25,6 +25,7 @@ export function openArchive(
     windowMs: settings.windowHours * 3_600_000,
     maxSizeBytes: settings.maxSizeMiB * 1024 * 1024,
     bases: async () => localBasesOf(await catalog.list()),
+    isStray: (signal) => stray.isStray(signal),
     pass: crashPoints(environment.crash),
     log,
   });

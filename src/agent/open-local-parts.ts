@@ -97,7 +97,7 @@ export async function openLocalParts(
     supervisor,
     etcd,
     ...taking,
-    ...openArchive({ config, environment, log }, { catalog, etcd, clock, reservedBytes }),
+    ...openArchive({ config, environment, log }, { stray: start.stray, catalog, etcd, clock, reservedBytes }),
     journalId,
     release,
   };

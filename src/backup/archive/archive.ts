@@ -16,6 +16,7 @@ import type { StoredPieces } from './stored-pieces.ts';
 export interface ArchiveOptions extends KeeperOptions {
   readonly walDir: string;
   readonly etcd: Pick<EtcdClient, 'status'>;
+  readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly pass: PassPoint;
   readonly clock: Clock;
   readonly log: Log;
@@ -44,14 +45,14 @@ export class Archive implements LogArchive {
   #failures = 0;
 
   constructor(pieces: StoredPieces, options: ArchiveOptions) {
-    const { walDir, clock, log, bases, maxSizeBytes } = options;
+    const { walDir, clock, log, bases, isStray, maxSizeBytes } = options;
     const writer = new PieceWriter(pieces, options.pass, this.#closing.signal);
     this.source = pieces;
     this.#options = options;
     this.#writer = writer;
     this.keeper = new PieceKeeper(pieces, writer, options);
     this.#follower = new LogFollower({
-      ...{ pieces, writer, walDir, clock, bases },
+      ...{ pieces, writer, walDir, clock, bases, isStray },
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
       etcdVersion: () => this.state.etcdVersion,
       status: (signal) => this.#status(signal),
@@ -126,6 +127,8 @@ export class Archive implements LogArchive {
       }
       this.#note(problem, startedMs);
       await this.keeper.tidyIfDue();
+      // Somebody removed it. etcd can still have its entries.
+      if (this.keeper.takeMissingNewest()) this.#follower.forget();
     });
   }
 
@@ -157,10 +160,8 @@ export class Archive implements LogArchive {
   }
 
   async #status(signal: AbortSignal): Promise<MemberStatus | undefined> {
-    // Not `AbortSignal.any`: Node 20 keeps each such signal for as long as the one that it follows.
-    const status = await this.#options.etcd
-      .status(AbortSignal.timeout(STATUS_TIMEOUT_MS))
-      .catch(() => undefined);
+    const timeout = AbortSignal.timeout(STATUS_TIMEOUT_MS);
+    const status = await this.#options.etcd.status(timeout).catch(() => undefined);
     signal.throwIfAborted();
     if (status !== undefined) this.state = { ...this.state, etcdVersion: status.version };
     return status;

@@ -6,7 +6,7 @@ import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { listSegments } from '../../etcd/wal/segments.ts';
 import { WalCursor } from '../../etcd/wal/wal-cursor.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import type { LogBlock } from '../pieces/log-block.ts';
+import { damagedLog, type LogBlock } from '../pieces/log-block.ts';
 import { ChainAppender, type AppenderParts, type ChainEnd } from './chain-appender.ts';
 import { chainToContinue, firstIndexOf, newChain } from './choose-start.ts';
 import { chainName, chainOf, madeUpOrigin } from './piece-names.ts';
@@ -96,7 +96,7 @@ async function continueChain(
   for await (const each of pieces.blocksOf(last, signal)) block = each;
   if (block === undefined) {
     await writer.remove((await pieces.find()).closed.filter(({ name }) => name === last.name));
-    throw new Error(`removed the damaged piece ${last.name}`);
+    throw damagedLog(`the piece ${last.name} had no good block, and was removed`);
   }
   const { lastIndex: index, lastTerm: term, lastDigest: digest } = block;
   const isWhole = index === last.lastIndex;

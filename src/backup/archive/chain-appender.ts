@@ -94,7 +94,7 @@ export class ChainAppender {
   async noteUnchanged(atMs: number): Promise<void> {
     const { end } = this;
     if (end?.isMarked !== true) return;
-    if (atMs < (this.#knownMs ?? 0) - MAX_LOOK_DISTANCE_MS) {
+    if (this.#parts.clock.now() < (this.#knownMs ?? 0) - MAX_LOOK_DISTANCE_MS) {
       // The clock jumped back. The times of the last piece must not grow from there.
       await this.#parts.writer.close();
       [this.end, this.#knownMs] = [{ ...end, isMarked: false }, undefined];

@@ -6,6 +6,8 @@ import { beginFollowing, isOfLog, type BeginParts, type Following } from './begi
 export interface FollowerParts extends BeginParts {
   /** Returns `undefined` if the member does not answer. */
   readonly status: (signal: AbortSignal) => Promise<MemberStatus | undefined>;
+  /** A later log without an origin could be taken for the history of a stray. So a stray gets no pieces. */
+  readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly onOtherHistory: (ended: ChainId) => void;
 }
 
@@ -16,6 +18,8 @@ const ASK_UNWELL_MS = 1000;
 const CATCH_UP_MS = 30_000;
 /** A look begins again after a swapped directory, and once more for another history in it. */
 const MAX_BEGINNINGS = 3;
+
+const STRAY = 'this host lost its data, and its etcd then founded a new cluster of one member';
 
 /** Copies the committed entries of the member's log to the pieces, one look at a time. */
 export class LogFollower {
@@ -65,11 +69,12 @@ export class LogFollower {
       // Asked first: the log then has all that the member reports as applied.
       const answer = await this.#parts.status(signal);
       const isNew = this.following === undefined;
+      if (isNew && (await this.#parts.isStray(signal))) return STRAY;
       const following = (this.following ??= await this.#begin(answer, signal));
       if (following === undefined) return 'the log of the member has no committed request yet';
       const status = isOfLog(answer, following.identity) ? answer : undefined;
-      const mustRead = isNew || hasNews || answer?.raftAppliedIndex !== following.cursor.entries.last?.index;
-      const outcome = await this.#copy(following, { status, mustRead }, signal);
+
+      const outcome = await this.#copy(following, { status, hasNews }, signal);
       if (outcome === 'copied') return await this.#finish(following, status, signal);
       if (outcome === 'other history') this.#end(following.appender.chain);
       this.forget();
@@ -88,11 +93,11 @@ export class LogFollower {
 
   async #copy(
     following: Following,
-    { status, mustRead }: { readonly status: MemberStatus | undefined; readonly mustRead: boolean },
+    { status, hasNews }: { readonly status: MemberStatus | undefined; readonly hasNews: boolean },
     signal: AbortSignal,
   ): Promise<'copied' | 'lost' | 'other history'> {
     const { cursor, appender } = following;
-    for (let isAtEnd = !mustRead; !isAtEnd;) {
+    for (let isAtEnd = !hasNews && isLevel(following, status); !isAtEnd;) {
       const step = await cursor.read(signal);
       if (step === 'lost') return 'lost';
       if (!(await appender.add(cursor.entries.take()))) return 'other history';
@@ -132,6 +137,11 @@ export class LogFollower {
     }
     return problemOf(status, appender);
   }
+}
+
+/** Whether the cursor has read exactly what the member has applied. */
+function isLevel({ cursor }: Following, status: MemberStatus | undefined): boolean {
+  return status !== undefined && status.raftAppliedIndex === cursor.entries.last?.index;
 }
 
 /** etcd reads the revision of a status before its index, so a bound needs two. An entry raises the revision by at most 1. */

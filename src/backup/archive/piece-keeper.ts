@@ -35,6 +35,7 @@ export class PieceKeeper {
   readonly #options: KeeperOptions;
   #tidiedMs = -Infinity;
   #addedBytes = 0;
+  #isNewestMissing = false;
   #reservedBytes: number | undefined;
 
   constructor(pieces: StoredPieces, writer: PieceWriter, options: KeeperOptions) {
@@ -56,6 +57,13 @@ export class PieceKeeper {
 
   makeDue(): void {
     this.#tidiedMs = -Infinity;
+  }
+
+  /** Returns true once after a tidying that did not find the newest piece. */
+  takeMissingNewest(): boolean {
+    const isMissing = this.#isNewestMissing;
+    this.#isNewestMissing = false;
+    return isMissing;
   }
 
   /** Also frees the space that etcd has come to need. Never rejects. */
@@ -106,7 +114,8 @@ export class PieceKeeper {
 
   async #tidy(): Promise<void> {
     [this.#tidiedMs, this.#addedBytes, this.#reservedBytes] = [this.#options.clock.now(), 0, undefined];
-    const { expired, needsBase } = await this.decide();
+    const { expired, kept, needsBase } = await this.decide();
+    this.#isNewestMissing = this.newest !== undefined && !kept.some(({ name }) => name === this.newest);
     this.needsBase = needsBase;
     await this.#remove(expired);
   }

@@ -127,9 +127,8 @@ function needsBase(stretch: Stretch, facts: RetentionFacts): boolean {
 }
 
 function basesIn(stretch: Stretch, { bases }: RetentionFacts): LocalBase[] {
-  const [first] = stretch.pieces;
-  // A snapshot with entries that the log did not yet have at its time is from another history.
-  const fits = ({ clusterId, index, takenAtMs }: LocalBase): boolean =>
-    clusterId === first?.clusterId && (stretch.firstIndex > index || takenAtMs >= (first.afterMs ?? 0));
-  return basesOf(stretch, bases.filter(fits));
+  return basesOf(
+    stretch,
+    bases.filter(({ clusterId }) => clusterId === stretch.pieces[0]?.clusterId),
+  );
 }

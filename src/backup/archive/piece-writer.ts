@@ -1,7 +1,7 @@
-import { mkdir, open, rm } from 'node:fs/promises';
+import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { PassPoint } from '../../base/crash-point.ts';
-import { changeIn } from '../../base/directory-access.ts';
+import { changeIn, lookAt } from '../../base/directory-access.ts';
 import { removeIfEmpty } from '../../base/files/directories.ts';
 import { renameDurably, syncDirectory } from '../../base/files/durable-file.ts';
 import { writeFully } from '../../base/files/write-fully.ts';
@@ -112,11 +112,23 @@ export class PieceWriter {
     const from = this.#pieces.pathOf(summary, openFileName(summary.firstIndex));
     const to = this.#pieces.pathOf(summary, closedFileName(this.#pieces.withIdleTime(summary)));
     this.#pass('log/before close piece');
-    await renameDurably(from, to);
+    // Looks run one at a time, so no list misses the piece under both of its names.
+    await lookAt(this.#pieces.snapshotDirectory, () => rename(from, to));
+    await syncDirectory(dirname(to));
     this.#pass('log/after close piece');
   }
 
   async #change(change: () => Promise<void>): Promise<void> {
-    await changeIn(this.#pieces.snapshotDirectory, change, { signal: this.#signal });
+    // Node.js 20 would leak memory with each call if `changeIn` got the lasting signal.
+    const own = new AbortController();
+    const forward = (): void => {
+      own.abort();
+    };
+    this.#signal.addEventListener('abort', forward);
+    try {
+      await changeIn(this.#pieces.snapshotDirectory, change, { signal: own.signal });
+    } finally {
+      this.#signal.removeEventListener('abort', forward);
+    }
   }
 }

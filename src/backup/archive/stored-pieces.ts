@@ -22,7 +22,7 @@ import {
 const READ_BYTES = 256 << 10;
 
 /** The piece that this agent appends to. All of it is on the disk. */
-export interface OpenPiece {
+interface OpenPiece {
   readonly summary: PieceSummary;
   readonly header: Buffer;
   /** Where each block begins. */
@@ -30,10 +30,17 @@ export interface OpenPiece {
 }
 
 /** An open piece that an earlier process left. */
-export interface LeftPiece {
+interface LeftPiece {
   readonly path: string;
   /** Up to its last good block. Missing if it has none. */
   readonly summary: PieceSummary | undefined;
+}
+
+interface FoundPieces {
+  readonly closed: PieceSummary[];
+  readonly left: LeftPiece[];
+  /** The open piece of this process, if its file exists. */
+  own?: PieceSummary;
 }
 
 /** Reads the pieces of this host: `log/<agent>/<chain>/` in the snapshot directory. */
@@ -54,12 +61,9 @@ export class StoredPieces implements LogSource {
   }
 
   async list(): Promise<PieceSummary[]> {
-    const before = this.open?.summary;
-    const { closed, left } = await this.find();
-    // A piece that is closed during the list can be missing under both of its names.
-    const all = [before, ...left.map(({ summary }) => summary), this.open?.summary, ...closed];
-    const byName = new Map(all.filter((piece) => piece !== undefined).map((piece) => [piece.name, piece]));
-    return [...byName.values()].map((piece) => this.withIdleTime(piece));
+    const { closed, left, own } = await this.find();
+    const all = [...closed, ...left.map(({ summary }) => summary), own];
+    return all.filter((piece) => piece !== undefined).map((piece) => this.withIdleTime(piece));
   }
 
   withIdleTime(piece: PieceSummary): PieceSummary {
@@ -68,17 +72,17 @@ export class StoredPieces implements LogSource {
     return { ...piece, lastMs: Math.max(piece.lastMs, unchanged.untilMs) };
   }
 
-  /** Returns all pieces but the open one of this process. */
-  async find(): Promise<{ readonly closed: PieceSummary[]; readonly left: LeftPiece[] }> {
-    const [closed, left]: [PieceSummary[], LeftPiece[]] = [[], []];
+  async find(): Promise<FoundPieces> {
+    const found: FoundPieces = { closed: [], left: [] };
     for (const { chain, name } of await lookAt(this.snapshotDirectory, () => this.#files())) {
       const summary = parseClosedFileName(chain, name);
-      if (summary !== undefined) closed.push(summary);
+      if (summary !== undefined) found.closed.push(summary);
       const firstIndex = parseOpenFileName(name);
-      if (firstIndex === undefined || this.open?.summary.name === pieceName(chain, firstIndex)) continue;
-      left.push({ path: this.pathOf(chain, name), summary: await this.#scan(chain, firstIndex) });
+      if (firstIndex === undefined) continue;
+      if (this.open?.summary.name === pieceName(chain, firstIndex)) found.own = this.open.summary;
+      else found.left.push({ path: this.pathOf(chain, name), summary: await this.#scan(chain, firstIndex) });
     }
-    return { closed, left };
+    return found;
   }
 
   pathOf(chain: ChainId, fileName = ''): string {

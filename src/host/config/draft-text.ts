@@ -137,6 +137,9 @@ function snapshotLines({ cron, keep: { rules, why }, include = [] }: ConfigDraft
     ...Object.entries(rules ?? {}).map(([rule, count]) => `    ${rule}: ${count}`),
     '  schedule:',
     ...entry('cron', cron, '    '),
+    '  # Keeps the writes of the last 24 hours, in at most 2 GiB, so that a restore can go to any second.',
+    '  # The log of etcd 3.4 contains passwords.',
+    '  log: {}',
     ...(include.length === 0
       ? []
       : ['  # Stored with each snapshot. New nodes need these files.', '  include:']),

@@ -33,6 +33,7 @@ export function followMember(
   const archive = new Archive(new StoredPieces(snapshotDirectory, 'host-a'), {
     ...{ walDir: join(dataDir, 'member', 'wal'), etcd: client, pass: passNothing, log: silentLog },
     ...{ windowMs: 86_400_000, maxSizeBytes: 1 << 30 },
+    isStray: () => Promise.resolve(false),
     bases: () => Promise.resolve([]),
     reservedBytes: () => Promise.resolve(0),
     clock: { now, sleep: (_ms, closing) => systemClock.sleep(3_600_000, closing) },

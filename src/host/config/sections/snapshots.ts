@@ -15,10 +15,12 @@ const schedule = z
       .default(true)
       .describe('Skip a run if the newest verified snapshot already has the revision of the member.'),
   })
-  .describe('The schedule for snapshots. If unset, the agent takes snapshots only on command.');
+  .describe(
+    'The schedule for snapshots. If unset, the agent takes snapshots only on command, and as a base for `log`.',
+  );
 
 const keep = keepPolicy.describe(
-  'The snapshots of this host to keep. A number means `last`. With several rules, a snapshot stays if one of them keeps it. Fewer are kept if there is no space for a new one. Always kept: the newest verified snapshot, the highest revision of each cluster, pinned and imported snapshots, and those in use.',
+  'The snapshots of this host to keep. A number means `last`. With several rules, a snapshot stays if one of them keeps it. Fewer are kept if there is no space for a new one. Always kept: the newest verified snapshot, the highest revision of each cluster, pinned and imported snapshots, those in use, and the bases of `log`.',
 );
 
 const postSnapshot = z

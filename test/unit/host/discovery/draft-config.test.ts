@@ -70,7 +70,7 @@ test('all hosts of a cluster derive the same names, and the draft is valid', () 
     },
     supervisor: { kind: 'systemd', unit: 'etcd.service' },
     mesh: { listen: { host: '0.0.0.0', port: 7400 } },
-    snapshots: { schedule: { cron: '*/30 * * * *' } },
+    snapshots: { schedule: { cron: '*/30 * * * *' }, log: { windowHours: 24, maxSizeMiB: 2048 } },
   });
   expect(draft.open.map(({ key }) => key)).toEqual(['etcd.tls.certFile']);
 });
