@@ -38,6 +38,8 @@ export interface Offsite {
   readonly context: OffsiteContext;
   /** Which copies of the cluster to keep. */
   readonly keep: KeepPolicy;
+  /** See `PruneRules`. */
+  readonly logWindowMs?: number | undefined;
   /** Opens the same store with the credentials of an operator. Without them, with those of the agent. */
   readonly openStore: (credentials: S3Credentials | undefined) => RemoteCalls;
   readonly state: CopyState;

@@ -70,7 +70,8 @@ export async function openOffsite(
     opened,
   );
   if (agentList !== undefined) startEndorsing({ ...context, log }, () => agentList.text, opened);
-  return { context, keep, openStore, staleAfterSeconds, ...uploads };
+  const logWindowMs = snapshots.log && snapshots.log.windowHours * 3_600_000;
+  return { context, keep, logWindowMs, openStore, staleAfterSeconds, ...uploads };
 }
 
 function startEndorsing(

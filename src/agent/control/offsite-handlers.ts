@@ -14,7 +14,12 @@ import {
 } from '../../backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
-import { pruneCopies, type Leftover, type PrunedCopy } from '../../backup/offsite/prune-copies.ts';
+import {
+  pruneCopies,
+  type Leftover,
+  type PrunedCopy,
+  type PrunedPieces,
+} from '../../backup/offsite/prune-copies.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
@@ -133,7 +138,7 @@ function retentionHandlers(
   const { audit, log } = parts;
   return {
     'snapshot.prune-offsite': async ({ dryRun, credentials, requestedBy }, { signal, onProgress }) => {
-      const { context, keep, openStore } = requireOffsite(parts);
+      const { context, keep, logWindowMs, openStore } = requireOffsite(parts);
       if (!dryRun) await requireRightToWrite(context, signal);
       const onRemoved = async ({ id, sha256, sizeBytes }: CopyFacts): Promise<void> => {
         const removed = { snapshot: id, sha256, sizeBytes, force: false, offsite: true } as const;
@@ -149,9 +154,14 @@ function retentionHandlers(
       const onBatch = (done: number, total: number): void => {
         onProgress({ phase: `removing copies: ${done} of ${total}` });
       };
-      const request = { keep, dryRun, onRemoved, onLeftover, onBatch };
+      let pieces: PrunedPieces | undefined;
+      const onPieces = (sum: PrunedPieces, total: number): void => {
+        pieces = sum;
+        if (!dryRun) onProgress({ phase: `removing pieces of the log: ${sum.count} of ${total}` });
+      };
+      const request = { keep, logWindowMs, dryRun, onRemoved, onLeftover, onBatch, onPieces };
       const pruned = await pruneCopies({ ...context, store }, request, signal);
-      return { snapshots: pruned.map(prunedOf), leftovers };
+      return { snapshots: pruned.map(prunedOf), leftovers, pieces };
     },
     'snapshot.pin-offsite': async ({ id, reason, credentials, requestedBy }, { signal }) => {
       const { context, openStore } = requireOffsite(parts);

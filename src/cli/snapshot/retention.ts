@@ -90,9 +90,10 @@ async function prune(session: Session, options: PruneOptions): Promise<number> {
       : await session.call('snapshot.prune', params);
   };
   const show = (result: PruneResult): void => {
-    session.print(result, ({ snapshots, leftovers = [] }, paint) => [
+    session.print(result, ({ snapshots, leftovers = [], pieces }, paint) => [
       ...pruneText(snapshots, clock.now(), paint),
       ...leftovers.map(leftoverText),
+      ...(pieces === undefined ? [] : [`${FATES[pieces.fate]} ${piecesText(pieces)}`]),
     ]);
   };
   if (session.canAsk && !yes && !dryRun) {
@@ -112,10 +113,16 @@ async function prune(session: Session, options: PruneOptions): Promise<number> {
 }
 
 /** Returns `undefined` if there is nothing to delete. */
-function deletionText({ snapshots, leftovers = [] }: PruneResult): string | undefined {
+function deletionText({ snapshots, leftovers = [], pieces }: PruneResult): string | undefined {
   const removable = snapshots.filter(({ fate }) => fate === 'removable');
-  if (leftovers.length > 0) return `Delete ${countText(removable)}, and the files that belong to no copy`;
-  return removable.length === 0 ? undefined : `Delete ${countText(removable)}`;
+  const log = pieces === undefined ? '' : `, and ${piecesText(pieces)}`;
+  if (leftovers.length > 0)
+    return `Delete ${countText(removable)}, and the files that belong to no copy${log}`;
+  return removable.length === 0 && log === '' ? undefined : `Delete ${countText(removable)}${log}`;
+}
+
+function piecesText({ count, sizeBytes }: NonNullable<PruneResult['pieces']>): string {
+  return `${count} expired ${count === 1 ? 'piece' : 'pieces'} of the log (${formatBytes(sizeBytes)})`;
 }
 
 /** @throws {AgentError} `USAGE`, and the errors of `readSecretFile` and `readCredentials`. */
