@@ -13,14 +13,7 @@ import {
   setAsideRequest,
 } from './host-facts.ts';
 import { includedPartAnswer, includedPartRequest } from './included-files.ts';
-import {
-  basesAnswer,
-  basesRequest,
-  piecePartAnswer,
-  piecePartRequest,
-  piecesAnswer,
-  piecesRequest,
-} from './log-transfer.ts';
+import { piecePartAnswer, piecePartRequest, piecesAnswer, piecesRequest } from './log-transfer.ts';
 import { changesRequest, lostKeys } from './lost-keys.ts';
 import { hashAnswer, hashScope } from './member-agreement.ts';
 import {
@@ -32,8 +25,10 @@ import {
   memberFacts,
   memberLinks,
 } from './membership.ts';
+import { storedLogExchange } from './offsite/log-upload.ts';
 import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
+import { memberEndRequest } from './point.ts';
 import {
   advanceRequest,
   controlPlaneState,
@@ -78,10 +73,9 @@ export const PEER_METHODS = {
   'host.summary': { since: 1, params: nothing, result: hostSummary },
   'host.replay': { since: 2, params: nothing, result: replayedLog },
   'host.set-aside': { since: 1, params: setAsideRequest, result: setAsideFacts },
-  /** The snapshots of the host from which a replay of the log can begin. */
-  'log.bases': { since: 2, params: basesRequest, result: basesAnswer },
   'log.pieces': { since: 2, params: piecesRequest, result: piecesAnswer },
   'log.read': { since: 2, params: piecePartRequest, result: piecePartAnswer },
+  'log.replay': { since: 2, params: memberEndRequest, result: snapshotManifest },
   'member.add': { since: 0, params: memberAddRequest, result: memberAddResponse },
   /** Whether the host would accept `lifeboat member rejoin` now. */
   'member.check': { since: 1, params: nothing, result: nothing },
@@ -97,6 +91,8 @@ export const PEER_METHODS = {
   'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
   /** Which off-site store the cluster of each side owns. */
   'offsite.exchange': { since: 2, params: claimExchange, result: claimExchange },
+  /** How far the off-site store has the log. */
+  'offsite.log': { since: 2, params: storedLogExchange, result: storedLogExchange },
   'restore.advance': { since: 1, params: advanceRequest, result: participantReport },
   'restore.control-plane': { since: 2, params: outcomeRequest, result: controlPlaneState },
   'restore.gate': { since: 1, params: gateRequest, result: gateFacts },
