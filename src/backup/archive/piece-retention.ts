@@ -1,6 +1,6 @@
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { canBeLatest } from '../catalog/grade.ts';
+import { baseIndexOf } from '../catalog/base-index.ts';
 import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { chainName } from './piece-names.ts';
 
@@ -38,12 +38,12 @@ export interface PieceRetention {
 
 /** Returns the snapshots from which a replay can begin. */
 export function localBasesOf(manifests: readonly SnapshotManifest[]): LocalBase[] {
-  return manifests.filter(canBeLatest).flatMap(({ id, clusterId, consistentIndex: index, ...manifest }) => {
-    // The log of its cluster ID has gone on with other data.
-    if (manifest.endsHistory === true) return [];
-    // A copy with the end of a member's log can have entries that were never committed.
-    if (clusterId === undefined || index === undefined || manifest.logEnd !== undefined) return [];
-    return [{ id, clusterId, index, revision: manifest.revision, takenAtMs: Date.parse(manifest.takenAt) }];
+  return manifests.flatMap((manifest) => {
+    const { id, clusterId, revision, takenAt, durationMs = 0, endsHistory } = manifest;
+    const index = baseIndexOf(manifest);
+    // After the end of a history, the log of its cluster ID has gone on with other data.
+    if (index === undefined || clusterId === undefined || endsHistory === true) return [];
+    return [{ id, clusterId, index, revision, takenAtMs: Date.parse(takenAt) + durationMs }];
   });
 }
 

@@ -124,6 +124,8 @@ test('only a verified snapshot of committed entries is a base', () => {
     { ...good, logEnd },
   ] as const;
   expect(localBasesOf([good, ...others])).toMatchObject([{ id: good.id, index: 7 }]);
+  // etcd 3.4 before its first write.
+  expect(localBasesOf([sampleManifest({ revision: 1 })])).toMatchObject([{ index: 0 }]);
 });
 
 test('retention of snapshots keeps a base, and gives it up last for a new snapshot', () => {
