@@ -18,6 +18,7 @@ import { inviteHandler } from './control/invite-handler.ts';
 import { memberHandlers } from './control/member-handlers.ts';
 import { offsiteHandlers, offsiteMethods } from './control/offsite-handlers.ts';
 import { openPlanStore } from './control/plan-store.ts';
+import { pointHandlers, pointMethods } from './control/point-handlers.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
 import { testRestoreHandlers, snapshotHandlers } from './control/snapshot-handlers.ts';
@@ -112,7 +113,9 @@ async function open(
   const membership = openMembership(options, base, { operations, methods, mesh }, opened);
   const running = { ...base, operations, mesh, ...membership, call: methods.call, verifyStateWritable };
   const parts = await openServices(options, running, opened);
+  const points = pointContextOf(options, local);
   methods.serve({
+    ...pointMethods(parts, points),
     ...doctorMethods(parts, options.environment),
     ...summaryMethods(parts),
     ...offsiteMethods(parts),
@@ -130,12 +133,13 @@ async function open(
       ...offsiteHandlers(parts),
       ...retentionHandlers(parts),
       ...statusHandlers(parts),
-      ...restoreHandlers(parts, plans),
+      ...restoreHandlers(parts, plans, points),
+      ...pointHandlers(parts, points),
       ...testRestoreHandlers(parts),
       ...doctorHandlers(parts, options.environment),
       ...memberHandlers(parts),
       ...idHandlers(parts),
-      ...changesHandler(parts, pointContextOf(options, local)),
+      ...changesHandler(parts, points),
       ...auditHandlers(parts),
       ...inviteHandler(parts),
       ...distrustHandler(parts),
