@@ -19,7 +19,7 @@ import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
 
-const remoteThread = await bundleRemoteThread();
+export const remoteThread = await bundleRemoteThread();
 const { signal } = new AbortController();
 const DATA_BYTES = 1000;
 
