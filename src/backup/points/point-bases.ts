@@ -1,8 +1,8 @@
 import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { baseIndexOf } from '../catalog/base-index.ts';
 import { undatedKind } from '../catalog/dates.ts';
-import { canBeLatest } from '../catalog/grade.ts';
 import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { highestRevisionOf, type Chain } from './log-chains.ts';
 
@@ -24,9 +24,9 @@ export interface Route<P extends PieceSummary = PieceSummary> extends Stretch<P>
 
 /** Returns no base for a snapshot without a position in the log of its cluster. */
 export function baseOf(manifest: SnapshotManifest): PointBase | undefined {
-  const { consistentIndex: index, clusterId, logEnd, takenAt, durationMs = 0 } = manifest;
-  if (!canBeLatest(manifest) || index === undefined || clusterId === undefined || logEnd !== undefined)
-    return undefined;
+  const { takenAt, durationMs = 0 } = manifest;
+  const index = baseIndexOf(manifest);
+  if (index === undefined) return undefined;
   // etcd chooses the content a moment after the start. It has no write from after the end.
   return { manifest, index, takenAtMs: Math.ceil(Date.parse(takenAt) + durationMs) };
 }
