@@ -3,6 +3,7 @@ import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { TestRestoreResult } from '../../../src/formats/snapshot-results.ts';
+import { randomFrom, writeAtRandom } from '../../integration/etcd/data-directory/random-writes.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { processesNaming, type LabHost } from '../../support/lab-cluster.ts';
 import { makeUnbootable } from '../../support/etcd/unbootable.ts';
@@ -165,4 +166,18 @@ test('an untested etcd is refused before the stop, and with permission it runs a
   expect((await run(scene, host, allowed)).view.phase).toBe('finished');
   expect(existsSync(started)).toBe(true);
   expect((await readFile(stored)).equals(bytes)).toBe(true);
+});
+
+test('a test restore proves the log that the agent has followed since the previous snapshot', async () => {
+  await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
+  const host = scene.lab.host(0);
+  await writeAtRandom(host.clientUrl, randomFrom(1));
+  const base = await save(scene, host);
+  for (const seed of [2, 3]) await writeAtRandom(host.clientUrl, randomFrom(seed));
+  await save(scene, host);
+
+  const { stdout, exitCode } = await scene.lab.cli(host, 'snapshot', 'test-restore');
+
+  expect(stdout).toMatch(new RegExp(`log +proof passed: \\d+ entries after snapshot ${base.id}`));
+  expect(exitCode).toBe(0);
 });
