@@ -6,7 +6,7 @@ import { surveyBeforePlan, type PlanInput } from '../../recovery/restore/plan-op
 import type { Planner } from '../../health/survey/collect-facts.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlContext } from '../http/control-handlers.ts';
-import { reachPoint, type Reached } from '../points/reach-point.ts';
+import { describePoint, reachPoint, type Reached } from '../points/reach-point.ts';
 
 /** Returns the point that a plan restores. With the log, the plain restore loses as little as possible. */
 export function pointOfRequest(
@@ -26,8 +26,8 @@ interface PointToPlan {
 }
 
 /**
- * Makes the snapshot for a plan, unless a guard would refuse any plan. Returns `undefined` if a plain restore must take
- * `latest`, which also says why there is no snapshot.
+ * Makes the snapshot for a plan, unless a guard would refuse any plan. Returns `undefined` if a plain restore finds no
+ * snapshot at all: a plan for `latest` then says why.
  */
 export async function reachPointOfPlan(
   parts: AgentParts,
@@ -39,17 +39,14 @@ export async function reachPointOfPlan(
   const task = { parts, points, identities: [], without: input.without, onProgress, signal };
   try {
     const reached = await reachPoint(task, { wanted, hosts, mayBeForeign: !isDefault || input.allowForeign });
-    // With --skip-hash-check, `latest` can be a copy that is no base.
-    if (isDefault && (latest?.revision ?? 0) > reached.manifest.revision && latest?.grade === 'raw')
-      return undefined;
     return isDefault ? { ...reached, point: { ...reached.point, isDefault } } : reached;
   } catch (error) {
     signal.throwIfAborted();
     if (!isDefault) throw error;
-    parts.log.warn(
-      { problem: asAgentError(error).message },
-      'the plan takes the newest snapshot without the log',
-    );
-    return undefined;
+    if (latest === undefined) return undefined;
+    const warnings = [
+      `The log cannot be used, so this is the newest snapshot: ${asAgentError(error).message}.`,
+    ];
+    return { ...latest, point: { ...describePoint(latest.manifest, wanted), isDefault, warnings } };
   }
 }

@@ -4,7 +4,7 @@ import { readChain } from '../../backup/pieces/read-chain.ts';
 import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import type { MemberEndRequest } from '../../formats/point.ts';
@@ -64,27 +64,41 @@ export async function replayOwnLog(task: PointTask, request: MemberEndRequest): 
   const reach = chooseNewest({ chains, snapshots: [base] }, own?.clusterId);
   if (reach === undefined)
     throw new AgentError('POINT_UNAVAILABLE', `${base.id} is no base for the log of this host's member`);
-  const { route, lastIndex } = reach;
-  const committed = { afterIndex: reach.base.index, lastIndex };
-  const last = await lastEntryOf(reach, signal);
+  const last = await lastEntryOf(reach, signal).catch(() => undefined);
   const joints = [request.joint, last && jointOf(last)].filter((joint) => joint !== undefined);
-  // Reads the last committed entry again, to compare it.
-  const afterIndex = joints.some(({ index }) => index === lastIndex) ? lastIndex - 1 : lastIndex;
-  const directory = memberPathsOf(parts.config.etcd).wal;
-  const unapplied = { directory, afterIndex, scratchRoot: scratchRoot(parts.catalog.directory) };
-  async function* runs(): AsyncGenerator<ReplayRun> {
-    yield* readChain(route?.pieces ?? [], committed, signal);
-    for await (const run of readMemberLog(points, unapplied, signal)) {
-      requireJoints(run.entries, joints);
-      const entries = run.entries.filter(({ index }) => index > lastIndex);
-      if (entries.length > 0) yield { ...run, entries };
-    }
-  }
-  const atMs = route && lastTimeOf(route);
-  return await makePointSnapshot(points, { base, runs: runs(), target: 'end', atMs, onProgress }, signal);
+  const runs = runsToEnd(task, reach, joints);
+  const atMs = reach.route && lastTimeOf(reach.route);
+  return await makePointSnapshot(points, { base, runs, target: 'end', atMs, onProgress }, signal);
 }
 
-async function lastEntryOf(
+/** The log of the member also stands in for a damaged piece. */
+async function* runsToEnd(
+  { parts, points, signal }: PointTask,
+  { base, route, lastIndex }: Reach<Piece>,
+  joints: readonly Joint[],
+): AsyncGenerator<ReplayRun> {
+  let reached = base.index;
+  try {
+    for await (const run of readChain(route?.pieces ?? [], { afterIndex: reached, lastIndex }, signal)) {
+      reached += run.entries.length;
+      yield run;
+    }
+  } catch (error) {
+    if (asAgentError(error).code !== 'LOG_GAP') throw error;
+  }
+  // Reads the last committed entry again, to compare it.
+  const afterIndex = joints.some(({ index }) => index === reached) ? reached - 1 : reached;
+  const directory = memberPathsOf(parts.config.etcd).wal;
+  const unapplied = { directory, afterIndex, scratchRoot: scratchRoot(parts.catalog.directory) };
+  for await (const run of readMemberLog(points, unapplied, signal)) {
+    requireJoints(run.entries, joints);
+    const entries = run.entries.filter(({ index }) => index > reached);
+    if (entries.length > 0) yield { ...run, entries };
+  }
+}
+
+/** Returns the last committed entry. `undefined` without pieces. @throws {AgentError} `LOG_GAP` */
+export async function lastEntryOf(
   { route, lastIndex }: Reach<Piece>,
   signal: AbortSignal,
 ): Promise<ReplayEntry | undefined> {

@@ -2,13 +2,15 @@ import { rankCandidates } from '../../backup/catalog/ranking.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import { highestRevisionOf } from '../../backup/points/log-chains.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
+import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
-import { reachMemberEnd } from './member-end.ts';
+import { lastEntryOf, reachMemberEnd } from './member-end.ts';
 import { bringHere, holdersOf, type PointSurvey, type PointTask } from './point-survey.ts';
 import { usingBase, withOtherSources } from './with-other-sources.ts';
 
@@ -40,8 +42,18 @@ export async function reachNewest(
     return undefined;
   });
   // Never less than the newest snapshot has.
-  if (made !== undefined && !isBehind(made.manifest, floor)) return { ...made, warnings };
-  return { manifest: floor, holders: holdersOf(survey, floor), warnings };
+  const { manifest, holders } =
+    made !== undefined && !isBehind(made, floor)
+      ? made
+      : { manifest: floor, holders: holdersOf(survey, floor) };
+  return { manifest, holders, warnings: [...warnings, ...successorWarnings(survey, manifest)] };
+}
+
+/** Returns an upper bound of the revision to which the log continues a snapshot. */
+export function revisionAfter(survey: PointSurvey, manifest: SnapshotManifest | undefined): number {
+  return manifest === undefined
+    ? 0
+    : Math.max(manifest.revision, reachOf(survey, manifest)?.revisionAtMost ?? 0);
 }
 
 /** Returns the snapshot with the newest data. After the loss of all hosts, it is from another cluster than theirs. */
@@ -52,17 +64,20 @@ export function newestSnapshot(survey: PointSurvey, mayBeForeign: boolean): Snap
   const offered = snapshots.filter(isOffered).map((manifest) => ({ manifest }));
   const best = rankCandidates(offered, lineage)[0]?.manifest;
   if (best === undefined || newestCopy === undefined || !isOffered(newestCopy)) return best;
-  const isLost = newestCopy.revision > Math.max(best.revision, hosts.assessment.newest?.revision ?? 0);
+  const isLost =
+    revisionAfter(survey, newestCopy) >
+    Math.max(revisionAfter(survey, best), hosts.assessment.newest?.revision ?? 0);
   return isLost || (lineage(best) !== 'own' && holdersOf(survey, best).length === 0) ? newestCopy : best;
 }
 
 /** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
-export function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
+function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
   if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
   return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
 }
 
-type Made = Omit<Found, 'warnings'>;
+/** `term`: that of the last entry, if it is known. */
+type Made = Omit<Found, 'warnings'> & { readonly term?: number | undefined };
 
 interface Goal {
   readonly floor: SnapshotManifest;
@@ -110,7 +125,7 @@ async function fromMember(
   }
   try {
     const manifest = await reachMemberEnd(task, survey, { reach, log });
-    return manifest === undefined ? { warnings: [] } : { manifest, holders: [log.agent] };
+    return manifest === undefined ? { warnings: [] } : { manifest, holders: [log.agent], term: log.lastTerm };
   } catch (error) {
     task.signal.throwIfAborted();
     const { message } = asAgentError(error);
@@ -118,11 +133,8 @@ async function fromMember(
   }
 }
 
-async function fromPieces(
-  task: PointTask,
-  survey: PointSurvey,
-  { base, route, lastIndex }: Reach<Piece>,
-): Promise<Made> {
+async function fromPieces(task: PointTask, survey: PointSurvey, reach: Reach<Piece>): Promise<Made> {
+  const { base, route, lastIndex } = reach;
   const { parts, points, onProgress, signal } = task;
   const holders = holdersOf(survey, base.manifest);
   if (route === undefined || lastIndex === base.index) return { manifest: base.manifest, holders };
@@ -131,17 +143,21 @@ async function fromPieces(
     runs: readChain(route.pieces, { afterIndex: base.index, lastIndex }, signal),
     ...{ target: { index: lastIndex }, atMs: lastTimeOf(route), onProgress },
   };
-  return { manifest: await makePointSnapshot(points, point, signal), holders: [parts.config.agent.name] };
+  const manifest = await makePointSnapshot(points, point, signal);
+  const last = await lastEntryOf(reach, signal).catch(() => undefined);
+  return { manifest, holders: [parts.config.agent.name], term: last?.term };
 }
 
 function gapWarnings(
-  { chains }: PointSurvey,
+  { chains, hosts }: PointSurvey,
   { base, route, lastIndex }: Reach<Piece>,
   problems: readonly string[],
 ): string[] {
   const chain = chains.find(({ clusterId }) => clusterId === base.manifest.clusterId);
   const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
-  if (untilMs === undefined) return [];
+  const isAlone = route === undefined && hosts.assessment.newest?.logEnd === undefined;
+  if (untilMs === undefined)
+    return isAlone ? ['No log continues the newest snapshot, so this is that snapshot.'] : [];
   const from = momentText((route && lastTimeOf(route)) ?? base.takenAtMs);
   const why = problems.length === 0 ? '' : ` (${problems.join('; ')})`;
   return [
@@ -149,8 +165,26 @@ function gapWarnings(
   ];
 }
 
-/** Of two snapshots with the same data, the one from the log is not behind: it can have newer leases and users. */
-function isBehind(made: SnapshotManifest, floor: SnapshotManifest): boolean {
-  const isReplaced = (made.logEnd?.term ?? 0) > (floor.logEnd?.term ?? Infinity);
-  return !isReplaced && made.revision < floor.revision;
+/** New hosts have no history of restores. Only the log shows a cluster that has stored no copy yet. */
+function successorWarnings({ chains, lineage }: PointSurvey, manifest: SnapshotManifest): string[] {
+  return chains
+    .filter(
+      ({ clusterId }) =>
+        clusterId !== manifest.clusterId && lineage({ clusterId, revision: Infinity }) !== 'discarded',
+    )
+    .filter(
+      (chain) =>
+        highestRevisionOf(chain) > manifest.revision &&
+        (lastTimeOf(chain) ?? 0) > Date.parse(manifest.takenAt),
+    )
+    .map(
+      (chain) =>
+        `Cluster ${chain.clusterId} wrote later, until ${momentText(lastTimeOf(chain) ?? 0)}. This point lacks its writes.`,
+    );
+}
+
+/** An earlier plan can have left a point with the end of a log that a later leader has replaced. */
+function isBehind({ manifest, term = 0 }: Made, floor: SnapshotManifest): boolean {
+  const isReplaced = term > (floor.logEnd?.term ?? Infinity);
+  return manifest.revision < (isReplaced ? committedRevisionOf(floor) : floor.revision);
 }

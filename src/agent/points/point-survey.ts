@@ -87,6 +87,21 @@ export function holdersOf({ hosts }: PointSurvey, { id }: SnapshotManifest): rea
   return hosts.sound.find(({ manifest }) => manifest.id === id)?.holders ?? [];
 }
 
+/** Returns what the hosts have by themselves. */
+export function withoutStore(survey: PointSurvey): PointSurvey {
+  const agents = survey.hosts.assessment.hosts.map(({ agent }) => agent);
+  const chains = survey.chains.map((chain) => ({
+    ...chain,
+    pieces: chain.pieces.filter(({ source }) => agents.includes(source.name)),
+  }));
+  return {
+    ...survey,
+    chains,
+    snapshots: survey.hosts.sound.map(({ manifest }) => manifest),
+    newestCopy: undefined,
+  };
+}
+
 /** Returns the snapshot in the catalog of this host. Without holders, it comes from the store. */
 export async function bringHere(
   { parts, identities, onProgress, signal }: Omit<PointTask, 'points' | 'without'>,

@@ -9,12 +9,13 @@ import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { fetchPointCommand } from '../../health/assessment/commands.ts';
 import type { HostsBeforePlan } from '../../recovery/restore/plan-operation.ts';
-import { newestSnapshot, reachNewest, reachOf, type Found } from './newest-point.ts';
+import { newestSnapshot, reachNewest, revisionAfter, type Found } from './newest-point.ts';
 import {
   bringHere,
   holdersOf,
   lacksKey,
   surveyPoints,
+  withoutStore,
   type PointSurvey,
   type PointTask,
 } from './point-survey.ts';
@@ -53,7 +54,7 @@ export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign 
       wanted.by === 'now' ? [...silence, ...survey.storeProblems()].map((text) => `${text}.`) : [];
     const warnings = [...found.warnings, ...ofSilence, ...warningsAbout(manifest, survey)];
     const holders = isOnHost ? found.holders : [task.parts.config.agent.name];
-    return { manifest, holders, point: { ...describe(manifest, wanted), warnings } };
+    return { manifest, holders, point: { ...describePoint(manifest, wanted), warnings } };
   } catch (thrown) {
     task.signal.throwIfAborted();
     const error = asAgentError(thrown);
@@ -73,9 +74,12 @@ export async function adviceForStore(
   await using survey = await surveyPoints(task, hosts, { withStore: true, isPast: wanted.by !== 'now' });
   const way = `but only the secret key opens it. Run \`${fetchPointCommand(wanted)}\``;
   if (wanted.by === 'now') {
-    const newest = newestSnapshot(survey, true);
-    const revision = newest && (reachOf(survey, newest)?.revisionAtMost ?? newest.revision);
-    return (revision ?? 0) > reachedRevision ? [`The off-site store has newer writes, ${way}`] : [];
+    const [withStore, onHosts] = [survey, withoutStore(survey)].map((each) =>
+      revisionAfter(each, newestSnapshot(each, true)),
+    );
+    // A running cluster has gone on since the point was made.
+    const isNewer = (withStore ?? 0) > Math.max(reachedRevision, onHosts ?? 0);
+    return isNewer ? [`The off-site store has newer writes, ${way}`] : [];
   }
   try {
     if (wanted.by === 'time') chooseTime(survey, wanted.atMs);
@@ -160,7 +164,10 @@ function inside(survey: PointSurvey, id: string | undefined): PointSurvey {
   throw new AgentError('POINT_UNAVAILABLE', `no host has ${id} as a verified and undisputed snapshot`);
 }
 
-function describe(manifest: SnapshotManifest, wanted: WantedPoint): Omit<ReachedPoint, 'warnings'> {
+export function describePoint(
+  manifest: SnapshotManifest,
+  wanted: WantedPoint,
+): Omit<ReachedPoint, 'warnings'> {
   const { id, revision, takenAt } = manifest;
   const ofData = undatedKind(manifest) === undefined ? takenAt : undefined;
   const at = wanted.by === 'time' ? new Date(wanted.atMs).toISOString() : ofData;

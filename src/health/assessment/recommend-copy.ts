@@ -72,7 +72,9 @@ function isLogNewer(
   if (log === undefined || measured.lostAtMost === 0) return false;
   const { revision, takenAt, kind } = decided.snapshot;
   const isLater = kind !== undefined || log.untilMs > Date.parse(takenAt);
-  return isLater && log.revisionAtMost - raised > revision;
+  // What a member still has needs no fetch.
+  const isOnHosts = (measured.newest?.revision ?? 0) >= log.revisionAtMost;
+  return isLater && !isOnHosts && log.revisionAtMost - raised > revision;
 }
 
 /** See `NewestCopy`. */

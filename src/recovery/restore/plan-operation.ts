@@ -12,7 +12,6 @@ import {
   type UndoPlan,
   isUndo,
 } from '../../formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
 import { planCommandWithout, runCommandWithout } from '../../health/assessment/commands.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
@@ -106,13 +105,13 @@ export async function surveyBeforePlan(
   planner: Planner,
   input: PlanInput,
   signal: AbortSignal,
-): Promise<{ readonly hosts: HostsBeforePlan; readonly latest: SnapshotManifest | undefined }> {
+): Promise<{ readonly hosts: HostsBeforePlan; readonly latest: Candidate | undefined }> {
   const seen = { ...(await collectFacts(planner, planner.agents, signal)), agents: planner.agents };
   const hosts = hostsOf(seen, input.without);
   const decide = (): unknown => guardHosts(input, seen, hosts.assessment);
   await decideOrPropose(planner, { input, seen, decide }, signal);
   try {
-    return { hosts, latest: chooseSnapshot(input, seen.facts, hosts.assessment).manifest };
+    return { hosts, latest: chooseSnapshot(input, seen.facts, hosts.assessment) };
   } catch {
     return { hosts, latest: undefined };
   }

@@ -193,3 +193,19 @@ test('a copy of the data of another member does not complete a quorum', () => {
 function fail(): never {
   throw new Error('the sample has no member');
 }
+
+test.each([
+  { followsLog: true, snapshots: [sampleManifest({ consistentIndex: 50 })], command: 'lifeboat restore run' },
+  { followsLog: true, snapshots: [], command: 'lifeboat restore plan' },
+  {
+    followsLog: false,
+    snapshots: [sampleManifest({ consistentIndex: 50 })],
+    command: 'lifeboat restore plan',
+  },
+])(
+  'the plain restore is recommended only with the log and a base: %#',
+  ({ followsLog, snapshots, command }) => {
+    const hosts = [host(1, { snapshots }), lost(2), lost(3)].map((each) => ({ ...each, followsLog }));
+    expect(recommend(hosts, { isPlanned: false }).at(-1)?.command).toBe(command);
+  },
+);
