@@ -1,5 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { mapInBatches } from '../../base/batches.ts';
+import { baseIndexOf } from '../catalog/base-index.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
 import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
 import { withDirectories, type CopyDirectory } from './copy-directories.ts';
@@ -115,8 +116,9 @@ async function decide(
 }
 
 function asBase(copy: OffsiteCopy): StoredBase[] {
-  const { id, clusterId, consistentIndex: index, logEnd, takenAt } = copy.manifest;
-  if (!isUsable(copy) || clusterId === undefined || index === undefined || logEnd !== undefined) return [];
+  const { id, clusterId, takenAt } = copy.manifest;
+  const index = baseIndexOf(copy.manifest);
+  if (!isUsable(copy) || clusterId === undefined || index === undefined) return [];
   return [{ id, clusterId, index, takenAtMs: Date.parse(takenAt) }];
 }
 

@@ -38,6 +38,11 @@ export class ChainUpload {
     return Math.max(endOf(this.facts), this.#quietIndex);
   }
 
+  /** Exact, unlike `isSameChain`: what is known about the store must not outlive a wipe of the member. */
+  isContinuedBy({ clusterId, origin }: ChainId, lastIndex: number): boolean {
+    return clusterId === this.chain.clusterId && origin === this.chain.origin && lastIndex >= this.lastIndex;
+  }
+
   /** Returns whether the store has more entries than this host knew. */
   learn(facts: StoredFacts): boolean {
     const { ranges } = this.facts;

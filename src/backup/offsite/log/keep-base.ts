@@ -2,6 +2,7 @@ import { asAgentError } from '../../../base/agent-error.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import { sleepUnlessAborted } from '../../../base/time-limit.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { baseIndexOf } from '../../catalog/base-index.ts';
 import { canBeLatest } from '../../catalog/grade.ts';
 import { isForRecipients } from '../copy-recipients.ts';
 import { isUsable } from '../list-copies.ts';
@@ -86,7 +87,7 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
       isBase(each.manifest, upload, fromIndex) &&
       (latest === undefined || !hasLostData(each.manifest, latest)),
   );
-  upload.learn({ ranges: [], baseIndex: copy?.manifest.consistentIndex });
+  upload.learn({ ranges: [], baseIndex: copy && baseIndexOf(copy.manifest) });
   upload.hasLooked.forBase = true;
   if (copy !== undefined || findings.current?.isReadOnly === true || !isOwnTurn(context, need)) return;
   if (latest !== undefined && isBase(latest, upload, fromIndex))
@@ -106,8 +107,8 @@ async function storeBase(
 ): Promise<void> {
   const { manifest } = await pushCopy(context, id, { signal, onProgress: () => undefined });
   context.log.info({ id: manifest.id }, 'stored a copy off-site as the base of the log');
-  if (canBeLatest(manifest) && manifest.clusterId === upload.chain.clusterId)
-    upload.learn({ ranges: [], baseIndex: manifest.consistentIndex });
+  if (manifest.clusterId === upload.chain.clusterId)
+    upload.learn({ ranges: [], baseIndex: baseIndexOf(manifest) });
   context.onStored();
 }
 
@@ -118,7 +119,6 @@ function isOwnTurn({ identity, place, clock }: BaseContext, { upload: { facts },
 
 /** A snapshot beyond the log of this host can be from another history of the cluster ID. */
 function isBase(manifest: SnapshotManifest, { chain, lastIndex }: ChainUpload, fromIndex: number): boolean {
-  const { clusterId, consistentIndex = -1, logEnd } = manifest;
-  const isInLog = consistentIndex >= fromIndex && consistentIndex <= lastIndex;
-  return clusterId === chain.clusterId && logEnd === undefined && isInLog;
+  const index = baseIndexOf(manifest) ?? -Infinity;
+  return manifest.clusterId === chain.clusterId && index >= fromIndex && index <= lastIndex;
 }

@@ -1,6 +1,7 @@
 import { mapInBatches } from '../../../base/batches.ts';
 import type { PieceSummary } from '../../../formats/log-piece.ts';
 import type { PieceSeal } from '../../../formats/offsite/log-upload.ts';
+import { MAX_CLOCK_OFFSET_MS, type RemoteFile } from '../../stores/remote-store.ts';
 import type { StoreSession } from '../../stores/store-session.ts';
 import type { CopyTrust } from '../copy-trust.ts';
 import { LOG_PREFIX, parsePieceName, startOfNames, type NamedPiece } from './piece-names.ts';
@@ -22,9 +23,14 @@ export interface PieceList {
   readonly refused: ReadonlyMap<string, string>;
 }
 
-interface Selection {
+export interface ListedTimes {
   /** Leaves out the pieces that ended earlier. */
   readonly sinceMs?: number | undefined;
+  /** The list can end some minutes after the first piece that reaches this time. */
+  readonly untilMs?: number | undefined;
+}
+
+interface Selection extends ListedTimes {
   readonly isWanted?: (piece: StoredPiece) => boolean;
 }
 
@@ -36,18 +42,12 @@ interface Selection {
  */
 export async function listPieces(
   store: { readonly session: StoreSession; readonly trust: CopyTrust },
-  { sinceMs = 0, isWanted = () => true }: Selection,
+  selection: Selection,
 ): Promise<PieceList> {
   const seals = new Map<string, Pick<PieceSeal, 'by' | 'sinceIndex'>>();
   const refused = new Map<string, string>();
-  let pieces: StoredPiece[] = [];
-  const after = sinceMs > 0 ? startOfNames(sinceMs) : undefined;
-  for await (const { name, sizeBytes, storedAtMs, problem } of store.session.scan(LOG_PREFIX, after)) {
-    const named = problem === undefined ? parsePieceName(name) : undefined;
-    const piece = named && { ...named, sizeBytes, storedAtMs };
-    if (piece === undefined) refused.set(name, problem ?? 'it does not have the name of a piece');
-    else if (piece.endMs >= sinceMs && isWanted(piece)) pieces.push(piece);
-  }
+  const scanned = await scanNames(store.session, selection, refused);
+  let { pieces } = scanned;
   const check = async (piece: StoredPiece): Promise<boolean> => {
     const found = await downloadPiece(store, piece);
     if ('problem' in found) refused.set(piece.name, found.problem);
@@ -61,7 +61,35 @@ export async function listPieces(
     for await (const isGood of mapInBatches(unchecked, CHECKS_AT_ONCE, check)) isSettled &&= isGood;
     pieces = pieces.filter(({ name }) => !refused.has(name));
   }
+  const { untilMs = Infinity, ...unlimited } = selection;
+  // A false name must not end the list early.
+  if (scanned.isCut && pieces.every(({ endMs }) => endMs < untilMs))
+    return await listPieces(store, unlimited);
   return { pieces, seals, refused };
+}
+
+async function scanNames(
+  session: StoreSession,
+  { sinceMs = 0, untilMs = Infinity, isWanted = () => true }: Selection,
+  refused: Map<string, string>,
+): Promise<{ readonly pieces: StoredPiece[]; readonly isCut: boolean }> {
+  const pieces: StoredPiece[] = [];
+  let stopMs = Infinity;
+  for await (const file of session.scan(LOG_PREFIX, startOfNames(sinceMs))) {
+    const piece = pieceOf(file);
+    if (piece === undefined) refused.set(file.name, file.problem ?? 'it does not have the name of a piece');
+    else if (piece.endMs > stopMs) return { pieces, isCut: true };
+    else if (piece.endMs >= sinceMs && isWanted(piece)) {
+      pieces.push(piece);
+      if (piece.endMs >= untilMs) stopMs = Math.min(stopMs, piece.endMs + MAX_CLOCK_OFFSET_MS);
+    }
+  }
+  return { pieces, isCut: false };
+}
+
+function pieceOf({ name, sizeBytes, storedAtMs, problem }: RemoteFile): StoredPiece | undefined {
+  const named = problem === undefined ? parsePieceName(name) : undefined;
+  return named && { ...named, sizeBytes, storedAtMs };
 }
 
 /**

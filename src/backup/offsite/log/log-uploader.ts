@@ -57,7 +57,7 @@ export class LogUploader implements LogUploads {
   get current(): ChainUpload | undefined {
     const { chain, lastIndex = 0, lookedAtMs } = this.#context.archive.state;
     if (chain === undefined) return undefined;
-    if (this.#current === undefined || !isSameChain(chain, this.#current.chain)) {
+    if (this.#current?.isContinuedBy(chain, lastIndex) !== true) {
       this.#former = this.#current;
       this.#current = new ChainUpload(chain, this.#context.archive);
     }
@@ -187,14 +187,14 @@ export class LogUploader implements LogUploads {
   }
 
   async #isWithheld(upload: ChainUpload, signal: AbortSignal): Promise<boolean> {
-    const { archive, clock } = this.#context;
+    const { archive, clock, recipients } = this.#context;
     const { verdict } = upload;
     const isBusy = upload.lastIndex > upload.safeIndex;
     const isDue = verdict === undefined || (isBusy && Math.abs(clock.now() - verdict.atMs) > VERDICT_MS);
     // The member tells nothing about a former chain.
     if (isDue && upload === this.#current) {
       const known = { etcdVersion: archive.state.etcdVersion, withheld: verdict?.withheld };
-      if (known.etcdVersion === undefined && upload.lastIndex === 0) return true;
+      if (known.etcdVersion === undefined && recipients.length === 0) return true;
       const withheld = await findMemberWithheld(this.#context, known, signal);
       upload.verdict = { withheld, atMs: clock.now() };
       if (verdict === undefined) this.tellPeers(upload, signal);

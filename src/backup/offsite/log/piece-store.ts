@@ -43,7 +43,8 @@ export class PieceStore {
   async look(upload: ChainUpload, signal: AbortSignal): Promise<StoredFacts> {
     const { chain, facts, lastIndex } = upload;
     // A piece that ended before this host began, or after its last entry, can be from another history of the cluster ID.
-    const beganAtMs = (await upload.firstBlockAfter(0, signal))?.afterMs ?? 0;
+    const first = await upload.firstBlockAfter(0, signal);
+    const beganAtMs = first?.afterMs ?? first?.atMs ?? 0;
     const isWanted = (piece: StoredPiece): boolean =>
       isSameChain(piece, chain) && piece.lastIndex <= lastIndex;
     const earliestMs = Math.max(beganAtMs, facts.lastMs ?? 0);

@@ -9,7 +9,7 @@ import { KeptSession } from '../../stores/kept-session.ts';
 import { CALLS_AT_ONCE } from '../../stores/store-session.ts';
 import { readTrustInStore, type CopyTrust } from '../copy-trust.ts';
 import type { OffsiteContext } from '../offsite-context.ts';
-import { listPieces } from './list-pieces.ts';
+import { listPieces, type ListedTimes } from './list-pieces.ts';
 import { downloadPiece, type CheckedPiece } from './sealed-piece.ts';
 
 const IDLE_MS = 3000;
@@ -58,14 +58,11 @@ export class StoredLog implements LogSource {
     return more > 1 ? [...all.slice(-MAX_NAMED), `${more} more objects of the log are not used`] : all;
   }
 
-  async list(
-    { sinceMs }: { readonly sinceMs?: number | undefined },
-    signal: AbortSignal,
-  ): Promise<PieceSummary[]> {
+  async list(times: ListedTimes, signal: AbortSignal): Promise<PieceSummary[]> {
     const { pieces, refused } = await this.#session.use(signal, async (session) => {
       const trust = (this.#trust = await readTrustInStore(this.#options.context, session));
       const isWanted = ({ name }: PieceSummary): boolean => !this.#refused.has(name);
-      return await listPieces({ session, trust }, { sinceMs, isWanted });
+      return await listPieces({ session, trust }, { ...times, isWanted });
     });
     for (const [name, problem] of refused) this.#refused.set(name, problem);
     return pieces.map(({ endMs: _, storedAtMs, ...summary }) => {

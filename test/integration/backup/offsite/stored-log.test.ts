@@ -45,6 +45,7 @@ describe.each(KINDS)('the log in a store (%s)', (kind) => {
     const { name: _name, sizeBytes: _size, source: _source, ...summary } = samplePiece(11, 20);
     expect(pieces[0]).toMatchObject(summary);
     expect(rangesOf(await keyless.list({ sinceMs: 400_000 }, signal))).toEqual(tens(40).slice(-2));
+    expect(rangesOf(await keyless.list({ untilMs: 15_000 }, signal))).toEqual(tens(31));
     expect(await entriesIn(log, await log.list({}, signal))).toEqual(entries(11, 410));
     expect(log.problems).toEqual([]);
     await expect(entriesIn(keyless, pieces)).rejects.toThrow(/is encrypted.*--identity-file/);
