@@ -6,10 +6,17 @@ import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { fetchFromHolders } from '../../backup/peers/fetch-copies.ts';
 import { fetchIncludedFiles } from '../../backup/peers/included-transfer.ts';
 import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
-import type { PointSources } from '../../backup/points/choose-point.ts';
+import {
+  chooseNewest,
+  chooseRevision,
+  chooseTime,
+  type PointSources,
+} from '../../backup/points/choose-point.ts';
 import type { OnPointProgress, PointContext } from '../../backup/points/point-context.ts';
+import { windowFor, type StoredWindow } from '../../backup/points/stored-window.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { orTimeout } from '../../base/time-limit.ts';
+import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { snapshotRelation } from '../../health/history/ancestry.ts';
 import type { HostsBeforePlan } from '../../recovery/restore/plan-operation.ts';
@@ -17,7 +24,7 @@ import type { AgentParts } from '../agent-parts.ts';
 import { gatherLog, type SilentSource } from '../gather-log.ts';
 
 /** A store that does not respond must not hold up a restore. */
-const STORE_TIMEOUT_MS = { now: 10_000, past: 30_000 };
+const STORE_TIMEOUT_MS = { now: 10_000, time: 30_000, revision: 30_000 };
 const LOOK_TIMEOUT_MS = 5000;
 
 /** One request for a point in time. */
@@ -50,36 +57,52 @@ export function lacksKey({ parts: { offsite }, identities }: PointTask): boolean
 export async function surveyPoints(
   task: PointTask,
   hosts: HostsBeforePlan,
-  { withStore, isPast }: { readonly withStore: boolean; readonly isPast: boolean },
+  { withStore, wanted }: { readonly withStore: boolean; readonly wanted: WantedPoint },
 ): Promise<PointSurvey> {
-  const { parts, without, signal } = task;
+  const { parts, identities, without, signal } = task;
   task.onProgress({ phase: 'listing the log' });
   await parts.archive?.lookNow(orTimeout(signal, LOOK_TIMEOUT_MS)).catch(() => undefined);
   const refusals: AgentError[] = [];
   const context = withStore ? parts.offsite?.context : undefined;
-  const storedLog = context && openStoredLog({ context, identities: task.identities });
   // An operator who brings a key asks for the store, and waits for it.
-  const limited =
-    task.identities.length > 0 ? signal : orTimeout(signal, STORE_TIMEOUT_MS[isPast ? 'past' : 'now']);
-  const store = storedLog && sourceOf(storedLog, refusals, limited);
-  const [log, stored] = await Promise.all([
-    gatherLog(parts, { store, without }, signal),
-    context && listStored(context, isPast, limited),
-  ]);
+  const limited = (): AbortSignal =>
+    identities.length > 0 ? signal : orTimeout(signal, STORE_TIMEOUT_MS[wanted.by]);
+  const stored: Stored =
+    context === undefined ? { copies: [] } : await listStored(context, wanted, limited());
   signal.throwIfAborted();
+  const storedLog =
+    stored.silent === undefined ? context && openStoredLog({ context, identities }) : undefined;
   const { clusterId, generations } = hosts.assessment;
-  const onHosts = hosts.sound.map(({ manifest }) => manifest);
-  const copies = (stored?.copies ?? []).filter(({ id }) => !hosts.knownIds.has(id));
-  return {
-    ...{ hosts, generations, refusals, chains: log.chains, newestCopy: stored?.newest },
-    storeProblems: () => storedLog?.problems ?? [],
-    [Symbol.asyncDispose]: async () => await storedLog?.close(),
-    snapshots: [...onHosts, ...copies],
-    lineage: (position) => snapshotRelation(position, clusterId, generations),
-    silent: [...log.silent, ...(stored?.silent ?? [])].filter(
-      ({ name }, at, all) => all.findIndex((other) => other.name === name) === at,
-    ),
+  const copies = stored.copies.filter(({ id }) => !hosts.knownIds.has(id));
+  const surveyIn = async (window: StoredWindow): Promise<PointSurvey> => {
+    const store = storedLog && sourceOf(storedLog, refusals, () => storedLog.list(window, limited()));
+    const { chains, silent } = await gatherLog(parts, { store, without }, signal);
+    return {
+      ...{ hosts, generations, refusals, chains, newestCopy: stored.newest },
+      snapshots: [...hosts.sound.map(({ manifest }) => manifest), ...copies],
+      lineage: (position) => snapshotRelation(position, clusterId, generations),
+      silent: [...silent, ...(stored.silent ?? [])],
+      storeProblems: () => storedLog?.problems ?? [],
+      [Symbol.asyncDispose]: async () => await storedLog?.close(),
+    };
   };
+  const window = windowFor(wanted, stored.copies);
+  const survey = await surveyIn(window);
+  const isSilent = survey.silent.some(({ name }) => name === storedLog?.name);
+  return window.sinceMs === undefined || isSilent || leadsTo(survey, wanted) ? survey : await surveyIn({});
+}
+
+/** The index in a snapshot of etcd 3.4 can be that of a much earlier write, and a refusal names the ends of the whole log. */
+function leadsTo(survey: PointSurvey, wanted: WantedPoint): boolean {
+  if (wanted.by === 'now') return chooseNewest(survey, survey.newestCopy?.clusterId)?.route !== undefined;
+  try {
+    return (
+      'route' in
+      (wanted.by === 'time' ? chooseTime(survey, wanted.atMs) : chooseRevision(survey, wanted.revision))
+    );
+  } catch {
+    return false;
+  }
 }
 
 /** Returns the hosts that have a snapshot. None if only the store has it. */
@@ -124,10 +147,10 @@ export async function bringHere(
 }
 
 /** `readChain` reports every piece that it cannot read as a gap. A wrong key is none. */
-function sourceOf(store: StoredLog, refusals: AgentError[], listing: AbortSignal): LogSource {
+function sourceOf(store: StoredLog, refusals: AgentError[], list: LogSource['list']): LogSource {
   return {
     name: store.name,
-    list: (options) => store.list(options, listing),
+    list,
     readAhead: (pieces) => {
       store.readAhead(pieces);
     },
@@ -149,9 +172,13 @@ interface Stored {
 }
 
 /** The base of an old point can be a copy that is marked as expired. */
-async function listStored(context: OffsiteContext, isPast: boolean, signal: AbortSignal): Promise<Stored> {
+async function listStored(
+  context: OffsiteContext,
+  wanted: WantedPoint,
+  signal: AbortSignal,
+): Promise<Stored> {
   try {
-    const listed = await (isPast ? listCopies : listLiveCopies)(context, signal);
+    const listed = await (wanted.by === 'now' ? listLiveCopies : listCopies)(context, signal);
     const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
     return { copies, newest: findNewestOfAll(listed, context).copy?.manifest };
   } catch (error) {

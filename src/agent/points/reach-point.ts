@@ -40,7 +40,7 @@ interface Wish {
 export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign }: Wish): Promise<Reached> {
   await using survey = await surveyPoints(task, hosts, {
     withStore: !lacksKey(task),
-    isPast: wanted.by !== 'now',
+    wanted,
   });
   const silence = survey.silent.map(({ name, problem }) => `The log of ${name} was not read: ${problem}`);
   try {
@@ -71,7 +71,7 @@ export async function adviceForStore(
   reachedRevision: number,
 ): Promise<string[]> {
   if (!lacksKey(task)) return [];
-  await using survey = await surveyPoints(task, hosts, { withStore: true, isPast: wanted.by !== 'now' });
+  await using survey = await surveyPoints(task, hosts, { withStore: true, wanted });
   const way = `but only the secret key opens it. Run \`${fetchPointCommand(wanted)}\``;
   if (wanted.by === 'now') {
     const [withStore, onHosts] = [survey, withoutStore(survey)].map((each) =>

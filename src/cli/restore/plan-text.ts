@@ -41,7 +41,9 @@ function restorePlanText(plan: RestorePlan & ShownPlan, paint: Paint): string[] 
       ]),
     ),
     ...alternatives(plan, paint),
-    ...(plan.point === undefined ? [] : section(paint, 'Point in time', pointLines(plan.point))),
+    ...(plan.point === undefined
+      ? []
+      : section(paint, 'Point in time', pointLines(plan.point, Date.parse(measured.at)))),
     ...section(paint, 'Snapshot', snapshotLines(plan)),
     ...section(paint, 'What will be lost', describeLoss(plan)),
     ...section(paint, `Hosts (${decided.hosts.length})`, describeHosts(plan, paint)),
@@ -89,12 +91,12 @@ const GRADES: Readonly<Record<string, string>> = {
   booted: 'booted: it passed a test restore',
 };
 
-function snapshotLines({ decided, measured }: RestorePlan): string[] {
+function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): string[] {
   const { snapshot, holders, skipHashCheck, reason } = decided;
   const taken = { ...snapshot, agent: snapshot.takenBy };
   return formatFields([
     ['id', snapshot.id],
-    ['taken', formatTaken(taken, Date.parse(measured.at))],
+    ['taken', point === undefined ? formatTaken(taken, Date.parse(measured.at)) : undefined],
     ['revision', formatCount(snapshot.revision)],
     ['keys', snapshot.keyCount === undefined ? 'unknown' : formatCount(snapshot.keyCount)],
     ['size', formatBytes(snapshot.sizeBytes)],

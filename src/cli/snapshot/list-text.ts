@@ -1,5 +1,6 @@
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { shortIdsAmong } from '../ids/short-ids.ts';
@@ -83,7 +84,10 @@ function noteOf(manifest: SnapshotManifest): string {
   const { pin, receivedFrom } = manifest;
   const disputed = disputeOf(manifest) === undefined ? [] : ['disputed'];
   const copied = receivedFrom === undefined ? [] : [`copy from ${receivedFrom}`];
-  return [...disputed, ...copied, ...(pin === undefined ? [] : [`pinned: ${pin.reason}`])].join(', ');
+  const point = isPointSnapshot(manifest) ? ['point in time'] : [];
+  return [...disputed, ...point, ...copied, ...(pin === undefined ? [] : [`pinned: ${pin.reason}`])].join(
+    ', ',
+  );
 }
 
 export function disputeLines(

@@ -71,7 +71,9 @@ async function fetchSnapshot(
   const next = [await restoreCommandFor(session, fetched)];
   session.print({ ...fetched, next }, () => [
     ...fetchText(fetched),
-    ...(point === undefined ? [] : ['', 'Point in time', ...indent(pointLines(point))]),
+    ...(point === undefined
+      ? []
+      : ['', 'Point in time', ...indent(pointLines(point, session.surroundings.clock.now()))]),
     ...(point?.warnings ?? []).map((warning) => `! ${warning}`),
     '',
     'To replace the data of the cluster with it:',

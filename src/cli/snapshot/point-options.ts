@@ -1,3 +1,4 @@
+import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import type { IdKind } from '../../formats/control.ts';
@@ -52,7 +53,7 @@ export async function withWholeId(session: Session, of: IdKind, point: WantedPoi
   return { ...point, snapshot: await wholeId(session, of, point.snapshot) };
 }
 
-export function pointLines({ by, isDefault, at, revision, madeFrom }: ReachedPoint): string[] {
+export function pointLines({ by, isDefault, at, revision, madeFrom }: ReachedPoint, nowMs: number): string[] {
   const newest = `the newest point that can be proved (--at now${isDefault ? ', the default with the log' : ''})`;
   return formatFields([
     ['chosen', by === 'now' ? newest : undefined],
@@ -60,7 +61,10 @@ export function pointLines({ by, isDefault, at, revision, madeFrom }: ReachedPoi
       'time',
       at === undefined ? 'unknown' : formatLocalTime(Date.parse(at), () => 0).replace('+00:00', 'UTC'),
     ],
-    ['local time', at === undefined ? undefined : formatLocalTime(Date.parse(at))],
+    [
+      'local time',
+      at === undefined ? undefined : `${formatLocalTime(Date.parse(at))}, ${formatAge(at, nowMs)}`,
+    ],
     ['revision', formatCount(revision)],
     ['made from', madeFrom],
   ]);

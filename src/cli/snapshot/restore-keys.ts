@@ -135,7 +135,7 @@ async function snapshotOf(
     { point: which, identities: [] },
     { signal },
   );
-  session.note(['Point in time', ...indent(pointLines(point))]);
+  session.note(['Point in time', ...indent(pointLines(point, session.surroundings.clock.now()))]);
   point.warnings.forEach(warningPrinter(session.surroundings.terminal));
   return manifest.id;
 }

@@ -6,6 +6,7 @@ import {
   type PointSources,
 } from '../../../../src/backup/points/choose-point.ts';
 import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
+import { windowFor } from '../../../../src/backup/points/stored-window.ts';
 import { asAgentError, type AgentError } from '../../../../src/base/agent-error.ts';
 import type { Generation } from '../../../../src/formats/generation.ts';
 import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
@@ -155,4 +156,18 @@ test('a snapshot from after a wipe is no base for the earlier log with the same 
   expect(chooseRevision(all, 30)).toMatchObject({ base: { index: 10 } });
   expect(chooseNewest(all, OLD)).toMatchObject({ base: { index: 10 }, lastIndex: 40 });
   expect(chooseTime(all, 55_000).base.manifest.id).toBe('wiped');
+});
+
+test('only the stored log around a point is listed', () => {
+  const copies = [1000, 2000, 3000, 4000].map((index) => snapshot(index));
+  expect(windowFor({ by: 'now' }, copies)).toEqual({ sinceMs: 2_940_000 });
+  expect(windowFor({ by: 'time', atMs: 2_500_000 }, copies)).toEqual({
+    sinceMs: 940_000,
+    untilMs: 2_500_000,
+  });
+  expect(windowFor({ by: 'revision', revision: 3500 }, copies)).toEqual({
+    sinceMs: 1_940_000,
+    untilMs: 4_060_000,
+  });
+  expect(windowFor({ by: 'revision', revision: 5 }, copies)).toEqual({});
 });
