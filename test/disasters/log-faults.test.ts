@@ -1,5 +1,5 @@
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
@@ -33,6 +33,7 @@ const BUCKET_AWAY_SECONDS = RUNS_ALL ? 300 : 5;
 /** A member sends a raft snapshot to a follower that lacks more entries than this. */
 const KEPT_ENTRIES = 5000;
 const SEGMENT_MEGABYTES = 64;
+const AT_REMOVAL = 'log/after remove piece';
 
 describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => {
   const begin = shareScene(1);
@@ -47,17 +48,26 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     const points = new Set((await readFile(crashListOf(host), 'utf8')).match(/^log[/-].*/gm));
     expect([...points].join()).toMatch(/^(?=.*log\/)(?=.*log-upload\/)/);
 
-    for (const point of points) {
+    const crashAt = async (point: string): Promise<void> => {
       run.note(`kill at ${point}`);
       await run.site.lab.stopAgent(host, 'SIGKILL');
-      expect([point, await writers.during(() => runAgentUntil(host, point))]).toEqual([point, 'SIGKILL']);
+      const signal = await writers.during(() => runAgentUntil(host, point));
       await run.site.startAgent(host);
+      expect([point, signal]).toEqual([point, 'SIGKILL']);
       await writers.write(20);
       await untilFollowed(run, host);
-    }
+    };
+    for (const point of points) if (point !== AT_REMOVAL) await crashAt(point);
     const revision = await writers.write();
     await expectEqual(writers, onHost(host), { revision });
     await expectEqualSoon(writers, inBucket, { revision });
+
+    // Without their bases, the next agent removes the old pieces.
+    const { snapshots } = await run.site.lab.ask(host, 'snapshot.list', {});
+    await saveBase(run, host);
+    for (const { id } of snapshots) await run.site.lab.ask(host, 'snapshot.delete', { id, force: true });
+    await crashAt(AT_REMOVAL);
+    await expectEqual(writers, onHost(host), { revision: await writers.write() });
   });
 
   test(`reaches the bucket without a gap after that was away for ${BUCKET_AWAY_SECONDS} s, which the status shows`, async () => {
@@ -89,9 +99,10 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
       return { revision, stored, local: await filesIn(join(host.directory, 'state'), /\.piece$/) };
     };
     const [first, second, { revision }] = [await writePiece(), await writePiece(), await writePiece()];
+    await compactAll(run, writers);
     const inBoth: Place = (point) => seePoint(run, host, point, bucket);
 
-    for (const damage of [changeByte, rm]) {
+    for (const damage of [changeByte, hide]) {
       await whileDamaged(
         second.stored.filter((file) => !first.stored.includes(file)),
         damage,
@@ -256,23 +267,34 @@ async function filesIn(directory: string, pattern: RegExp): Promise<string[]> {
   return paths.filter((path) => pattern.test(path.slice(directory.length + 1)));
 }
 
-async function changeByte(file: string): Promise<void> {
-  const bytes = await readFile(file);
-  bytes.writeUInt8(bytes.readUInt8(bytes.length - 20) ^ 1, bytes.length - 20);
-  await writeFile(file, bytes);
+/** Returns what repairs the file. Both keep the file itself, because the bucket stores its ETag with it. */
+type Damage = (file: string) => Promise<() => Promise<void>>;
+
+async function changeByte(file: string): ReturnType<Damage> {
+  const original = await readFile(file);
+  const changed = Buffer.from(original);
+  changed.writeUInt8(changed.readUInt8(changed.length - 20) ^ 1, changed.length - 20);
+  await writeFile(file, changed);
+  return () => writeFile(file, original);
+}
+
+async function hide(file: string): ReturnType<Damage> {
+  // Outside of the bucket, and of `log/` on a host.
+  const hidden = join(file, '../../../..', `hidden-${basename(file)}`);
+  await rename(file, hidden);
+  return () => rename(hidden, file);
 }
 
 async function whileDamaged(
   files: readonly string[],
-  damage: (file: string) => Promise<void>,
+  damage: Damage,
   check: () => Promise<void>,
 ): Promise<void> {
   expect(files).not.toEqual([]);
-  const originals = await Promise.all(files.map(async (file) => [file, await readFile(file)] as const));
+  const repairs = await Promise.all(files.map(damage));
   try {
-    for (const file of files) await damage(file);
     await check();
   } finally {
-    for (const [file, bytes] of originals) await writeFile(file, bytes);
+    for (const repair of repairs) await repair();
   }
 }

@@ -119,7 +119,9 @@ async function startFollowing({ directory }: LogRun, hosts: number): Promise<Lab
 async function saveBase(lab: LabCluster, load: SameKeysLoad): Promise<void> {
   await lab.untilHealthy();
   await load.write(WRITES_PER_SECOND);
-  await until('a snapshot', async () => (await lab.cli(lab.host(0), 'snapshot', 'save')).exitCode === 0);
+  // An agent without a base would take one during the measurement.
+  for (const host of lab.hosts)
+    await until('a snapshot', async () => (await lab.cli(host, 'snapshot', 'save')).exitCode === 0);
 }
 
 async function cpuOfHosts(lab: LabCluster, work: () => Promise<void>): Promise<CpuTimes[]> {
