@@ -75,6 +75,11 @@ export class LogUploader implements LogUploads {
     return { ...describe(upload), problem: this.#problem };
   }
 
+  async lookNow(signal: AbortSignal): Promise<void> {
+    await this.#context.archive.lookNow(signal);
+    await this.current?.findLack(signal);
+  }
+
   async exchange(message: StoredLogExchange, signal: AbortSignal): Promise<StoredLogExchange> {
     await this.#learn(message, signal);
     return this.#messageOf(this.current);
@@ -236,6 +241,7 @@ function describe(upload: ChainUpload): LogUploadState {
   const hasBase = baseIndex >= (range?.firstIndex ?? 0) - 1;
   return {
     uploader: by,
+    safeIndex,
     stored: range && { ...chain, firstIndex: range.firstIndex, lastIndex: safeIndex, lastMs },
     completeAtMs: completeAtMs && Math.max(completeAtMs, lastMs ?? 0),
     hasBase: hasBase || hasLooked.forBase ? hasBase : undefined,

@@ -22,6 +22,8 @@ export interface LogUploadState {
   readonly uploader?: string | undefined;
   /** Missing while the store has no piece of the chain, or while that is unknown. */
   readonly stored?: StoredEnd | undefined;
+  /** Up to this entry, the store lacks no write. Also set if no write has needed a piece yet. It needs `hasBase`. */
+  readonly safeIndex?: number | undefined;
   /**
    * The last time at which the store is known to have had all committed writes. It goes on while the
    * cluster is idle, also if entries that write nothing wait for the next write. It needs `hasBase`.
@@ -37,6 +39,8 @@ export interface LogUploadState {
 /** The uploads of the log. */
 export interface LogUploads {
   readonly state: LogUploadState;
+  /** Reads the newest entries of the member, so that `state` counts those that write nothing. Uploads nothing. */
+  lookNow(signal: AbortSignal): Promise<void>;
   /** Takes what a peer knows about the store, and returns what this host knows. */
   exchange(message: StoredLogExchange, signal: AbortSignal): Promise<StoredLogExchange>;
 }
