@@ -150,9 +150,11 @@ function inputOf(request: PlanRequest) {
 /** Imports a file, or copies the database of a member, so that the agent on that host has a stored snapshot. */
 async function snapshotOf(
   parts: AgentParts,
-  { source, reason, skipHashCheck, without }: PlanRequest,
-  { signal, onProgress }: ControlContext,
+  request: PlanRequest,
+  context: ControlContext,
 ): Promise<'latest' | { id: string }> {
+  const { source, reason } = request;
+  const { signal, onProgress } = context;
   switch (source.from) {
     case 'latest':
     case 'point':
@@ -168,17 +170,22 @@ async function snapshotOf(
       const options = reason === undefined ? { onBytes } : { onBytes, reason };
       return { id: (await parts.catalog.importFile(source.path, options, signal)).id };
     }
-    case 'member': {
-      // Checked before the copy, because the plan would reject the copy later.
-      if (!skipHashCheck || reason === undefined) {
-        throw new AgentError('SNAPSHOT_UNVERIFIED', 'the data of a member has no hash to verify');
-      }
-      const agent = source.agent ?? (await findNewestMember(planner(parts), without, signal));
-      onProgress({ phase: `copying the data of ${agent}` });
-      const options = { timeoutMs: COPY_TIMEOUT_MS, signal };
-      return { id: (await parts.call(agent, 'member.copy', {}, options)).id };
-    }
+    case 'member':
+      return { id: await copyMember(parts, { ...request, agent: source.agent }, context) };
   }
+}
+
+async function copyMember(
+  parts: AgentParts,
+  { agent: named, reason, skipHashCheck, without }: PlanRequest & { readonly agent: string | undefined },
+  { signal, onProgress }: ControlContext,
+): Promise<string> {
+  // Checked before the copy, because the plan would reject the copy later.
+  if (!skipHashCheck || reason === undefined)
+    throw new AgentError('SNAPSHOT_UNVERIFIED', 'the data of a member has no hash to verify');
+  const agent = named ?? (await findNewestMember(planner(parts), without, signal));
+  onProgress({ phase: `copying the data of ${agent}` });
+  return (await parts.call(agent, 'member.copy', {}, { timeoutMs: COPY_TIMEOUT_MS, signal })).id;
 }
 
 /** Without this check, the plan would say that no host has the snapshot. */

@@ -118,11 +118,7 @@ async function fromMember(
     log.lastIndex <= reach.lastIndex
   )
     return { warnings: [] };
-  if ('value' in quorum && quorum.value) {
-    const isFollowed = reach.route !== undefined && task.parts.archive !== undefined;
-    const save = 'To have all writes of the running cluster, run `lifeboat snapshot save` first';
-    return { warnings: isFollowed ? [] : [`No log continues the newest snapshot. ${save}.`] };
-  }
+  if ('value' in quorum && quorum.value) return { warnings: unfollowedWarnings(task, reach) };
   try {
     const manifest = await reachMemberEnd(task, survey, { reach, log });
     return manifest === undefined ? { warnings: [] } : { manifest, holders: [log.agent], term: log.lastTerm };
@@ -131,6 +127,13 @@ async function fromMember(
     const { message } = asAgentError(error);
     return { warnings: [`The end of the log of the member on ${log.agent} cannot be used: ${message}.`] };
   }
+}
+
+function unfollowedWarnings({ parts }: PointTask, { route }: Reach<Piece>): string[] {
+  const save = 'To have all writes of the running cluster, run `lifeboat snapshot save` first';
+  return route !== undefined && parts.archive !== undefined
+    ? []
+    : [`No log continues the newest snapshot. ${save}.`];
 }
 
 async function fromPieces(task: PointTask, survey: PointSurvey, reach: Reach<Piece>): Promise<Made> {

@@ -76,11 +76,15 @@ function belongsTo(base: PointBase, chain: Chain, rivals: readonly Chain[]): boo
 }
 
 function contradicts(piece: PieceSummary, { manifest, index, takenAtMs }: PointBase): boolean {
-  const { firstIndex, lastIndex, afterMs = 0, lastMs = Infinity, revisionAtMost } = piece;
+  const { firstIndex, lastIndex, afterMs = 0, revisionAtMost } = piece;
   if (firstIndex <= index && afterMs > takenAtMs + MAX_CLOCK_DIFFERENCE_MS) return true;
   if (revisionAtMost === undefined || lastIndex < index) return false;
   if (revisionAtMost < manifest.revision) return true;
-  const endedBefore = lastMs + MAX_CLOCK_DIFFERENCE_MS < Date.parse(manifest.takenAt);
-  const isAhead = lastIndex > index && revisionAtMost > manifest.revision;
-  return endedBefore && isAhead && undatedKind(manifest) === undefined;
+  return lastIndex > index && revisionAtMost > manifest.revision && endedBefore(piece, manifest);
+}
+
+function endedBefore({ lastMs = Infinity }: PieceSummary, manifest: SnapshotManifest): boolean {
+  return (
+    undatedKind(manifest) === undefined && lastMs + MAX_CLOCK_DIFFERENCE_MS < Date.parse(manifest.takenAt)
+  );
 }

@@ -10,7 +10,7 @@ const FORMS = 'must be a time like 2026-12-26T16:59:57Z, 16:59:57 (local time) o
 /** How far the clocks of a time zone are ahead of UTC at a time, in milliseconds. */
 export type ZoneOffset = (timeMs: number) => number;
 
-export function localOffsetMs(timeMs: number): number {
+function localOffsetMs(timeMs: number): number {
   return -new Date(timeMs).getTimezoneOffset() * 60_000;
 }
 
@@ -53,9 +53,9 @@ export function formatLocalTime(timeMs: number, localOffset: ZoneOffset = localO
 function readingsOf(text: string, nowMs: number, localOffset: ZoneOffset): number[] | undefined {
   const match = MOMENT.exec(text);
   if (match === null) return ageOf(text, nowMs);
-  const [, date, hour = '', minute, second = '00', fraction = '', zone] = match;
+  const [, date, hour, minute, second = '00', fraction = '', zone] = match;
   const offset = zone === undefined ? localOffset : (): number => offsetOfZone(zone);
-  const time = `${hour.padStart(2, '0')}:${minute}:${second}.${fraction.padEnd(3, '0').slice(0, 3)}Z`;
+  const time = `${String(hour).padStart(2, '0')}:${minute}:${second}.${fraction.padEnd(3, '0').slice(0, 3)}Z`;
   const written = `${date ?? new Date(nowMs + offset(nowMs)).toISOString().slice(0, 10)}T${time}`;
   const wallMs = Date.parse(written);
   // `Date.parse` takes February 30 for a day in March.

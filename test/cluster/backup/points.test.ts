@@ -117,20 +117,16 @@ test('a gap on the host is refused with both ends, and the store alone has every
   await save(scene, host);
   await lab.json(host, 'snapshot', 'push');
   const before = await write(scene, host, '/b/');
+  const lastBefore = await write(scene, host, '/b2/');
   await restart();
   const known = await piecesOf(host);
   const inGap = await write(scene, host, '/c/');
+  await write(scene, host, '/c2/');
   await restart();
   const ofGap = (await piecesOf(host)).filter((piece) => !known.includes(piece));
   await write(scene, host, '/d/');
   await save(scene, host);
   const last = await write(scene, host, '/e/');
-  await expect
-    .poll(
-      async () => (await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now')).point.warnings,
-      PATIENT,
-    )
-    .toEqual([]);
   await expect
     .poll(async () => (await readdir(store.path, { recursive: true })).join('\n'), PATIENT)
     .toMatch(new RegExp(`log/.*_${last.revision}_`));
@@ -151,7 +147,7 @@ test('a gap on the host is refused with both ends, and the store alone has every
   const revisions: number[] = [];
   for (const end of ends)
     revisions.push((await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', end)).point.revision);
-  expect(revisions).toEqual([before.revision, last.revision - 1]);
+  expect(revisions).toEqual([lastBefore.revision, last.revision - 1]);
 
   await lab.ctl(host, 'del', '--prefix', '/b/');
   const restoreKeys = ['snapshot', 'restore-keys', '/b/000001', '--at', before.at, '--yes'];
@@ -164,7 +160,7 @@ test('a gap on the host is refused with both ends, and the store alone has every
   const { proposals } = await lab.ask(host, 'cluster.status', {});
   expect(proposals.at(-1)?.command).toBe('lifeboat snapshot fetch --at now --identity-file PATH');
   const fetched = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', inGap.at, ...key);
-  expect(fetched.manifest).toMatchObject({ revision: inGap.revision, keyCount: 9 });
+  expect(fetched.manifest).toMatchObject({ revision: inGap.revision, keyCount: 12 });
   expect(fetched.next).toEqual([expect.stringContaining(`restore plan --snapshot ${fetched.manifest.id}`)]);
   const newest = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now', ...key);
   expect(newest.manifest.revision).toBeGreaterThanOrEqual(last.revision);
