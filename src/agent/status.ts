@@ -1,5 +1,6 @@
 import type { Catalog } from '../backup/catalog/catalog.ts';
 import { splitUnusable } from '../backup/catalog/unusable-snapshots.ts';
+import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import { asAgentError, messageOf } from '../base/agent-error.ts';
 import { freeSpaceBytes } from '../base/free-space.ts';
@@ -51,7 +52,7 @@ export async function readHost(
       ? {}
       : {
           offsite: {
-            ...parts.offsite.state,
+            ...withoutManifest(parts.offsite.state),
             ...vitals.offsite,
             staleAfterSeconds: parts.offsite.staleAfterSeconds,
           },
@@ -66,6 +67,10 @@ export async function readHost(
     ...(listener === undefined ? {} : { monitoring: listener }),
   };
   return { status: { ...status, checks: await parts.monitor.checks(status) }, vitals };
+}
+
+function withoutManifest({ newest: _, ...state }: CopyState): CopyState {
+  return state;
 }
 
 function findingsOf(

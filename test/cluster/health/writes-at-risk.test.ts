@@ -1,0 +1,71 @@
+import { rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { makeRecipients } from '../../support/age-recipients.ts';
+import { accessibilityProblems, openBrowser, openWindow, whyNoBrowser } from '../../support/browser.ts';
+import { scrape } from '../../support/scrape.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { openHealthyScene, PATIENT, putKeys, save } from '../restore-scene.ts';
+
+test('an idle cluster loses 0, and the loss grows while the store is away', async () => {
+  await using store = await temporaryDirectory(MOUNTED);
+  const path = join(store.path, 'copies');
+  const offsite = { directory: { path }, encryptTo: [(await makeRecipients()).recipients.classic] };
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    overrides: () => ({ snapshots: { offsite, log: { everySeconds: 1 } } }),
+  });
+  const { lab } = scene;
+  const host = lab.host(0);
+  const metric = async () => (await scrape(host.monitoringUrl)).value('etcd_lifeboat_writes_at_risk_seconds');
+  const problems = async () => (await lab.ask(host, 'cluster.status', {})).problems?.map(({ id }) => id);
+  await save(scene, host);
+  await lab.json(host, 'snapshot', 'push');
+  await putKeys(host, 1, 'only-in-the-log-');
+  await expect.poll(metric, PATIENT).toBe(0);
+  // On etcd 3.4, this adds an entry that writes nothing.
+  await fetch(`${host.clientUrl}/health`);
+  expect(await lab.ask(host, 'cluster.status', {})).toMatchObject({
+    atRisk: { what: 'nothing', seconds: 0 },
+  });
+
+  await rename(path, `${path}.away`);
+  await writeFile(path, '');
+  await putKeys(host, 1, 'at-risk-');
+  expect(await lab.ask(host, 'status', {})).toMatchObject({ atRisk: { what: 'writes' } });
+  await expect.poll(async () => (await metric()) ?? 0, PATIENT).toBeGreaterThan(2);
+  await expect.poll(problems, PATIENT).toEqual(['log-not-offsite']);
+  expect((await lab.cli(host, 'status')).stdout).toMatch(
+    /at risk +the last \d+ s of writes[^]*goes back +from \S+Z to \S+Z\n/,
+  );
+
+  await rm(path);
+  await rename(`${path}.away`, path);
+  await expect.poll(metric, PATIENT).toBe(0);
+  await expect.poll(problems, PATIENT).toBeUndefined();
+  const { hosts } = await lab.ask(host, 'doctor', { all: false });
+  expect(hosts[0]?.checks.filter(({ id }) => id === 'snapshots.log')).toMatchObject([{ status: 'ok' }]);
+
+  if (whyNoBrowser !== undefined) return;
+  await using browser = await openBrowser();
+  const window = await openWindow(browser, host.monitoringUrl, { width: 390, colorScheme: 'dark' });
+  await expect.poll(() => window.page.locator('#timeline .covered .time').count(), PATIENT).toBe(1);
+  expect(await window.page.locator('#summary').innerText()).toContain('0 s of writes would be lost');
+  expect([...window.problems, ...(await accessibilityProblems(window))]).toEqual([]);
+});
+
+test('without the log, a cluster loses 0 while the newest copy has its revision', async () => {
+  await using store = await temporaryDirectory(MOUNTED);
+  const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
+  await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { offsite } }) });
+  const { lab } = scene;
+  const host = lab.host(0);
+  const lost = async () => (await lab.ask(host, 'cluster.status', {})).atRisk?.what;
+  expect(await lost()).toBe('everything');
+  await save(scene, host);
+  await lab.json(host, 'snapshot', 'push');
+  await expect.poll(lost, PATIENT).toBe('nothing');
+  await putKeys(host, 1);
+  expect(await lost()).toBe('writes');
+});
