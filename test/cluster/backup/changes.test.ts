@@ -27,7 +27,8 @@ async function followAdvice({ lab }: Scene, lines: readonly Line[]): Promise<voi
   const host = lab.host(0);
   for (const command of lines.at(-1)?.next ?? []) {
     const words = [...command.split(' ').slice(3), ...(command.includes('restore-keys') ? ['--yes'] : [])];
-    expect(await lab.cli(host, '--config', host.configFile, ...words)).toMatchObject({ exitCode: 0 });
+    const { exitCode, stderr } = await lab.cli(host, '--config', host.configFile, ...words);
+    expect(exitCode, stderr).toBe(0);
   }
 }
 
@@ -48,12 +49,13 @@ test('with the log, compacted writes are listed with their times, and the last l
   await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
   using etcd = clientOf(scene);
   const host = scene.lab.host(0);
+  await putKeys(host, 1);
   await save(scene, host);
   // The first look at the log gives no time.
   await changes(scene);
   await putKeys(host, 200, '/app/');
-  const beforeMs = Date.now();
   const { revision } = await etcd.deleteRange(APP, signal);
+  const deletedMs = Date.now();
   await compact(etcd);
   await etcd.put({ key: '/app/new', value: 'value of new' }, signal);
 
@@ -67,7 +69,7 @@ test('with the log, compacted writes are listed with their times, and the last l
   ]);
   const time = lines[2]?.time ?? '';
   expect(await changes(scene, '--since', time, '--until', time)).toContainEqual(lines[2]);
-  expect(Date.parse(time)).toBeGreaterThan(beforeMs - 6000);
+  expect(Date.parse(time) - 1000).toBeLessThan(deletedMs);
   await followAdvice(scene, lines);
   expect((await etcd.range({ ...APP, countOnly: true }, signal)).count).toBe(201);
 });
