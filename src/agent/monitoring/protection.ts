@@ -82,22 +82,19 @@ export class Protection {
 
   #storedLog(): RiskFacts['log'] {
     const { archive, logUploads } = this.#parts;
-    if (archive === undefined || logUploads?.state.hasBase !== true) return undefined;
-    const { stored, completeAtMs = 0 } = logUploads.state;
-    const { lastIndex = 0, appendedAtMs = this.#startedAtMs } = archive.state;
-    // Entries that write nothing wait for the next write.
-    const waiting = completeAtMs >= appendedAtMs ? lastIndex : 0;
-    return stored && { clusterId: stored.clusterId, index: Math.max(stored.lastIndex, waiting) };
+    const { hasBase, safeIndex: index = 0 } = logUploads?.state ?? {};
+    const clusterId = archive?.state.chain?.clusterId;
+    return hasBase === true && clusterId !== undefined ? { clusterId, index } : undefined;
   }
 
   /** Only the entry itself tells a write from a health check, and an old problem may be over. */
   async #catchUp(reading: MemberReading | undefined): Promise<void> {
-    const { archive } = this.#parts;
+    const { archive, clock, logUploads } = this.#parts;
     if (archive === undefined || reading?.member.hasQuorum !== true) return;
-    const { lastIndex = 0, problem } = archive.state;
-    const seemsStored = lastIndex < reading.status.raftIndex && this.#storedLog()?.index === lastIndex;
-    if (seemsStored || problem !== undefined)
-      await archive.lookNow(AbortSignal.timeout(DISK_TIMEOUT_MS)).catch(() => undefined);
+    const isAhead = reading.status.raftIndex > (this.#storedLog()?.index ?? Infinity);
+    if (!isAhead && archive.state.problem === undefined) return;
+    const limit = { clock, timeoutMs: DISK_TIMEOUT_MS, what: 'a look at the log' };
+    await withinTime((logUploads ?? archive).lookNow(this.#signal), limit).catch(() => undefined);
   }
 
   async #readStored(): Promise<LogFacts['stored']> {

@@ -1,6 +1,7 @@
 import type { ArchiveState } from '../../backup/archive/log-archive.ts';
-import { localBasesOf } from '../../backup/archive/piece-retention.ts';
-import { basesOf, coveredTimes, isSameChain, stretchesOf } from '../../backup/pieces/coverage.ts';
+import { coveredTimes, isSameChain } from '../../backup/pieces/coverage.ts';
+import { chainsOf } from '../../backup/points/log-chains.ts';
+import { firstTimeOf, routesOf } from '../../backup/points/point-bases.ts';
 import { formatDuration } from '../../base/units.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { lastLogProof } from '../../formats/log-proof.ts';
@@ -30,16 +31,17 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   const notFollowed = canFollow ? whyNotFollowed(facts, nowMs) : undefined;
   if (stored === undefined) return { notFollowed };
   const { chain } = archive;
-  const pieces = stored.pieces.filter((piece) => chain !== undefined && isSameChain(piece, chain));
-  const bases = localBasesOf(stored.manifests).filter(({ clusterId }) => clusterId === chain?.clusterId);
-  const newest = stretchesOf(pieces).at(-1);
-  const beganMs = Math.min(...(newest?.pieces ?? []).map(({ firstMs = Infinity }) => firstMs));
-  const isDue = newest !== undefined && canFollow && nowMs - beganMs > WORK_GRACE_MS;
+  // As `--at` finds them, so that it accepts each time that the status shows.
+  const routes = routesOf(chainsOf(stored.pieces), stored.manifests).filter(({ pieces }) =>
+    pieces.some((piece) => chain !== undefined && isSameChain(piece, chain)),
+  );
+  const newest = routes.toSorted((a, b) => a.lastIndex - b.lastIndex).at(-1);
+  const isDue = newest !== undefined && canFollow && nowMs - firstTimeOf(newest) > WORK_GRACE_MS;
   return {
-    covered: chain && coveredListOf(coveredTimes(pieces, bases)),
+    covered: chain && coveredListOf(routes.flatMap(({ pieces, bases }) => coveredTimes(pieces, bases))),
     sizeBytes: stored.pieces.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
     notFollowed,
-    lacksBase: isDue && basesOf(newest, bases).length === 0,
+    lacksBase: isDue && newest.bases.length === 0,
     failedProof: failedProofOf(stored.manifests),
   };
 }

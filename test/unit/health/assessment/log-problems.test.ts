@@ -23,6 +23,7 @@ function base(consistentIndex: number, at: number, more: Partial<SnapshotManifes
     ...chain,
     grade: 'hashed',
     alarms: [],
+    revision: 2,
     verifications: [],
     consistentIndex,
     takenAt: iso(at),
