@@ -7,7 +7,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import type { Lineage } from '../catalog/ranking.ts';
 import { coveredTimes, joined, timesOf, type TimeRange } from '../pieces/coverage.ts';
-import type { Chain } from './log-chains.ts';
+import { highestRevisionOf, type Chain } from './log-chains.ts';
 import { baseOf, firstTimeOf, lastTimeOf, routesOf, type PointBase, type Route } from './point-bases.ts';
 
 // Chooses how to reach a point in time. Pure.
@@ -122,14 +122,26 @@ export function chooseNewest<P extends PieceSummary>(
   )[0];
 }
 
-/** While a restored cluster serves, the log of its parent looks idle. So the younger cluster comes first. */
+/**
+ * While a restored cluster serves, the log of its parent looks idle. So the younger cluster comes first. New hosts run a
+ * cluster of their own until their restore. It must not stand for the one in the store, as with `--at now`.
+ */
 function servingFirst<P extends PieceSummary>({ chains, snapshots, lineage }: PointSources<P>): Route<P>[] {
-  const isForeign = ({ clusterId }: Chain): number =>
-    Number(lineage({ clusterId, revision: 0 }) === 'foreign');
+  const isForeign = ({ clusterId }: Chain): boolean => lineage({ clusterId, revision: 0 }) === 'foreign';
+  const highestOf = (some: readonly Chain[]): number => Math.max(0, ...some.map(highestRevisionOf));
+  const isLost = highestOf(chains.filter(isForeign)) > highestOf(chains.filter((chain) => !isForeign(chain)));
+  const rankOf = (chain: Chain): number => Number(isForeign(chain) !== isLost);
   const beginMsOf = ({ clusterId }: Chain): number =>
     Math.min(...chains.filter((chain) => chain.clusterId === clusterId).map(firstTimeOf));
-  const sorted = chains.toSorted((a, b) => isForeign(a) - isForeign(b) || beginMsOf(b) - beginMsOf(a) || 0);
-  return routesOf(sorted, snapshots);
+  const sorted = chains.toSorted((a, b) => rankOf(a) - rankOf(b) || beginMsOf(b) - beginMsOf(a) || 0);
+  // A cluster that never had a write must not fill the gaps of another one, or the time after its end.
+  const routes = routesOf(sorted, snapshots);
+  const unwritten = new Set(
+    sorted.filter((chain) => highestRevisionOf(chain) === 1).flatMap(({ pieces }) => pieces),
+  );
+  return highestOf(chains) > 1
+    ? routes.filter(({ pieces }) => !pieces.some((piece) => unwritten.has(piece)))
+    : routes;
 }
 
 /** Leaves out the times at which a restore had replaced the cluster, even if some of its members still ran. */

@@ -158,6 +158,24 @@ test('a snapshot from after a wipe is no base for the earlier log with the same 
   expect(chooseTime(all, 55_000).base.manifest.id).toBe('wiped');
 });
 
+test('the cluster of new hosts does not stand for the one in the store', () => {
+  const besideOwn = (revisionAtMost: number): PointSources => {
+    const own = sources([piece(1, 200, { revisionAtMost })], [snapshot(5, { revision: 1 })]);
+    const stored = [piece(1, 40, { clusterId: NEW }), piece(61, 100, { clusterId: NEW })];
+    const copies = [10, 70].map((index) => snapshot(index, { clusterId: NEW }));
+    return { ...own, chains: [...own.chains, ...chainsOf(stored)], snapshots: [...own.snapshots, ...copies] };
+  };
+  expect([1, 20, 200].map((revision) => chooseTime(besideOwn(revision), 30_000).route.clusterId)).toEqual([
+    NEW,
+    NEW,
+    OLD,
+  ]);
+  expect(refusal(() => chooseTime(besideOwn(1), 50_000)).code).toBe('LOG_GAP');
+  expect(refusal(() => chooseTime(besideOwn(1), 150_000)).message).toContain('is after the log');
+  const alone = sources([piece(1, 40, { revisionAtMost: 1 })], [snapshot(5, { revision: 1 })]);
+  expect(chooseTime(alone, 30_000).base.index).toBe(5);
+});
+
 test('only the stored log around a point is listed', () => {
   const copies = [1000, 2000, 3000, 4000].map((index) => snapshot(index));
   expect(windowFor({ by: 'now' }, copies)).toEqual({ sinceMs: 2_940_000 });
