@@ -26,7 +26,7 @@ import { JoinStore } from '../recovery/rejoin/join-store.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { openArchive } from './open-archive.ts';
 import { openStartGuard } from './open-start-guard.ts';
-import { etcdOptions, hookCommand, programSources, retentionSettings } from './settings.ts';
+import { etcdOptions, hookCommand, replaySettings, retentionSettings } from './settings.ts';
 import type { Ending, ShutdownStack } from './shutdown-stack.ts';
 
 const QUOTA_TIMEOUT_MS = 3000;
@@ -78,9 +78,8 @@ export async function openLocalParts(
   const mayLeaveEtcd = (ending: Ending): boolean => ending === 'reload' && !signal.aborted;
   opened.onClose('supervisor', (ending) => supervisor.close({ leaveEtcd: mayLeaveEtcd(ending) }));
   const applyLog = logApplier({
-    launch: programSources(config, environment.path),
+    ...replaySettings(config, supervisor, environment.path),
     threadProgram,
-    stallMs: config.snapshots.stallSeconds * 1000,
     clock,
   });
   const taking = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });

@@ -11,7 +11,7 @@ import type { OperationsOptions } from '../recovery/restore/operations-options.t
 import { TestRestores } from '../recovery/test-restore/test-restores.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { LocalParts } from './open-local-parts.ts';
-import { hostIdentity, loginSettings, programSources, settingsCheck } from './settings.ts';
+import { hostIdentity, loginSettings, replaySettings, settingsCheck } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 /** Time limit for reading the version of the running member. */
@@ -63,15 +63,20 @@ export function pointContextOf(
     threadProgram,
     log,
   }: Pick<AgentOptions, 'config' | 'environment' | 'threadProgram' | 'log'>,
-  { catalog, verifications, clock, etcd }: Pick<LocalParts, 'catalog' | 'verifications' | 'clock' | 'etcd'>,
+  {
+    catalog,
+    verifications,
+    clock,
+    etcd,
+    supervisor,
+  }: Pick<LocalParts, 'catalog' | 'verifications' | 'clock' | 'etcd' | 'supervisor'>,
 ): PointContext {
   return {
     ...{ catalog, threadProgram, clock, log },
     verifier: verifications.urgent,
     agent: config.agent.name,
-    launch: programSources(config, environment.path),
+    ...replaySettings(config, supervisor, environment.path),
     runningVersion: (signal) => versionOf(etcd, signal),
-    stallMs: config.snapshots.stallSeconds * 1000,
   };
 }
 

@@ -11,8 +11,10 @@ import { readProxyVariables } from '../host/config/proxy-variables.ts';
 import { usesClientCertAuth } from '../host/discovery/read-switch.ts';
 import type { ProgramSources } from '../host/discovery/etcd-to-run.ts';
 import type { SettingsCheck } from '../host/discovery/find-differences.ts';
+import { bcryptCostOf, findEtcdToStart } from '../host/discovery/next-settings.ts';
 import type { Supervisor } from '../host/supervisor/supervisor.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
+import type { ReplayContext } from '../host/temporary-etcd/replay-types.ts';
 import type { MeshOptions } from '../mesh/mesh-options.ts';
 import type { HostIdentity } from '../recovery/restore/inspect-host.ts';
 import type { OperationsOptions } from '../recovery/restore/operations-options.ts';
@@ -74,6 +76,24 @@ export function settingsCheck(config: Config, supervisor: Supervisor): SettingsC
     supervisor,
     discovery: { parseYaml: parseEtcdConfigFile, systemctl: kind.systemctl },
     nextStart: (signal) => kind.nextStart(signal),
+  };
+}
+
+/** How a replay of the log runs its temporary etcd. */
+export function replaySettings(
+  config: Config,
+  supervisor: Supervisor,
+  searchPath: string,
+): Pick<ReplayContext, 'launch' | 'bcryptCost' | 'stallMs'> {
+  return {
+    launch: programSources(config, searchPath),
+    bcryptCost: async (signal) => {
+      // Unreadable settings must not prevent a recovery.
+      const next = await findEtcdToStart(settingsCheck(config, supervisor), signal).catch(() => undefined);
+      signal.throwIfAborted();
+      return next && bcryptCostOf(next.launch);
+    },
+    stallMs: config.snapshots.stallSeconds * 1000,
   };
 }
 

@@ -56,6 +56,12 @@ export function limitsOf(launch: EtcdLaunch): EtcdLimits {
   return Object.fromEntries(known);
 }
 
+/** Returns the cost with which an etcd hashes passwords, if that is set. etcd replaces an invalid one by its default. */
+export function bcryptCostOf(launch: EtcdLaunch): number | undefined {
+  const text = lookupOf(launch)('bcrypt-cost')?.value ?? '';
+  return /^\d{1,2}$/.test(text) ? Number(text) : undefined;
+}
+
 /** With a configuration file, etcd ignores variables. */
 export function isFullyKnown(launch: EtcdLaunch): boolean {
   return launch.hasUnreadVariables !== true || configFileOf(launch) !== undefined;

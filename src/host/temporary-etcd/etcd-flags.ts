@@ -48,7 +48,7 @@ export function etcdFlags(
 }
 
 /** Returns the flags that a replay adds to `etcdFlags`. */
-export function replayFlags(version: string): string[] {
+export function replayFlags(version: string, bcryptCost: number | undefined): string[] {
   const release = parseRelease(version);
   const canSkipSync = release !== undefined && (isAtLeast(release, 3, 5) || release.patch >= 16);
   return [
@@ -58,5 +58,7 @@ export function replayFlags(version: string): string[] {
     '--election-timeout=1000',
     // Each ended lease and each change of a user would wait for the disk. The agent syncs the result.
     ...(canSkipSync ? ['--unsafe-no-fsync'] : []),
+    // The log of etcd 3.4 has passwords, which the replay hashes. The default could be weaker, or far slower.
+    ...(bcryptCost === undefined ? [] : [`--bcrypt-cost=${bcryptCost}`]),
   ];
 }

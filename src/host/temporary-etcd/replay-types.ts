@@ -4,6 +4,8 @@ import type { ProgramSources } from '../discovery/etcd-to-run.ts';
 
 export interface ReplayContext {
   readonly launch: ProgramSources;
+  /** Returns the member's `--bcrypt-cost`, if it has one. See `replayFlags`. */
+  readonly bcryptCost?: (signal: AbortSignal) => Promise<number | undefined>;
   readonly threadProgram: ThreadProgram;
   /** etcd fails after this time without activity. */
   readonly stallMs: number;

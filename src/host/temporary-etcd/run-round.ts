@@ -35,7 +35,11 @@ const CLUSTER = {
  *
  * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE`, and the errors of `BuildMember`. Then `database` is missing.
  */
-export async function runRound(context: ReplayContext, round: RoundToRun, signal: AbortSignal): Promise<Driven> {
+export async function runRound(
+  context: ReplayContext,
+  round: RoundToRun,
+  signal: AbortSignal,
+): Promise<Driven> {
   const { scratch, database, requestFile, positions, firstStop } = round;
   const dataDir = join(scratch, 'data');
   await mkdir(snapDirOf(dataDir), { recursive: true, mode: 0o700 });
@@ -51,12 +55,12 @@ export async function runRound(context: ReplayContext, round: RoundToRun, signal
 }
 
 async function runEtcd(
-  { threadProgram, stallMs, clock }: ReplayContext,
+  { threadProgram, bcryptCost, stallMs, clock }: ReplayContext,
   { programs, scratch, positions, dataDir, ...round }: RoundToRun & { readonly dataDir: string },
   signal: AbortSignal,
 ): Promise<Driven> {
   const { launcher, etcd: program } = programs;
-  const [directory, flags] = [join(scratch, 'run'), replayFlags(program.version)];
+  const [directory, flags] = [join(scratch, 'run'), replayFlags(program.version, await bcryptCost?.(signal))];
   await rm(directory, { recursive: true, force: true });
   await using etcd = await bootEtcd({ program: program.path, launcher, directory, dataDir, flags, clock });
   const { clusterId, members } = identifyCluster(CLUSTER);
