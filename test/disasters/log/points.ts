@@ -36,6 +36,8 @@ export interface Seen {
 /** Agents give no time to entries that they find later than this. */
 const MOST_SECONDS_BEFORE_TIME = 5;
 
+const MOST_RETRIES = 30;
+
 export function optionOf(point: Point): string {
   if (point === 'now') return '--at now';
   return 'revision' in point
@@ -64,7 +66,10 @@ export function isRefusal(answer: object): answer is Refusal {
 }
 
 export async function mustAsk<T extends object>(run: Run, host: LabHost, words: string): Promise<T> {
-  const answer = await ask<T>(run, host, words);
+  let answer = await ask<T>(run, host, words);
+  // An agent takes and stores a base by itself after its start, a gap or a restore.
+  const isBusy = (): boolean => isRefusal(answer) && answer.code === 'SNAPSHOT_RUNNING';
+  for (let count = 0; count < MOST_RETRIES && isBusy(); count += 1) answer = await ask<T>(run, host, words);
   if (isRefusal(answer))
     throw new Error(`\`lifeboat ${words}\` failed with ${answer.code}: ${answer.message}`);
   return answer;
@@ -78,7 +83,7 @@ export async function saveBase(run: Run, host: LabHost, bucket?: Bucket): Promis
     async () => (await run.site.lab.ask(host, 'status', {})).etcd.revision !== undefined,
   );
   const { manifest } = await mustAsk<Fetched>(run, host, 'snapshot save');
-  if (bucket !== undefined) await mustAsk(run, host, 'snapshot push');
+  if (bucket !== undefined) await mustAsk(run, host, `snapshot push ${manifest.id}`);
   return manifest;
 }
 
