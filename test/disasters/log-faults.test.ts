@@ -51,7 +51,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     const crashAt = async (point: string): Promise<void> => {
       run.note(`kill at ${point}`);
       await run.site.lab.stopAgent(host, 'SIGKILL');
-      const signal = await writers.during(() => runAgentUntil(host, point));
+      const signal = await writers.during(() => runAgentUntil(host, point), 'slow');
       await run.site.startAgent(host);
       expect([point, signal]).toEqual([point, 'SIGKILL']);
       await writers.write(20);
@@ -75,7 +75,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     bucket.isAway = true;
     const timeMs = Date.now() + BUCKET_AWAY_SECONDS * 500;
     try {
-      await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000));
+      await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000), 'slow');
       const { atRisk } = await run.site.lab.ask(run.site.lab.host(0), 'status', {});
       expect(atRisk?.what).toBe('writes');
       expect(atRisk?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);

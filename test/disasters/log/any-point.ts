@@ -44,7 +44,9 @@ export async function playAnyPoint(
   await writers.during(() => writers.untilWritten(300));
   const fromMs = Date.now();
   const parts = Math.max(FEWEST_PARTS, Math.round(seconds / PART_SECONDS));
+  let changes = 0;
   for (let part = 0; part < parts; part += 1) {
+    if (part % 3 !== 1 || part % 9 === 1) changes += 1;
     await writers.during(async () => {
       await sleep((seconds * 1000) / parts);
       if (part % 3 !== 1) await changeLeader(play, part % 3 === 0);
@@ -62,7 +64,9 @@ export async function playAnyPoint(
       : { timeMs: fromMs + random.below(toMs - fromMs) };
   for (let index = 0; index < points; index += 1) await checkPoint(play, random.pick(hosts), pointOf(index));
   await restoreTo(play, pointOf(random.below(2)));
-  stage.ends.push(`${points} points of ${last - base.revision} revisions, ${parts} changes of the leader`);
+  const revisions = last - base.revision;
+  const rate = `${((revisions * 1000) / (toMs - fromMs)).toFixed(0)} a second`;
+  stage.ends.push(`${points} points of ${revisions} revisions (${rate}), ${changes} changes of the leader`);
 }
 
 async function changeLeader(

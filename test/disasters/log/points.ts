@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { startRestored } from '../../support/etcd/restore-snapshot.ts';
@@ -31,6 +32,8 @@ export interface Seen {
   readonly mayHaveExpired: boolean;
   /** Set if etcd had another revision than the product stated. */
   readonly otherRevision?: number;
+  /** Whether a password was hashed with another cost than the members have. */
+  readonly hasOtherCost?: boolean;
 }
 
 /** Agents give no time to entries that they find later than this. */
@@ -128,6 +131,7 @@ export async function seeSnapshot({
   return {
     state: { ...state, revision },
     mayHaveExpired,
+    hasOtherCost: /\$2a\$(?!04)\d\d\$/.test(await readFile(path, 'latin1')),
     ...(isRight ? {} : { otherRevision: state.revision }),
   };
 }
@@ -152,6 +156,7 @@ export function faultsOf(record: WriteRecord, point: Point, seen: Seen | Refusal
     ? [`refused with ${seen.code}: ${seen.message}`]
     : [
         ...(seen.otherRevision === undefined ? [] : [`etcd has revision ${seen.otherRevision}`]),
+        ...(seen.hasOtherCost === true ? ['a password has another bcrypt cost'] : []),
         ...faultsOfChoice(record, point, seen.state.revision),
         ...record.differences(seen.state, seen.mayHaveExpired),
       ].map((fault) => `at revision ${seen.state.revision}: ${fault}`);

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
 import { until } from '../../support/until.ts';
@@ -9,7 +10,7 @@ import { keyOfLease, SHORT_TTL_SECONDS, WriteRecord, type Span } from './write-r
 const CLIENTS = 16;
 const KEYS = 500;
 /** Each client pauses up to this long, so that a small machine has time for the agents. */
-const MOST_PAUSE_MS = 40;
+const MOST_PAUSE_MS = { burst: 20, steady: 120, slow: 600 };
 const LONG_TTL_SECONDS = 36_000;
 /** Of each kind of name, a client removes one if it has more. */
 const KEPT_NAMES = 2;
@@ -53,13 +54,16 @@ export class Writers implements AsyncDisposable {
   }
 
   /** Writes until `work` ends. */
-  async during<T>(work: () => Promise<T>): Promise<T> {
+  async during<T>(work: () => Promise<T>, pace: keyof typeof MOST_PAUSE_MS = 'steady'): Promise<T> {
     const done = new AbortController();
+    setMaxListeners(CLIENTS, done.signal);
     const writing = this.#writers.map(async (writer) => {
       while (!done.signal.aborted && !this.#ended.signal.aborted) {
         // The record already allows for a request without an answer.
         await this.#act(writer).catch(() => undefined);
-        await sleep(writer.random.below(MOST_PAUSE_MS));
+        await sleep(writer.random.below(MOST_PAUSE_MS[pace]), undefined, { signal: done.signal }).catch(
+          () => undefined,
+        );
       }
     });
     try {
@@ -78,7 +82,7 @@ export class Writers implements AsyncDisposable {
 
   /** Writes at least `count` times. Returns the last revision. */
   async write(count = 100): Promise<number> {
-    await this.during(() => this.untilWritten(count));
+    await this.during(() => this.untilWritten(count), 'burst');
     return await this.catchUp();
   }
 
