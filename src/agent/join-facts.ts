@@ -22,7 +22,7 @@ export async function readJoinFacts(
 ): Promise<Omit<JoinCircumstances, 'peers'>> {
   await requireConfiguredEtcd(config, { supervisor, etcd, history }, signal);
   await requireCredentials(config, { supervisor, clock }, signal);
-  const source = { files: memberPathsOf(config.etcd), verifier };
+  const source = { files: memberPathsOf(config.etcd), own: config.etcd, verifier };
   const watched = { supervisor, etcd, directories: directoriesOf(config.etcd), clock };
   const wasBlank = unusedOf((await readMemberData(source, signal)).data) === 'blank';
   const isStray = await stray.isStray(signal);

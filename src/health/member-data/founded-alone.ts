@@ -6,23 +6,43 @@ import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts
 import { readMembership } from '../../etcd/mvcc/membership.ts';
 import { beginsOnEmptyDisk } from '../../etcd/wal/read-beginning.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+import type { StoredMember } from '../../formats/etcd-member.ts';
+
+export interface OwnMember {
+  readonly memberName: string;
+  readonly peerUrls: readonly string[];
+}
 
 /**
- * Whether etcd created this data on an empty disk, as a cluster that never had another member. A restore with etcd's
+ * Whether the etcd of this host created this data on an empty disk, as a cluster that never had another member. A restore with etcd's
  * tool, `--force-new-cluster` and the removal of members all leave other data. False if the files cannot be read, and
  * after `keepFoundedCluster`.
  */
-export async function isFoundedAlone(files: MemberPaths, signal: AbortSignal): Promise<boolean> {
+export async function isFoundedAlone(
+  files: MemberPaths,
+  own: OwnMember,
+  signal: AbortSignal,
+): Promise<boolean> {
   try {
     const { members, removedMemberIds } = readLiveFile(databaseIn(files.member), readMembership);
-    if (members.length !== 1 || removedMemberIds.length > 0) return false;
+    const [member] = members;
+    if (member === undefined || members.length > 1 || removedMemberIds.length > 0) return false;
+    if (!mayBeOwn(member, own)) return false;
     // A new member that replays the log of its cluster also passes through a list of one.
-    if (members[0]?.id !== (await readLogIdentity(files.wal, signal)).memberId) return false;
+    if (member.id !== (await readLogIdentity(files.wal, signal)).memberId) return false;
     return !(await pathExists(markOf(files))) && (await beginsOnEmptyDisk(files.wal, signal));
   } catch {
     signal.throwIfAborted();
     return false;
   }
+}
+
+/** False for data that was copied from elsewhere. etcd can spell the host of its URL differently than the agent. */
+function mayBeOwn({ name, peerUrls }: StoredMember, own: OwnMember): boolean {
+  const portOf = (url: string): string | undefined => /:(\d+)\/?$/.exec(url)?.[1];
+  return own.peerUrls.some((ownUrl) =>
+    peerUrls.some((url) => url === ownUrl || (name === own.memberName && portOf(url) === portOf(ownUrl))),
+  );
 }
 
 /** Records that the operator wants this cluster. The mark is among the data, so that it ends with it. */

@@ -13,7 +13,7 @@ import { followWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
 import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
-import { isFoundedAlone } from './founded-alone.ts';
+import { isFoundedAlone, type OwnMember } from './founded-alone.ts';
 import { lastMembers } from './last-members.ts';
 import { readLiveFacts } from './read-live-facts.ts';
 
@@ -28,6 +28,7 @@ interface RunningMember {
 
 interface Source {
   readonly files: MemberPaths;
+  readonly own: OwnMember;
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   /** Missing if etcd is stopped or does not respond. */
   readonly running?: RunningMember | undefined;
@@ -38,7 +39,7 @@ interface Source {
  * respond. Changes nothing. Returns the reason if the data cannot be read, and nothing if there is no data.
  */
 export async function readMemberData(
-  { files, verifier, running }: Source,
+  { files, own, verifier, running }: Source,
   signal: AbortSignal,
 ): Promise<Pick<HostFacts, 'data' | 'dataProblem' | 'isLogMissing' | 'isWiped'>> {
   try {
@@ -47,7 +48,7 @@ export async function readMemberData(
       running === undefined
         ? dataOfStoppedMember(await readStoppedMember(files, verifier, signal))
         : await readRunning({ files, verifier }, running, signal);
-    const isAlone = data.members.length === 1 && (await isFoundedAlone(files, signal));
+    const isAlone = data.members.length === 1 && (await isFoundedAlone(files, own, signal));
     return { data: isAlone ? { ...data, isFoundedAlone: true } : data };
   } catch (error) {
     signal.throwIfAborted();
@@ -59,7 +60,7 @@ export async function readMemberData(
 }
 
 async function readRunning(
-  { files: { member, wal }, verifier }: Source,
+  { files: { member, wal }, verifier }: Pick<Source, 'files' | 'verifier'>,
   { etcd, status, members }: RunningMember,
   signal: AbortSignal,
 ): Promise<MemberData> {

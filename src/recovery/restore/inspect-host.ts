@@ -161,7 +161,7 @@ async function readData(
 ): ReturnType<typeof readMemberData> {
   const files = memberPathsOf(host);
   const running = status && members && { etcd, status, members: members.map(toMemberId) };
-  const found = await readMemberData({ files, verifier, running }, signal);
+  const found = await readMemberData({ files, own: host, verifier, running }, signal);
   const { data } = found;
   const { log } = history.record;
   if (data?.origin === undefined || log === undefined) return found;

@@ -3,9 +3,13 @@ import { AgentError } from '../../base/agent-error.ts';
 import { memberPathsOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import { listsAmongOthers, strayText } from '../../health/assessment/find-strays.ts';
-import { isFoundedAlone, keepFoundedCluster } from '../../health/member-data/founded-alone.ts';
+import {
+  isFoundedAlone,
+  keepFoundedCluster,
+  type OwnMember,
+} from '../../health/member-data/founded-alone.ts';
 
-type OwnEtcd = DataDirectories & { readonly memberName: string; readonly peerUrls: readonly string[] };
+type OwnEtcd = DataDirectories & OwnMember;
 
 /** Knows whether this host is a stray: see `find-strays.ts`. */
 export class OwnStray {
@@ -19,7 +23,7 @@ export class OwnStray {
   }
 
   async isFoundedAlone(signal: AbortSignal): Promise<boolean> {
-    const found = await isFoundedAlone(memberPathsOf(this.#etcd), signal);
+    const found = await isFoundedAlone(memberPathsOf(this.#etcd), this.#etcd, signal);
     if (!found) this.#isKnownToPeers = false;
     return found;
   }

@@ -7,9 +7,28 @@ import { startRestored } from '../../../support/etcd/restore-snapshot.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
-function isAlone({ dataDir }: { readonly dataDir: string }): Promise<boolean> {
-  return isFoundedAlone(memberPathsOf({ dataDir }), new AbortController().signal);
+function isAlone({
+  dataDir,
+  name,
+  peerUrl,
+}: {
+  dataDir: string;
+  name: string;
+  peerUrl: string;
+}): Promise<boolean> {
+  const own = { memberName: name, peerUrls: [peerUrl] };
+  return isFoundedAlone(memberPathsOf({ dataDir }), own, new AbortController().signal);
 }
+
+test('data that was copied from another member was not founded by this host', async () => {
+  await using etcd = await startEtcd();
+  await etcd.stop();
+  const { dataDir, name, peerUrl } = etcd;
+  const respelled = peerUrl.replace('127.0.0.1', 'localhost');
+  expect(await isAlone({ dataDir, name, peerUrl: respelled })).toBe(true);
+  expect(await isAlone({ dataDir, name: 'other', peerUrl: respelled })).toBe(false);
+  expect(await isAlone({ dataDir, name, peerUrl: 'http://127.0.0.1:1' })).toBe(false);
+});
 
 test('a cluster is founded alone until it has had another member', async () => {
   await using etcd = await startEtcd();

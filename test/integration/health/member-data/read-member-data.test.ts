@@ -18,6 +18,8 @@ const LOAD_TIMEOUT_MS = 120_000;
 
 type Data = NonNullable<HostFacts['data']>;
 
+const NOBODY = { memberName: '', peerUrls: [] };
+
 function filesOf({ dataDir }: Pick<EtcdMember, 'dataDir'>) {
   const member = join(dataDir, 'member');
   return { member, wal: join(member, 'wal') };
@@ -25,7 +27,7 @@ function filesOf({ dataDir }: Pick<EtcdMember, 'dataDir'>) {
 
 async function readStoppedMember(member: Pick<EtcdMember, 'dataDir'>): Promise<Data> {
   const { data, dataProblem } = await readMemberData(
-    { files: filesOf(member), verifier: testVerifier },
+    { files: filesOf(member), own: NOBODY, verifier: testVerifier },
     NEVER,
   );
   return data ?? expect.fail(dataProblem ?? 'no data');
@@ -41,7 +43,10 @@ async function readRunningMember(member: Pick<EtcdMember, 'dataDir' | 'endpoint'
       status,
       members: members.map(({ id, isLearner = false }) => ({ id, isLearner })),
     };
-    const found = await readMemberData({ files: filesOf(member), verifier: testVerifier, running }, NEVER);
+    const found = await readMemberData(
+      { files: filesOf(member), own: NOBODY, verifier: testVerifier, running },
+      NEVER,
+    );
     return found.data ?? expect.fail(found.dataProblem ?? 'no data');
   } finally {
     etcd.close();
