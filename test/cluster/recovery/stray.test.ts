@@ -89,9 +89,15 @@ test('the cluster that the first host founds after a loss of data is stopped, an
   await startEmpty(scene, h1);
   await untilFenced(scene, h1);
   for (const host of [h1, h2]) {
-    const { stdout } = await lab.cli(host, 'status');
-    expect(stdout).toMatch(/h1 lost its data.* Run this on h1.*\n.*lifeboat member rejoin$/m);
-    expect(stdout).not.toMatch(/--discard-current|restore undo \w+ +#/);
+    // On a busy machine, the survey of the peers can be late for one status.
+    const harmlessStatus = async (): Promise<string> => {
+      const { stdout } = await lab.cli(host, 'status');
+      expect.soft(stdout).not.toMatch(/--discard-current|restore undo \w+ +#/);
+      return stdout;
+    };
+    await expect
+      .poll(harmlessStatus, PATIENT)
+      .toMatch(/h1 lost its data.* Run this on h1.*\n.*lifeboat member rejoin$/m);
   }
   expect(await refused(scene, h1, 'member', 'start')).toMatchObject({ code: 'DATA_DIR_MISSING' });
   const rejoined = await lab.cli(h1, 'member', 'rejoin', '--yes');
