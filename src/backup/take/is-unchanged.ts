@@ -48,6 +48,8 @@ function isAtIndex(
   newest: SnapshotManifest,
   { status, saved }: { readonly status: MemberStatus; readonly saved: SavedUpTo | undefined },
 ): boolean {
+  // etcd answers a client before it counts the entry as applied.
+  if (status.raftIndex !== status.raftAppliedIndex) return false;
   const savedIndex = saved?.id === newest.id ? saved.raftAppliedIndex : undefined;
   return [savedIndex, newest.consistentIndex].includes(status.raftAppliedIndex);
 }
