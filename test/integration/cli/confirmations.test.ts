@@ -124,7 +124,7 @@ test.each<[args: string, question: string, handlers: Partial<ControlHandlers>, a
     'Start a new cluster?',
     answering('status', sampleStatus()),
     [
-      'action  Start etcd without data',
+      'action  Start etcd without data, or keep the new cluster that it has founded',
       'hosts   h1 (this host)',
       'lost    if this host had data: all data, when an empty cluster replaces it',
     ],
