@@ -1,4 +1,5 @@
 import { mkdir } from 'node:fs/promises';
+import type { PointContext } from '../backup/points/point-context.ts';
 import { AgentError, systemCodeOf } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
@@ -121,7 +122,21 @@ async function open(
     ...offsiteMethods(parts),
     ...logUploadMethods(parts),
   });
-  const plans = await openPlanStore(stateDir, base.clock, log);
+  const control = await openControl(options, { parts, points }, opened);
+  const monitoring = await openMonitoring(parts, verifyStateWritable);
+  opened.onClose('monitoring', () => monitoring.close());
+  await notifyReady(options, verifyStateWritable, opened);
+  log.info({ release: base.release, configFile: options.configFile }, 'agent is ready');
+  return { parts, control };
+}
+
+async function openControl(
+  options: AgentOptions,
+  { parts, points }: { readonly parts: AgentParts; readonly points: PointContext },
+  opened: ShutdownStack,
+): Promise<ControlServer> {
+  const { config, log } = options;
+  const plans = await openPlanStore(config.agent.stateDir, parts.clock, log);
   const backgroundSaves = new BackgroundSaves(parts);
   opened.onClose('background saves', () => backgroundSaves.close());
   backgroundSaves.resume();
@@ -147,11 +162,7 @@ async function open(
     log,
   });
   opened.onClose('control socket', () => control.close());
-  const monitoring = await openMonitoring(parts, verifyStateWritable);
-  opened.onClose('monitoring', () => monitoring.close());
-  await notifyReady(options, verifyStateWritable, opened);
-  log.info({ release: base.release, configFile: options.configFile }, 'agent is ready');
-  return { parts, control };
+  return control;
 }
 
 /** Opens the background services: the schedules, the cluster watch and the monitor. */

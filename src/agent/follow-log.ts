@@ -33,7 +33,7 @@ export function followLog(parts: Parts, opened: ShutdownStack): void {
 }
 
 async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Promise<void> {
-  const { backup, clock, log } = parts;
+  const { backup, clock } = parts;
   // A snapshot can succeed and yet be no base, for example if it is disputed. So each attempt counts.
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
   while (!signal.aborted) {
@@ -43,13 +43,13 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
       retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
     const isReady = archive.state.problem === undefined && !backup.isRunning && clock.now() >= retry.afterMs;
     if (!archive.keeper.needsBase || !isReady) continue;
-    try {
-      // A second snapshot of the same revision would be no better.
-      await takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
-    } catch (error) {
-      if (!signal.aborted)
-        log.warn({ problem: messageOf(error) }, 'cannot take a snapshot as the base of the log');
-    }
+    // A second snapshot of the same revision would be no better.
+    await takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal).catch(
+      (error: unknown) => {
+        if (!signal.aborted)
+          parts.log.warn({ problem: messageOf(error) }, 'cannot take a snapshot as the base of the log');
+      },
+    );
     archive.keeper.makeDue();
     retry = { chain, afterMs: clock.now() + retry.waitMs, waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs) };
   }

@@ -104,7 +104,7 @@ async function findMember(
   const [name, path] = ['the database of the member', databaseOf(config.etcd.dataDir)];
   try {
     let facts = await verifier.readFacts(path, signal);
-    if (facts.revision < (runningRevision ?? 0)) {
+    if (isBehind(facts, status)) {
       await clock.sleep(COMMIT_WAIT_MS, signal);
       facts = await verifier.readFacts(path, signal);
     }
@@ -159,4 +159,12 @@ async function sendChanges(
   }
   if (record.changes.length > 0) await send(record);
   limitGarbage();
+}
+
+/** etcd writes its file in batches. */
+function isBehind(
+  file: { readonly revision: number },
+  running: { readonly revision: number } | undefined,
+): boolean {
+  return running !== undefined && file.revision < running.revision;
 }

@@ -43,6 +43,7 @@ export class Archive implements LogArchive {
   readonly #closing = new AbortController();
   #whyPaused: () => string | undefined = () => 'the agent is starting';
   #failures = 0;
+  #running: Promise<void> | undefined;
 
   constructor(pieces: StoredPieces, options: ArchiveOptions) {
     const { walDir, clock, log, bases, isStray, maxSizeBytes } = options;
@@ -69,7 +70,7 @@ export class Archive implements LogArchive {
   /** @param whyPaused - Names the work during which the agent must leave the files of etcd alone. */
   start(whyPaused: () => string | undefined): void {
     this.#whyPaused = whyPaused;
-    void this.#run();
+    this.#running = this.#run();
   }
 
   async lookNow(signal: AbortSignal): Promise<void> {
@@ -79,16 +80,19 @@ export class Archive implements LogArchive {
         reject(asAgentError(signal.reason, 'CANCELLED'));
       };
       signal.addEventListener('abort', abort, { once: true });
-      void this.#look(true).then(() => {
-        signal.removeEventListener('abort', abort);
-        resolve();
-      });
+      this.#look(true)
+        .finally(() => {
+          signal.removeEventListener('abort', abort);
+        })
+        .then(resolve, reject);
     });
   }
 
   onAppended(listener: Listener): () => void {
     this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    return () => {
+      this.#listeners.delete(listener);
+    };
   }
 
   blocksAfter(chain: ChainId, index: number, signal: AbortSignal): AsyncIterable<LogBlock> {
@@ -98,6 +102,7 @@ export class Archive implements LogArchive {
   /** Ends the looks, and closes the open piece. If that fails, the next start closes it. */
   async close(): Promise<void> {
     this.#closing.abort();
+    await this.#running;
     await this.#looks.run(() => this.#writer.close()).catch(() => undefined);
   }
 

@@ -71,11 +71,15 @@ export class ChainAppender {
     return this.#batch.at(-1)?.index;
   }
 
+  get #lastIndex(): number {
+    return this.unmarkedIndex ?? this.end?.index ?? 0;
+  }
+
   /** Takes entries, and writes full blocks. Returns false if they are from another history than the stored ones. */
   async add(entries: readonly LogEntry[]): Promise<boolean> {
     for (const entry of entries) {
       if (!this.isCompared && !this.#compare(entry)) return false;
-      const lastIndex = this.unmarkedIndex ?? this.end?.index ?? 0;
+      const lastIndex = this.#lastIndex;
       if (entry.index <= lastIndex) continue;
       if (this.#batchBytes >= BLOCK_CONTENT_BYTES || entry.index > lastIndex + 1) await this.#write({});
       this.#batch.push(entry);
@@ -118,7 +122,7 @@ export class ChainAppender {
     if (first === undefined) return;
     const previous = this.end?.index === first.index - 1 ? this.end : undefined;
     const nowMs = mark.atMs ?? clock.now();
-    const afterMs = this.end?.isMarked === false || nowMs < (this.#knownMs ?? 0) ? undefined : this.#knownMs;
+    const afterMs = this.#endedUntilMs(nowMs);
     const block = encodeBlock(this.#batch, { ...mark, afterMs, previousDigest: previous?.digest });
     [this.#batch, this.#batchBytes] = [[], 0];
     if (previous === undefined || this.#endsPiece(nowMs, previous.isMarked)) await writer.close();
@@ -130,15 +134,22 @@ export class ChainAppender {
     onAppended(this.chain, block, previous === undefined);
   }
 
+  /** The last time at which the log still ended before the next block, if that is known. */
+  #endedUntilMs(nowMs: number): number | undefined {
+    return this.end?.isMarked === false || nowMs < (this.#knownMs ?? 0) ? undefined : this.#knownMs;
+  }
+
   /** Only the first mark of a piece may follow a pause. A piece ends between two looks, unless one look is very large. */
   #endsPiece(nowMs: number, isBetweenLooks: boolean): boolean {
     const { pieces, pieceBytes } = this.#parts;
     const { sizeBytes = 0, firstMs } = pieces.open?.summary ?? {};
     if (sizeBytes >= (isBetweenLooks ? 1 : 2) * pieceBytes) return true;
     if (firstMs === undefined) return false;
+    return this.#hasPaused(nowMs) || (isBetweenLooks && nowMs - firstMs >= PIECE_AGE_MS);
+  }
+
+  #hasPaused(nowMs: number): boolean {
     const pauseMs = nowMs - (this.#knownMs ?? -Infinity);
-    return (
-      pauseMs < 0 || pauseMs > MAX_LOOK_DISTANCE_MS || (isBetweenLooks && nowMs - firstMs >= PIECE_AGE_MS)
-    );
+    return pauseMs < 0 || pauseMs > MAX_LOOK_DISTANCE_MS;
   }
 }

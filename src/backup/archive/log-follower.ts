@@ -120,7 +120,10 @@ export class LogFollower {
       this.#behindSinceMs = undefined;
       return false;
     }
-    if (status.raftAppliedIndex > lastIndex) return false;
+    return status.raftAppliedIndex <= lastIndex && this.#hadTimeToCatchUp(status);
+  }
+
+  #hadTimeToCatchUp(status: MemberStatus): boolean {
     const nowMs = this.#parts.clock.now();
     return status.leaderId === status.memberId || nowMs - (this.#behindSinceMs ??= nowMs) >= CATCH_UP_MS;
   }

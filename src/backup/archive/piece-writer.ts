@@ -32,7 +32,10 @@ export class PieceWriter {
     this.#pieces.open = undefined;
     for (const { path, summary } of (await this.#pieces.find()).left) {
       await this.#change(async () => {
-        if (summary === undefined) return await rm(path, { force: true });
+        if (summary === undefined) {
+          await rm(path, { force: true });
+          return;
+        }
         const file = await open(path, 'r+');
         try {
           await file.truncate(summary.sizeBytes);

@@ -58,10 +58,16 @@ export class WriteTimes {
     await this.#marks?.return(undefined);
   }
 
-  async #marksTowards(revision: number): Promise<AsyncGenerator<Mark>> {
+  /** Returns the last index of the pieces that it passed. */
+  #passPiecesBefore(revision: number): number {
     let passedIndex = 0;
     while ((this.#ends.at(-1)?.revisionAtMost ?? Infinity) < revision)
       passedIndex = this.#ends.pop()?.lastIndex ?? 0;
+    return passedIndex;
+  }
+
+  async #marksTowards(revision: number): Promise<AsyncGenerator<Mark>> {
+    const passedIndex = this.#passPiecesBefore(revision);
     if (this.#marks !== undefined && passedIndex <= (this.#mark?.index ?? 0)) return this.#marks;
     await this.#marks?.return(undefined);
     return (this.#marks = marksAfter(this.#pieces, passedIndex, this.#signal));

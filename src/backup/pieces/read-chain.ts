@@ -93,9 +93,7 @@ async function* readFrom(
     const all = entriesOf(block);
     const skipped = position.index + 1 - block.firstIndex;
     const previous = all[skipped - 1];
-    const digest = previous === undefined ? block.previousDigest : digestOf(previous);
-    if (digest !== undefined && position.digest !== undefined && digest !== position.digest)
-      throw damagedLog(`its entry ${position.index} is from another history`);
+    requireSameHistory(position, previous === undefined ? block.previousDigest : digestOf(previous));
     const entries = all.slice(skipped, endIndex + 1 - block.firstIndex);
     const last = entries.at(-1);
     if (last === undefined) return;
@@ -105,6 +103,11 @@ async function* readFrom(
     if (last.index === endIndex) return;
   }
   throw damagedLog(`it ends before entry ${position.index + 1}`);
+}
+
+function requireSameHistory(position: Position, digest: string | undefined): void {
+  if (digest !== undefined && position.digest !== undefined && digest !== position.digest)
+    throw damagedLog(`its entry ${position.index} is from another history`);
 }
 
 const MAX_PROBLEMS = 3;

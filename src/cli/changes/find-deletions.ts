@@ -114,7 +114,7 @@ export class DeletionFinder {
     const isNamespace = object?.path === PATHS.namespaces;
     const namespace = isNamespace ? object.name : object?.namespace;
     const termination = this.#open.find((run) => run.isTermination && run.namespace === namespace);
-    if (termination !== undefined || SHORT_LIVED.includes(object?.path ?? '')) return termination;
+    if (termination !== undefined || SHORT_LIVED.some((path) => path === object?.path)) return termination;
     const area = namespace === undefined ? areaOf(removal) : `namespace ${namespace}`;
     const isTermination = isNamespace && !isDone;
     // A run cannot bring back a value that was written after it began.
@@ -122,12 +122,16 @@ export class DeletionFinder {
       .filter((run) => !isTermination && run.area === area && run.firstRevision > writtenRevision)
       .sort((a, b) => b.keyCount - a.keyCount);
     if (joined !== undefined) return joined;
-    const smallest = this.#open.length < MAX_OPEN ? undefined : this.#open.toSorted(keptLongest).at(-1);
-    this.#close((run) => run === smallest);
+    this.#makeRoom();
     const place = { firstRevision: revision, atMs, lastRevision: revision, lastMs: atMs };
     const run = { ...place, keyCount: 0, prefix, namespace, isTermination, area };
     this.#open.push(run);
     return run;
+  }
+
+  #makeRoom(): void {
+    const smallest = this.#open.length < MAX_OPEN ? undefined : this.#open.toSorted(keptLongest).at(-1);
+    this.#close((run) => run === smallest);
   }
 
   #close(hasEnded: (run: OpenRun) => boolean): void {

@@ -50,10 +50,14 @@ export function restoreLostData(
     snapshot && {
       ...proposal,
       what: snapshotAheadText(snapshot, etcd.revision),
-      // The log can continue that snapshot.
-      command: hosts.every(({ followsLog }) => followsLog === true) ? `${plan} --at now` : plan,
+      command: `${plan}${logOption(hosts)}`,
     }
   );
+}
+
+/** The log can continue a snapshot. */
+function logOption(hosts: readonly HostEvidence[]): string {
+  return hosts.every(({ followsLog }) => followsLog === true) ? ' --at now' : '';
 }
 
 /** Returns the stopped member with the highest committed revision, if the running cluster does not have it. */

@@ -28,7 +28,6 @@ export async function readVitals(
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
-  const isConflict = fence?.state === 'fork' || fence?.state === 'rival';
   // A restore since the comparison has ended it.
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
@@ -37,13 +36,16 @@ export async function readVitals(
     member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
     disagreement,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
-    conflict: isConflict
-      ? { state: fence.state, operations: fence.operations, clusterId: fence.clusterId }
-      : undefined,
+    conflict: conflictOf(fence),
     hasOffsiteStore: config.snapshots.offsite !== undefined,
     offsite,
     log: config.snapshots.log && {},
   };
+}
+
+function conflictOf(fence: VitalsSources['fence']): HostVitals['conflict'] {
+  if (fence?.state !== 'fork' && fence?.state !== 'rival') return undefined;
+  return { state: fence.state, operations: fence.operations, clusterId: fence.clusterId };
 }
 
 async function accessOf({

@@ -17,16 +17,18 @@ export async function pieceOfLog(
   const all: LogEntry[] = [];
   await copyRequests(
     { directory: join(dataDir, 'member', 'wal'), afterIndex: 0 },
-    ({ position, payload }) =>
-      all.push(alter({ index: position, term: 2, request: payload && Buffer.from(payload) })),
+    ({ position, payload }) => {
+      all.push(alter({ index: position, term: 2, request: payload && Buffer.from(payload) }));
+    },
     new AbortController().signal,
   );
   const parts = [encodeHeader({ version: 1, clusterId, agent: 'host-a' })];
   let extent: PieceExtent | undefined;
   for (const { raftAppliedIndex, revision, atMs } of looks) {
-    const entries = all.slice(extent?.lastIndex ?? 0, raftAppliedIndex);
+    const afterIndex = extent?.lastIndex ?? 0;
+    const entries = all.slice(afterIndex, raftAppliedIndex);
     if (entries.length === 0) continue;
-    const previous = all[(extent?.lastIndex ?? 0) - 1];
+    const previous = all[afterIndex - 1];
     const mark = { afterMs: extent?.lastMs, atMs, revisionAtMost: revision };
     const block = encodeBlock(entries, { ...mark, previousDigest: previous && digestOf(previous) });
     extent = extendedBy(extent, block);

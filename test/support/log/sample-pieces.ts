@@ -18,7 +18,7 @@ interface SamplePiece {
 
 /** A piece in memory. Entry N was committed at second N, and makes revision N. */
 export function samplePiece(firstIndex: number, lastIndex: number, options: SamplePiece = {}): Piece {
-  const { history, blockEntries = 3, alter = (bytes) => bytes } = options;
+  const { history, blockEntries = 3, alter = (bytes: Buffer): Buffer => bytes } = options;
   const parts = [encodeHeader({ version: 1, clusterId: CLUSTER_ID, agent: 'h1' })];
   let extent: PieceExtent | undefined;
   for (let first = firstIndex; first <= lastIndex; first += blockEntries) {

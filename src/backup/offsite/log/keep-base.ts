@@ -67,18 +67,22 @@ export async function keepBase(
 
 function nextNeed(context: BaseContext, uploader: LogUploader, need: Need | undefined): Need | undefined {
   const { current: upload, state } = uploader;
-  if (upload?.verdict === undefined || state.withheld !== undefined || state.hasBase === true)
-    return undefined;
-  if (context.isRestoring() || context.cluster().isSuperseded) return undefined;
+  if (upload?.verdict === undefined || !lacksBase(context, state)) return undefined;
   const firstIndex = state.stored?.firstIndex;
   if (need?.upload === upload && need.firstIndex === firstIndex) return need;
   return { upload, firstIndex, sinceMs: context.clock.now(), attempts: 0, nextAtMs: 0 };
 }
 
+function lacksBase(context: BaseContext, { withheld, hasBase }: LogUploader['state']): boolean {
+  return (
+    withheld === undefined && hasBase !== true && !context.isRestoring() && !context.cluster().isSuperseded
+  );
+}
+
 async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSignal): Promise<void> {
   const { catalog, recipients, findings } = context;
-  const { upload, firstIndex } = need;
-  const fromIndex = (firstIndex ?? (await upload.firstBlockAfter(0, signal))?.firstIndex ?? Infinity) - 1;
+  const { upload } = need;
+  const fromIndex = await indexBefore(need, signal);
   const latest = (await catalog.list()).find(canBeLatest);
   const copy = (await lookAtStore(context, signal)).copies.find(
     (each) =>
@@ -90,13 +94,25 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
   upload.learn({ ranges: [], baseIndex: copy && baseIndexOf(copy.manifest) });
   upload.hasLooked.forBase = true;
   if (copy !== undefined || findings.current?.isReadOnly === true || !isOwnTurn(context, need)) return;
-  if (latest !== undefined && isBase(latest, upload, fromIndex))
-    await storeBase(context, upload, latest, signal);
-  // After a gap on this host, the agent takes a snapshot anyway. So wait for that first.
-  else if (firstIndex !== undefined && need.attempts >= ATTEMPTS_WITHOUT_SNAPSHOT) {
-    const taken = await context.save(signal);
-    if (taken !== undefined) await storeBase(context, upload, taken, signal);
-  }
+  const isUsableBase = latest !== undefined && isBase(latest, upload, fromIndex);
+  const base = isUsableBase ? latest : await takeBase(context, need, signal);
+  if (base !== undefined) await storeBase(context, upload, base, signal);
+}
+
+/** The entry up to which a base must reach. */
+async function indexBefore({ upload, firstIndex }: Need, signal: AbortSignal): Promise<number> {
+  return (firstIndex ?? (await upload.firstBlockAfter(0, signal))?.firstIndex ?? Infinity) - 1;
+}
+
+/** After a gap on this host, the agent takes a snapshot anyway. So this waits for that first. */
+async function takeBase(
+  context: BaseContext,
+  { firstIndex, attempts }: Need,
+  signal: AbortSignal,
+): Promise<SnapshotManifest | undefined> {
+  return firstIndex !== undefined && attempts >= ATTEMPTS_WITHOUT_SNAPSHOT
+    ? await context.save(signal)
+    : undefined;
 }
 
 async function storeBase(

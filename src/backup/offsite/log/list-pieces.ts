@@ -77,7 +77,7 @@ async function scanNames(
   let stopMs = Infinity;
   for await (const file of session.scan(LOG_PREFIX, startOfNames(sinceMs))) {
     const piece = pieceOf(file);
-    if (piece === undefined) refused.set(file.name, file.problem ?? 'it does not have the name of a piece');
+    if (piece === undefined) refused.set(file.name, problemOf(file));
     else if (piece.endMs > stopMs) return { pieces, isCut: true };
     else if (piece.endMs >= sinceMs && isWanted(piece)) {
       pieces.push(piece);
@@ -85,6 +85,10 @@ async function scanNames(
     }
   }
   return { pieces, isCut: false };
+}
+
+function problemOf(file: RemoteFile): string {
+  return file.problem ?? 'it does not have the name of a piece';
 }
 
 function pieceOf({ name, sizeBytes, storedAtMs, problem }: RemoteFile): StoredPiece | undefined {

@@ -141,7 +141,11 @@ export class LogUploader implements LogUploads {
     if (isUploader && upload.hasLooked.forPieces) return await this.#upload(upload, signal);
     const isFirst = isUploader || (await this.#hasLeader());
     if (!isFirst && waitedMs < patienceMs(everyMs, place)) return STEP_MS;
-    // The uploader can be at work, and only cut off from this host.
+    return await this.#takeOver(upload, isFirst, signal);
+  }
+
+  /** Looks at the store first: the uploader can be at work, and only cut off from this host. */
+  async #takeOver(upload: ChainUpload, isFirst: boolean, signal: AbortSignal): Promise<number> {
     const hasMore = upload.learn(await this.#store.look(upload, signal));
     upload.hasLooked.forPieces = true;
     if (!hasMore) return await this.#upload(upload, signal);

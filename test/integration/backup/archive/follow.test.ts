@@ -33,7 +33,9 @@ describe('following the log of one member', () => {
     const { archive } = member;
     await member.catchUp();
     const blocks: LogBlock[] = [];
-    archive.onAppended((_chain, block) => blocks.push(block));
+    archive.onAppended((_chain, block) => {
+      blocks.push(block);
+    });
     const before = archive.state;
     await etcd.ctl('put', 'key-a', '1');
     const writtenMs = Date.now();
@@ -93,7 +95,7 @@ describe('following the log of one member', () => {
       await etcd.ctl('put', key, '1');
       await member.catchUp();
     }
-    const { header, blocks, summary } = member.archive.source.open ?? expect.unreachable();
+    const { header, blocks, summary } = openPieceOf(member);
     const ends = [0, header.length, ...blocks.map(({ offset }) => offset).slice(1), summary.sizeBytes];
     await etcd.ctl('put', 'key-d', '1');
 
@@ -243,7 +245,7 @@ describe('another history under the same cluster ID', () => {
       await using other = await startInPlaceOf(etcd);
       await putMany(other, writes);
 
-      for (const _start of [1, 2]) {
+      for (let start = 1; start <= 2; start += 1) {
         await using member = followMember(etcd, directory.path);
         await member.catchUp();
         const [before = [], after = [], ...more] = chainsIn(await member.pieces());
@@ -254,3 +256,8 @@ describe('another history under the same cluster ID', () => {
     },
   );
 });
+
+function openPieceOf({ archive: { source } }: ReturnType<typeof followMember>) {
+  if (source.open === undefined) throw new Error('no piece is open');
+  return source.open;
+}

@@ -32,7 +32,7 @@ function throughMesh(pieces: PieceSummary[], content: Buffer): LogSource {
   });
   const call = async (_agent: string, method: keyof typeof methods, params: never): Promise<unknown> =>
     PEER_METHODS[method].result.parse(await methods[method]('h1', params, signal));
-  return peerLog(call as CallAgent, 'h2');
+  return peerLog(call as unknown as CallAgent, 'h2');
 }
 
 test('a long list arrives whole', async () => {
