@@ -1,6 +1,6 @@
-import { keepBase, type BaseContext } from '../backup/offsite/log/keep-base.ts';
-import { LogUploader } from '../backup/offsite/log/log-uploader.ts';
-import type { LogUploads } from '../backup/offsite/log/log-uploads.ts';
+import { keepBase, type BaseContext } from '../backup/offsite/keep-log-base.ts';
+import { LogUploader } from '../backup/offsite/log-uploader.ts';
+import type { LogUploads } from '../backup/offsite/log-uploads.ts';
 import { AgentError } from '../base/agent-error.ts';
 import { crashPoints } from '../base/crash-point.ts';
 import type { PeerHandlers } from '../formats/peer-methods.ts';

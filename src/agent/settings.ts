@@ -60,7 +60,7 @@ export function hostIdentity(config: Config, facts: AgentFacts): HostIdentity {
 }
 
 /** Returns where the agent looks for the etcd program. */
-export function programSources(config: Config, searchPath: string): ProgramSources {
+function programSources(config: Config, searchPath: string): ProgramSources {
   const { binary } = config.etcd;
   return {
     searchPath,

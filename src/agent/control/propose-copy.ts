@@ -1,7 +1,7 @@
 import { isVerified } from '../../backup/catalog/grade.ts';
 import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
-import { openStoredLog } from '../../backup/offsite/log/stored-log.ts';
+import { openStoredLog } from '../../backup/offsite/stored-log.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { chooseNewest } from '../../backup/points/choose-point.ts';
 import { chainsOf } from '../../backup/points/log-chains.ts';

@@ -1,7 +1,7 @@
 import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
 import { isUsable, listCopies, listLiveCopies } from '../../backup/offsite/list-copies.ts';
-import { openStoredLog, type StoredLog } from '../../backup/offsite/log/stored-log.ts';
+import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { fetchFromHolders } from '../../backup/peers/fetch-copies.ts';
 import { fetchIncludedFiles } from '../../backup/peers/included-transfer.ts';

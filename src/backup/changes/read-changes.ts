@@ -42,7 +42,7 @@ export const CHANGE_JOBS = { 'read-changes': readChanges } as const satisfies Re
  *
  * @throws {AgentError} `SNAPSHOT_DAMAGED`, `SNAPSHOT_NOT_A_DATABASE`, `FILE_UNREADABLE`.
  */
-export function readChanges(wanted: ChangesToRead): ChangeBatch | Compacted {
+function readChanges(wanted: ChangesToRead): ChangeBatch | Compacted {
   const { path, from } = wanted;
   const batch = readLiveFile(path, (file) => {
     const found: ChangeBatch = { changes: [], next: from };

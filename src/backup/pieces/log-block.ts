@@ -40,7 +40,7 @@ export interface LogBlock extends BlockMark {
 /** A writer ends a block when its entries have this size. */
 export const BLOCK_CONTENT_BYTES = 1 << 20;
 /** One entry can be as large as etcd's `--max-request-bytes`, which is 1.5 MiB by default. */
-export const MAX_CONTENT_BYTES = 64 << 20;
+const MAX_CONTENT_BYTES = 64 << 20;
 
 const AT = {
   ...{ dataBytes: 0, contentBytes: 4, entryCount: 8, firstIndex: 12, lastTerm: 20 },

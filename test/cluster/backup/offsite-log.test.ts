@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openStoredLog } from '../../../src/backup/offsite/log/stored-log.ts';
+import { openStoredLog } from '../../../src/backup/offsite/stored-log.ts';
 import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';

@@ -3,7 +3,7 @@ import { join, relative } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { ChainUpload } from '../../../../src/backup/offsite/log/chain-upload.ts';
 import { PieceStore } from '../../../../src/backup/offsite/log/piece-store.ts';
-import { openStoredLog, type StoredLog } from '../../../../src/backup/offsite/log/stored-log.ts';
+import { openStoredLog, type StoredLog } from '../../../../src/backup/offsite/stored-log.ts';
 import type { OffsiteContext, StoreContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { collect } from '../../../../src/base/batches.ts';
 import { ifPresent } from '../../../../src/base/files/if-present.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { collectBlocks, MAX_PIECE_BYTES } from '../../../../src/backup/offsite/log/collect-blocks.ts';
-import { LogUploader } from '../../../../src/backup/offsite/log/log-uploader.ts';
+import { LogUploader } from '../../../../src/backup/offsite/log-uploader.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { entriesOf } from '../../../../src/backup/pieces/log-block.ts';
 import { systemClock } from '../../../../src/base/clock.ts';

@@ -1,5 +1,5 @@
-import type { ChainId } from '../../../formats/log-piece.ts';
-import type { StoredLogExchange } from '../../../formats/offsite/log-upload.ts';
+import type { ChainId } from '../../formats/log-piece.ts';
+import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 
 /** The newest entries without a gap that the store has. */
 export interface StoredEnd extends ChainId {

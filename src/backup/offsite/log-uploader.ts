@@ -1,19 +1,19 @@
-import { asAgentError } from '../../../base/agent-error.ts';
-import { backoffMs } from '../../../base/backoff.ts';
-import type { PassPoint } from '../../../base/crash-point.ts';
-import type { Log } from '../../../base/log/log.ts';
-import { sleepUnlessAborted } from '../../../base/time-limit.ts';
-import type { StoredLogExchange } from '../../../formats/offsite/log-upload.ts';
-import type { CallAgent } from '../../../mesh/call-agent.ts';
-import type { LogArchive } from '../../archive/log-archive.ts';
-import { isSameChain } from '../../pieces/coverage.ts';
-import type { OffsiteContext } from '../offsite-context.ts';
-import { ChainUpload } from './chain-upload.ts';
-import { collectBlocks } from './collect-blocks.ts';
-import { findMemberWithheld, findStoreWithheld, type OwnMember } from './find-withheld.ts';
+import { asAgentError } from '../../base/agent-error.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import type { PassPoint } from '../../base/crash-point.ts';
+import type { Log } from '../../base/log/log.ts';
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { LogArchive } from '../archive/log-archive.ts';
+import { isSameChain } from '../pieces/coverage.ts';
+import type { OffsiteContext } from './offsite-context.ts';
+import { ChainUpload } from './log/chain-upload.ts';
+import { collectBlocks } from './log/collect-blocks.ts';
+import { findMemberWithheld, findStoreWithheld, type OwnMember } from './log/find-withheld.ts';
 import type { LogUploads, LogUploadState } from './log-uploads.ts';
-import { PieceStore } from './piece-store.ts';
-import { endOf, patienceMs, type Lack } from './stored-facts.ts';
+import { PieceStore } from './log/piece-store.ts';
+import { endOf, patienceMs, type Lack } from './log/stored-facts.ts';
 
 /** An idle step reads nothing. */
 const STEP_MS = 1000;

@@ -1,15 +1,15 @@
-import { asAgentError } from '../../../base/agent-error.ts';
-import { backoffMs } from '../../../base/backoff.ts';
-import { sleepUnlessAborted } from '../../../base/time-limit.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
-import { baseIndexOf } from '../../catalog/base-index.ts';
-import { canBeLatest } from '../../catalog/grade.ts';
-import { isForRecipients } from '../copy-recipients.ts';
-import { isUsable } from '../list-copies.ts';
-import { lookAtStore } from '../look-at-store.ts';
-import { hasLostData } from '../protect-copies.ts';
-import { pushCopy } from '../push-copy.ts';
-import type { ChainUpload } from './chain-upload.ts';
+import { asAgentError } from '../../base/agent-error.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { baseIndexOf } from '../catalog/base-index.ts';
+import { canBeLatest } from '../catalog/grade.ts';
+import { isForRecipients } from './copy-recipients.ts';
+import { isUsable } from './list-copies.ts';
+import { lookAtStore } from './look-at-store.ts';
+import { hasLostData } from './protect-copies.ts';
+import { pushCopy } from './push-copy.ts';
+import type { ChainUpload } from './log/chain-upload.ts';
 import type { LogUploader, UploaderContext } from './log-uploader.ts';
 
 const STEP_MS = 1000;
