@@ -1,19 +1,19 @@
-import { asAgentError } from '../../../base/agent-error.ts';
-import { backoffMs } from '../../../base/backoff.ts';
-import type { PassPoint } from '../../../base/crash-point.ts';
-import type { Log } from '../../../base/log/log.ts';
-import { sleepUnlessAborted } from '../../../base/time-limit.ts';
-import type { StoredLogExchange } from '../../../formats/offsite/log-upload.ts';
-import type { CallAgent } from '../../../mesh/call-agent.ts';
-import type { LogArchive } from '../../archive/log-archive.ts';
-import { isSameChain } from '../../pieces/coverage.ts';
-import type { OffsiteContext } from '../offsite-context.ts';
-import { ChainUpload } from './chain-upload.ts';
-import { collectBlocks } from './collect-blocks.ts';
-import { findMemberWithheld, findStoreWithheld, type OwnMember } from './find-withheld.ts';
+import { asAgentError } from '../../base/agent-error.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import type { PassPoint } from '../../base/crash-point.ts';
+import type { Log } from '../../base/log/log.ts';
+import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { LogArchive } from '../archive/log-archive.ts';
+import { isSameChain } from '../pieces/coverage.ts';
+import type { OffsiteContext } from './offsite-context.ts';
+import { ChainUpload } from './log/chain-upload.ts';
+import { collectBlocks } from './log/collect-blocks.ts';
+import { findMemberWithheld, findStoreWithheld, type OwnMember } from './log/find-withheld.ts';
 import type { LogUploads, LogUploadState } from './log-uploads.ts';
-import { PieceStore } from './piece-store.ts';
-import { endOf, patienceMs, type Lack } from './stored-facts.ts';
+import { PieceStore } from './log/piece-store.ts';
+import { endOf, patienceMs, type Lack } from './log/stored-facts.ts';
 
 /** An idle step reads nothing. */
 const STEP_MS = 1000;
@@ -141,7 +141,11 @@ export class LogUploader implements LogUploads {
     if (isUploader && upload.hasLooked.forPieces) return await this.#upload(upload, signal);
     const isFirst = isUploader || (await this.#hasLeader());
     if (!isFirst && waitedMs < patienceMs(everyMs, place)) return STEP_MS;
-    // The uploader can be at work, and only cut off from this host.
+    return await this.#takeOver(upload, isFirst, signal);
+  }
+
+  /** Looks at the store first: the uploader can be at work, and only cut off from this host. */
+  async #takeOver(upload: ChainUpload, isFirst: boolean, signal: AbortSignal): Promise<number> {
     const hasMore = upload.learn(await this.#store.look(upload, signal));
     upload.hasLooked.forPieces = true;
     if (!hasMore) return await this.#upload(upload, signal);
