@@ -49,7 +49,7 @@ export function optionOf(point: Point): string {
 }
 
 /** Types a command with `-o json`, and returns its last line. The transcript gets only errors. */
-export async function ask<T extends object>(run: Run, host: LabHost, words: string): Promise<T | Refusal> {
+async function ask<T extends object>(run: Run, host: LabHost, words: string): Promise<T | Refusal> {
   run.note(`${host.name}# lifeboat ${words}`);
   const { stdout, output, exitCode } = await type(
     { ...run, note: () => undefined },
@@ -68,7 +68,7 @@ export function isRefusal(answer: object): answer is Refusal {
   return 'code' in answer;
 }
 
-export async function mustAsk<T extends object>(run: Run, host: LabHost, words: string): Promise<T> {
+async function mustAsk<T extends object>(run: Run, host: LabHost, words: string): Promise<T> {
   let answer = await ask<T>(run, host, words);
   // An agent takes and stores a base by itself after its start, a gap or a restore.
   const isBusy = (): boolean => isRefusal(answer) && answer.code === 'SNAPSHOT_RUNNING';

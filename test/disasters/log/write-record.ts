@@ -35,7 +35,7 @@ const MOST_DIFFERENCES = 5;
 /** Leases with an odd ID expire after this time. The others last. */
 export const SHORT_TTL_SECONDS = 3;
 
-export function isShortLease(id: number): boolean {
+function isShortLease(id: number): boolean {
   return id % 2 === 1;
 }
 
