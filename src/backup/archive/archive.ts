@@ -8,7 +8,7 @@ import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { ArchiveState, LogArchive } from './log-archive.ts';
-import { LogFollower } from './log-follower.ts';
+import { MemberFollower } from './member-follower.ts';
 import { PieceKeeper, type KeeperOptions } from './piece-keeper.ts';
 import { PieceWriter } from './piece-writer.ts';
 import type { StoredPieces } from './stored-pieces.ts';
@@ -37,7 +37,7 @@ export class Archive implements LogArchive {
   state: ArchiveState = {};
   readonly #options: ArchiveOptions;
   readonly #writer: PieceWriter;
-  readonly #follower: LogFollower;
+  readonly #follower: MemberFollower;
   readonly #looks = new OneAtATime();
   readonly #listeners = new Set<Listener>();
   readonly #closing = new AbortController();
@@ -52,7 +52,7 @@ export class Archive implements LogArchive {
     this.#options = options;
     this.#writer = writer;
     this.keeper = new PieceKeeper(pieces, writer, options);
-    this.#follower = new LogFollower({
+    this.#follower = new MemberFollower({
       ...{ pieces, writer, walDir, clock, bases, isStray },
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
       etcdVersion: () => this.state.etcdVersion,

@@ -21,7 +21,7 @@ export interface HistoryFile {
 }
 
 /** Entries without a gap, and a snapshot from which a replay can begin. */
-export interface Replay {
+export interface RouteToReplay {
   readonly base: SnapshotManifest;
   readonly pieces: readonly Piece[];
   readonly lastIndex: number;
@@ -31,7 +31,7 @@ export interface Replay {
 export interface HistoryToWalk {
   /** The first file that has a change is read. */
   readonly files: readonly HistoryFile[];
-  readonly replays: readonly Replay[];
+  readonly replays: readonly RouteToReplay[];
   readonly afterRevision: number;
   readonly lastRevision: number;
   readonly prefixes: readonly string[];
@@ -44,7 +44,7 @@ export interface HistoryToWalk {
 const BATCH_BYTES = 4 << 20;
 
 /** Returns the possible replays, the one with the newest base first. Pure. */
-export function replaysOf(routes: readonly Route<Piece>[]): Replay[] {
+export function replaysOf(routes: readonly Route<Piece>[]): RouteToReplay[] {
   return routes
     .flatMap(({ bases, pieces, lastIndex, revisionAtMost }) =>
       bases.map(({ manifest: base }) => ({ base, pieces, lastIndex, revisionAtMost })),
@@ -61,7 +61,7 @@ export class HistoryWalk {
   readonly #history: HistoryToWalk;
   readonly #signal: AbortSignal;
   #files: readonly HistoryFile[];
-  #replays: readonly Replay[];
+  #replays: readonly RouteToReplay[];
   #next: ChangePlace;
 
   constructor(context: PointContext, history: HistoryToWalk, signal: AbortSignal) {
@@ -115,7 +115,7 @@ export class HistoryWalk {
     return undefined;
   }
 
-  async #replay(replay: Replay): Promise<void> {
+  async #replay(replay: RouteToReplay): Promise<void> {
     const { base } = replay;
     const lastRevision = this.#lastBefore(this.#files.map(({ compactRevision }) => compactRevision));
     await this.#attempt(`the log after ${base.id}`, async () => {
@@ -139,7 +139,7 @@ export class HistoryWalk {
   }
 
   /** Ends at a damaged piece without an error, so that the entries before it are applied. */
-  async *#runsOf({ base, pieces, lastIndex }: Replay, lastRevision: number): AsyncGenerator<EntryRun> {
+  async *#runsOf({ base, pieces, lastIndex }: RouteToReplay, lastRevision: number): AsyncGenerator<EntryRun> {
     const range = { afterIndex: base.consistentIndex ?? 0, lastIndex };
     try {
       for await (const run of readChain(pieces, range, this.#signal)) {

@@ -10,7 +10,7 @@ import { isSameChain } from '../pieces/coverage.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';
-import { findMemberWithheld, findStoreWithheld, type OwnMember } from './log/find-withheld.ts';
+import { findMemberWithheld, findStoreWithheld, type UploadingMember } from './log/find-withheld.ts';
 import type { LogUploads, LogUploadState } from './log-uploads.ts';
 import { PieceStore } from './log/piece-store.ts';
 import { endOf, patienceMs, type Lack } from './log/stored-facts.ts';
@@ -25,7 +25,7 @@ const RETRY = { firstMs: 1000, longestMs: 10_000 };
 /** The length of the agent's log is limited, and an outage can be long. */
 const WARN_EVERY_FAILURES = 30;
 
-export interface UploaderContext extends OffsiteContext, OwnMember {
+export interface UploaderContext extends OffsiteContext, UploadingMember {
   readonly archive: LogArchive;
   readonly call: CallAgent;
   readonly everyMs: number;

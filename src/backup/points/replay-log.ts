@@ -16,7 +16,7 @@ export interface LogReplay extends Omit<ReplayOptions, 'onIndex'> {
 }
 
 /** Disposing removes the file, unless the caller has moved it. */
-export interface ReplayedLog extends Replayed, AsyncDisposable {
+export interface ReplayedDatabase extends Replayed, AsyncDisposable {
   /** On the file system of the catalog. It has the members of the base, and no trailer. */
   readonly database: string;
 }
@@ -32,7 +32,7 @@ export async function replayLog(
   context: PointContext,
   { base, onProgress = () => undefined, ...options }: LogReplay,
   signal: AbortSignal,
-): Promise<ReplayedLog> {
+): Promise<ReplayedDatabase> {
   const { catalog } = context;
   if (isPointSnapshot(base) && base.consistentIndex === undefined)
     throw new AgentError('POINT_UNAVAILABLE', `snapshot ${base.id} was cut back, so no log continues it`);

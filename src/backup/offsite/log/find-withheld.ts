@@ -3,7 +3,7 @@ import { canSign } from '../../../mesh/agent-signature.ts';
 import type { OffsiteContext } from '../offsite-context.ts';
 import type { Withheld } from '../log-uploads.ts';
 
-export interface OwnMember {
+export interface UploadingMember {
   readonly etcd: Pick<EtcdClient, 'status' | 'clusterVersion'>;
   /** See `OwnStray`. */
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
@@ -36,7 +36,7 @@ export function findStoreWithheld({
  * @param known - The last version of the member, and the last result. They count while the member does not answer.
  */
 export async function findMemberWithheld(
-  { recipients, etcd, isStray }: Pick<OffsiteContext, 'recipients'> & OwnMember,
+  { recipients, etcd, isStray }: Pick<OffsiteContext, 'recipients'> & UploadingMember,
   known: { readonly etcdVersion: string | undefined; readonly withheld: Withheld | undefined },
   signal: AbortSignal,
 ): Promise<Withheld | undefined> {

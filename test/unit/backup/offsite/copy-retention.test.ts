@@ -93,6 +93,7 @@ test.each(MISTAKES)(
       'backup/catalog',
       'formats/committed-revision.ts',
       'formats/snapshot-dispute.ts',
+      'formats/point-snapshot.ts',
     ]) {
       await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
     }

@@ -1,4 +1,4 @@
-import { cp, readFile, writeFile } from 'node:fs/promises';
+import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { falseStatements, type Assessor } from '../../../simulation/clusters/false-statements.ts';
@@ -95,15 +95,9 @@ function clustersUntilFound(assessor: Assessor): number {
 
 test.each(MISTAKES)('finds an assessment that %s', { timeout: 60_000 }, async (_, file, from, to) => {
   await using directory = await temporaryDirectory();
-  for (const part of [
-    ASSESSMENT,
-    'base',
-    'health/history',
-    'formats/committed-revision.ts',
-    'formats/snapshot-dispute.ts',
-  ]) {
-    await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
-  }
+  await cp(join(SOURCES, ASSESSMENT), join(directory.path, ASSESSMENT), { recursive: true });
+  for (const part of ['base', 'formats', 'backup', 'health/history'])
+    await symlink(join(SOURCES, part), join(directory.path, part));
   const path = join(directory.path, ASSESSMENT, file);
   const source = await readFile(path, 'utf8');
   expect(source.split(from)).toHaveLength(2);

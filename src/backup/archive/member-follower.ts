@@ -24,7 +24,7 @@ const MAX_APPLY_CHECKS = 5;
 const STRAY = 'this host lost its data, and its etcd then founded a new cluster of one member';
 
 /** Copies the committed entries of the member's log to the pieces, one look at a time. */
-export class LogFollower {
+export class MemberFollower {
   following: Following | undefined;
   readonly #parts: FollowerParts;
   #ended: ChainId | undefined;
