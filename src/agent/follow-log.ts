@@ -1,5 +1,5 @@
 import type { Archive } from '../backup/archive/archive.ts';
-import { messageOf } from '../base/agent-error.ts';
+import { asAgentError } from '../base/agent-error.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { trackSnapshot } from './control/snapshot-handlers.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
@@ -47,8 +47,10 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
       // A second snapshot of the same revision would be no better.
       await takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
     } catch (error) {
-      if (!signal.aborted)
-        log.warn({ problem: messageOf(error) }, 'cannot take a snapshot as the base of the log');
+      const { code, message } = asAgentError(error);
+      // A restore has begun, or another snapshot, which is a base too.
+      if (signal.aborted || code === 'CANCELLED') continue;
+      log.warn({ problem: message }, 'cannot take a snapshot as the base of the log');
     }
     archive.keeper.makeDue();
     retry = { chain, afterMs: clock.now() + retry.waitMs, waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs) };
@@ -69,7 +71,7 @@ async function takeBase(
     trackSnapshot(
       parts,
       () => undefined,
-      (report) => backup.save({ trigger: 'schedule', skipUnchanged }, signal, report),
+      (report) => backup.save({ trigger: 'schedule', skipUnchanged, givesWay: true }, signal, report),
     );
   const taken = await unlessRestoring(operations, save, closing);
   if (taken === undefined || 'skipped' in taken) return;

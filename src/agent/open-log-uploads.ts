@@ -30,7 +30,7 @@ export function openLogUploads(
     trackSnapshot(
       parts,
       () => undefined,
-      (report) => backup.save({ trigger: 'schedule' }, signal, report),
+      (report) => backup.save({ trigger: 'schedule', givesWay: true }, signal, report),
     );
   const context: BaseContext = {
     ...offsite.context,

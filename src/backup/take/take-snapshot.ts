@@ -41,7 +41,8 @@ export interface Backup {
    * Saves the present state of the running member. With `skipUnchanged`, does nothing if
    * `isUnchanged` says so.
    *
-   * @param options - `onDurable`: see `SnapshotRequest`.
+   * @param options - `onDurable`: see `SnapshotRequest`. `givesWay`: nobody asked for this snapshot,
+   *   so another one cancels it and is not refused.
    * @throws {AgentError} `SNAPSHOT_RUNNING`; `ETCD_…` if the member does not respond;
    *   `DIRECTORY_UNRESPONSIVE`; the errors of `saveSnapshot`.
    */
@@ -50,6 +51,7 @@ export interface Backup {
       readonly trigger: Trigger;
       readonly skipUnchanged?: boolean;
       readonly onDurable?: OnDurable;
+      readonly givesWay?: boolean;
     },
     signal: AbortSignal,
     onProgress?: OnBackupProgress,
@@ -84,8 +86,8 @@ export function createBackup(options: BackupOptions): Backup {
     get isRunning() {
       return isRunning();
     },
-    save: ({ trigger, skipUnchanged = false, onDurable }, signal, onProgress = ignore) =>
-      oneAtATime(async (release) => {
+    save: ({ trigger, skipUnchanged = false, onDurable, givesWay }, given, onProgress = ignore) =>
+      oneAtATime({ signal: given, givesWay }, async (release, signal) => {
         onProgress({ phase: 'connecting', bytes: 0 });
         const status = await options.etcd.status(signal);
         if (skipUnchanged && (await isUnchanged(options, { status, saved }, signal))) {
@@ -97,10 +99,10 @@ export function createBackup(options: BackupOptions): Backup {
           saveSnapshot(options, status, request),
         );
         saved = { id: manifest.id, raftAppliedIndex: status.raftAppliedIndex };
-        return await applyRetentionAndHook(options, manifest, { signal, release, hooks });
+        return await applyRetentionAndHook(options, manifest, { signal: given, release, hooks });
       }),
     copy: ({ trigger }, signal, onProgress = ignore) =>
-      oneAtATime(async (release) => {
+      oneAtATime({ signal }, async (release) => {
         const manifest = await store(options, { trigger, signal, onProgress }, (request) =>
           copyMember(options, request),
         );
@@ -109,7 +111,7 @@ export function createBackup(options: BackupOptions): Backup {
     finish: async (signal, onProgress = ignore) => {
       // Usually there are none, and then a new snapshot need not wait.
       if ((await options.catalog.keptDrafts()).length === 0) return [];
-      return await oneAtATime(async (release) => {
+      return await oneAtATime({ signal }, async (release) => {
         const taken: TakenResult[] = [];
         const finished = await store(options, { signal, onProgress }, (request) =>
           finishCopies(options, request),
@@ -146,30 +148,46 @@ async function store<T, R extends Pick<SnapshotRequest, 'signal' | 'onProgress'>
   );
 }
 
+interface Flight {
+  readonly signal: AbortSignal;
+  /** See `Backup.save`. */
+  readonly givesWay?: boolean | undefined;
+}
+
 /** Runs one function at a time. The next one can begin when it calls `release` or ends. */
 function singleFlight(): {
-  readonly oneAtATime: <T>(take: (release: () => void) => Promise<T>) => Promise<T>;
+  readonly oneAtATime: <T>(
+    flight: Flight,
+    take: (release: () => void, signal: AbortSignal) => Promise<T>,
+  ) => Promise<T>;
   /** Whether a function has not ended, also after it called `release`. */
   readonly isRunning: () => boolean;
 } {
-  let running: symbol | undefined;
-  const unfinished = new Set<symbol>();
+  let running: { readonly released: Promise<void>; readonly cancel?: AbortController } | undefined;
+  let unfinished = 0;
   return {
-    isRunning: () => unfinished.size > 0,
-    oneAtATime: async (take) => {
-      if (running !== undefined)
+    isRunning: () => unfinished > 0,
+    oneAtATime: async ({ signal, givesWay = false }, take) => {
+      const before = running;
+      if (before !== undefined && (givesWay || before.cancel === undefined))
         throw new AgentError('SNAPSHOT_RUNNING', 'another snapshot is being taken on this host');
-      const own = Symbol('snapshot');
+      let resolve = ignore;
+      const released = new Promise<void>((done) => (resolve = done));
+      const cancel = new AbortController();
+      const own = { released, ...(givesWay ? { cancel } : {}) };
       running = own;
-      unfinished.add(own);
+      unfinished += 1;
       const release = (): void => {
         if (running === own) running = undefined;
+        resolve();
       };
       try {
-        return await take(release);
+        before?.cancel?.abort(new AgentError('CANCELLED', 'another snapshot was asked for'));
+        await before?.released;
+        return await take(release, givesWay ? AbortSignal.any([signal, cancel.signal]) : signal);
       } finally {
         release();
-        unfinished.delete(own);
+        unfinished -= 1;
       }
     },
   };

@@ -22,7 +22,10 @@ export async function takeFirstSnapshot(
 ): Promise<FirstSnapshot> {
   const { agent, etcd } = await session.call('status', {}, { signal });
   const { snapshots } = await session.call('snapshot.list', {}, { signal });
-  const own = snapshots.find((manifest) => manifest.agent === agent && isVerified(manifest));
+  // With the log, the agent takes a snapshot by itself, also of an etcd that has started without data.
+  const own = snapshots.find(
+    (manifest) => manifest.agent === agent && isVerified(manifest) && (!needsData || manifest.revision > 1),
+  );
   if (own !== undefined) return { state: 'exists', manifest: own };
   if (etcd.process !== 'running') return { state: 'etcd-stopped' };
   if (needsData && (etcd.revision ?? 1) <= 1) return { state: 'no-data' };

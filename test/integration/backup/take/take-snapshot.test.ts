@@ -195,6 +195,23 @@ test('a second snapshot while one is taken is refused, and a later one is not', 
   expect(await its.backup.copy({ trigger: 'manual' }, NEVER)).toHaveProperty('manifest');
 });
 
+test('a snapshot that nobody asked for gives way to one that somebody asks for', async () => {
+  await using member = await startEtcd();
+  await using its = await backupOf(member);
+  const unasked = { trigger: 'schedule', givesWay: true } as const;
+
+  const asked: ReturnType<typeof its.backup.save>[] = [];
+  const first = its.backup.save(unasked, NEVER, ({ phase }) => {
+    if (phase !== 'connecting' && asked.length === 0)
+      asked.push(its.backup.save({ trigger: 'manual' }, NEVER));
+  });
+  await expect(first).rejects.toMatchObject({ code: 'CANCELLED' });
+  await expect(its.backup.save(unasked, NEVER)).rejects.toMatchObject({ code: 'SNAPSHOT_RUNNING' });
+
+  await Promise.all(asked);
+  expect(await its.catalog.list()).toMatchObject([{ trigger: 'manual' }]);
+});
+
 test('retention runs after each snapshot, but not for what an operation takes for itself', async () => {
   await using member = await startEtcd();
   await using its = await backupOf(member, { keep: 1 });
