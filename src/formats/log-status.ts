@@ -36,8 +36,10 @@ export const logStatus = z.object({
   uploader: agentName.optional(),
   /** Why the last upload of this host failed. */
   uploadProblem: text.optional(),
-  /** The log has passwords, and the store gets no encrypted files. */
+  /** The store gets no pieces: the log has passwords and the store no encrypted files, or `cannotSign`. */
   staysOnHosts: z.boolean().optional(),
+  /** The host has no key and no secret with which to sign pieces. */
+  cannotSign: z.boolean().optional(),
   /** Set if the last proof failed. */
   failedProof: z.object({ at: isoTime, message: text }).optional(),
 });

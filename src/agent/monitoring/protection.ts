@@ -119,6 +119,7 @@ export class Protection {
       ...describeLog(facts, clock.now()),
       ...{ uploader, storeLacksBase: hasBase === false, uploadProblem: problem?.message.slice(0, 2048) },
       ...(withheld?.reason === 'passwords' ? { staysOnHosts: true } : {}),
+      ...(withheld?.reason === 'unsigned' ? { staysOnHosts: true, cannotSign: true } : {}),
     };
   }
 

@@ -5,6 +5,15 @@ import { riskText } from './writes-at-risk.ts';
 
 type Host = Pick<ReportingHost, 'agent' | 'log' | 'atRisk'>;
 
+const PASSWORDS = {
+  why: 'The log of etcd 3.4 contains passwords, and `encryptTo` is `none`',
+  what: 'Set `snapshots.offsite.encryptTo` on each host: see docs/offsite.md',
+};
+const UNSIGNED = {
+  why: 'A restore uses only signed pieces, and this host has neither `mesh.tls` nor `mesh.secretFile`',
+  what: 'Set one of them, reload the agent, and add its files to the recovery kit: see docs/offsite.md',
+};
+
 /** Returns the problems with the log. Pure. */
 export function logProblems(all: readonly Host[]): KnownProblem[] {
   const hosts = all.filter(({ log }) => log !== undefined);
@@ -89,15 +98,15 @@ function lateHosts(hosts: readonly Host[]): Host[] {
 }
 
 function staysOnHosts(hosts: readonly Host[]): KnownProblem[] {
-  const keeping = agentsOf(hosts.filter(({ log }) => log?.staysOnHosts === true));
+  const keeping = hosts.filter(({ log }) => log?.staysOnHosts === true);
   if (keeping.length === 0) return [];
+  const { why, what } = keeping.some(({ log }) => log?.cannotSign === true) ? UNSIGNED : PASSWORDS;
   return [
     {
       ...{ id: 'log-stays-on-hosts', severity: 'warning', title: 'The log stays on the hosts' },
-      found:
-        'The log of etcd 3.4 contains passwords, and `encryptTo` is `none`. So the off-site store gets only snapshots',
-      hosts: keeping,
-      steps: [{ what: 'Set `snapshots.offsite.encryptTo` on each host: see docs/offsite.md' }],
+      found: `${why}. So the off-site store gets only snapshots`,
+      hosts: agentsOf(keeping),
+      steps: [{ what }],
     },
   ];
 }

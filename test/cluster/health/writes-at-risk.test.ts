@@ -1,4 +1,4 @@
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makeRecipients } from '../../support/age-recipients.ts';
@@ -68,4 +68,33 @@ test('without the log, a cluster loses 0 while the newest copy has its revision'
   await expect.poll(lost, PATIENT).toBe('nothing');
   await putKeys(host, 1);
   expect(await lost()).toBe('writes');
+});
+
+test('the doctor says why the log stays on the host', async () => {
+  await using store = await temporaryDirectory(MOUNTED);
+  const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    overrides: () => ({ snapshots: { offsite, log: { everySeconds: 1 } } }),
+  });
+  const { lab } = scene;
+  const host = lab.host(0);
+  const check = async (): Promise<string> => {
+    const { hosts } = await lab.ask(host, 'doctor', { all: false });
+    const checks = hosts[0]?.checks.filter(({ id }) => id === 'snapshots.log') ?? [];
+    return checks.map(({ status, found }) => `${status}: ${found}`).join('\n');
+  };
+  await putKeys(host, 1);
+  const { etcdVersion = '' } = await save(scene, host);
+  const hasPasswords = etcdVersion.startsWith('3.4.');
+  await expect.poll(check, PATIENT).toMatch(hasPasswords ? /^warn: .*contains passwords/ : /^ok: /);
+  if (hasPasswords) expect(await readdir(store.path, { recursive: true })).not.toContain('copies/log');
+
+  await lab.stopAgent(host, 'SIGTERM');
+  await writeFile(
+    host.configFile,
+    (await readFile(host.configFile, 'utf8')).replace(/^ *secretFile:.*\n/m, ''),
+  );
+  await lab.startAgent(host);
+  await expect.poll(check, PATIENT).toMatch(/^warn: .*only signed pieces/);
 });
