@@ -5,6 +5,7 @@ import { builtPackage } from './agent-on-host.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
 import type { Host, Outcome } from './host.ts';
+import { HAS_SNAPSHOT } from './set-up-cluster.ts';
 import { expectGoesBack, onlyMemberOf } from './single-host.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
 
@@ -41,7 +42,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     expect(await host.try('ls', '/etc/etcd-lifeboat/config.yaml')).toMatchObject({ exitCode: 2 });
 
     const first = await init('--yes');
-    expect(first.stdout).toMatch(/^Took and verified \d{8}T\d{6}Z-/m);
+    expect(first.stdout).toMatch(HAS_SNAPSHOT);
     expect(await host.run('ls', '/etc/etcd-lifeboat')).toMatch(/^config.yaml\nrecovery-\S+.yaml$/);
     expect(await host.unit('lifeboat', 'DropInPaths')).toBe('');
     await expectGreen();
@@ -119,7 +120,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
 
     const { stdout } = await init('--yes', '--name=second', '--recover=/root/kit.yaml');
     expect(stdout).toContain(`${credentials} is missing`);
-    expect(stdout).toContain('lifeboat snapshot fetch latest');
+    expect(stdout).toContain('lifeboat snapshot fetch --at now');
     expect(await host.run('cat', '/var/lib/etcd-lifeboat/identity/agents.pem')).toMatch(/^agent first - 0$/m);
     expect((await host.lifeboat('doctor')).stdout).toContain(`${credentials} does not exist`);
     expect((await init('--yes', '--s3-credentials=/root/s3')).stdout).not.toContain('is missing');
@@ -133,7 +134,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     expect(failed.stderr).toContain('AGENT_NOT_STARTED');
     await host.run('rm', '/var/cache/etcd-lifeboat');
     const { stdout } = await init('--yes');
-    expect(stdout).toMatch(/^Took and verified /m);
+    expect(stdout).toMatch(HAS_SNAPSHOT);
     await expectGreen();
   });
 

@@ -10,6 +10,7 @@ import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
 import type { Host } from './host.ts';
 import { expectGoesBack, onlyMemberOf } from './single-host.ts';
+import { HAS_SNAPSHOT } from './set-up-cluster.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
 
 const FILE = `etcd-lifeboat-${VERSION}.tgz`;
@@ -156,7 +157,7 @@ async function releaseOfAgent(): Promise<string | undefined> {
 /** Runs `lifeboat init`. The agent then has this release, `doctor` finds no problem, and another run changes nothing. */
 async function expectSetUp(release: string): Promise<void> {
   expect(await host.run('lifeboat', '--version')).toBe(release);
-  expect(await host.run('lifeboat', 'init', '--yes')).toMatch(/^Took and verified /m);
+  expect(await host.run('lifeboat', 'init', '--yes')).toMatch(HAS_SNAPSHOT);
   const report = await host.run('lifeboat', 'doctor');
   expect(report).toContain(`release ${release}, checked by its agent, user etcd`);
   expect(problemsIn(report)).toEqual([]);

@@ -8,6 +8,9 @@ import type { HostLab } from './host-lab.ts';
 import type { HostScene } from './host-scene.ts';
 import type { Host, Outcome } from './host.ts';
 
+/** On a slow host, the agent has taken the base of its log before `init` asks for a snapshot. */
+export const HAS_SNAPSHOT = /^(Took and verified|There is a verified snapshot:) \d{8}T\d{6}Z-/m;
+
 /** Puts the package where `installPackage` finds it, under its name in docs/install.md. */
 export async function offerPackage(lab: HostLab): Promise<void> {
   await copyFile(builtPackage(), join(lab.packages, `etcd-lifeboat_${VERSION}_amd64.deb`));

@@ -1,5 +1,6 @@
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { fetchPointCommand } from '../../health/assessment/commands.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
 import { formatAgents, FORMER_VERSION } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
@@ -39,7 +40,7 @@ export async function finishSetup(
   const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
   const recoveryFile = await writeRecoveryFile(chosen, signal);
   const check = (await needsCopy(chosen, snapshot))
-    ? session.withPrefix(fetchCommand('latest'))
+    ? session.withPrefix(fetchNewestCommand(chosen))
     : `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
   const done = {
     agent,
@@ -61,6 +62,10 @@ export async function finishSetup(
   // Another run issues no new tokens.
   if (agent === 'kept') return { ...found, next: [invite, check] };
   return { ...found, joins: await inviteAll(session, withoutAgent, signal) };
+}
+
+function fetchNewestCommand({ config }: ChosenConfig): string {
+  return config.snapshots.log === undefined ? fetchCommand('latest') : fetchPointCommand({ by: 'now' });
 }
 
 /** Whether this host takes the place of the hosts of a recovery file, and has no data yet. */

@@ -37,6 +37,7 @@ const FILES = {
     /^state\/plans\/[0-9a-f]{64}\.json$/,
     /^state\/audit(-\d+)?\.jsonl$/,
     /^state\/snapshots\/[^/]+\/(manifest\.json|copy\.json|files\.json|snapshot\.db)$/,
+    /^state\/snapshots\/log\/[^/]+\/[^/]+\/[^/]+\.(open|piece)$/,
     /^(state|cache)\/(guard-start|wal)$/,
     /^state\/(lock|snapshots\/lock|writable|changed-by-operation|etcd-stopped|etcd\.log|join-etcd\.log)$/,
   ],
@@ -77,7 +78,7 @@ const LAB: Omit<LabOptions, 'directory' | 'hosts'> = {
   started: 0,
   launcher: ({ directory }) => ['env', `CACHE_DIRECTORY=${join(directory, 'cache')}`],
   overrides: () => ({
-    snapshots: { ...NEVER_DUE, include: [fileURLToPath(import.meta.url)] },
+    snapshots: { ...NEVER_DUE, log: {}, include: [fileURLToPath(import.meta.url)] },
     testRestore: NEVER_DUE,
     supervisor: { onAgentStop: 'leave' },
   }),

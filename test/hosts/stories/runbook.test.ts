@@ -43,19 +43,27 @@ describe.skipIf(reason !== undefined)(
     });
     afterAll(closeSite);
 
-    test('deleted keys come back, and one that was created again stays', async () => {
-      const { production } = site;
-      const [host1, host2] = production.hosts;
-      for (const name of ['a', 'b', 'c']) await production.put(`/app/${name}`);
-      await etcdctl(host1, 'del', '--prefix', '/app/');
-      await production.put('/app/b', 'created again');
-      await production.put('/after/deletion');
-      await new Story(site, 'Restore deleted keys', {
-        hosts: { any: [host2] },
-        known: { PREFIX: '/app/' },
-      }).type();
-      await expectWhole(production);
-    });
+    test.for([
+      ['the log', '/app/', 0],
+      ['a snapshot', '/shop/', 1],
+    ] as const)(
+      'deleted keys come back from %s, and one that was created again stays',
+      async ([, prefix, block]) => {
+        const { production } = site;
+        const [host1, host2] = production.hosts;
+        for (const name of ['a', 'b', 'c']) await production.put(`${prefix}${name}`);
+        await etcdctl(host1, 'del', '--prefix', prefix);
+        await production.put(`${prefix}b`, 'created again');
+        await production.put(`/after/deletion${prefix}`);
+        const story = new Story(site, 'Restore deleted keys', {
+          hosts: { any: [host2] },
+          known: { PREFIX: prefix },
+        });
+        const output = await story.typeBlock(block);
+        if (block === 0) await story.operator.type(host2, output.trim().split('\n').at(-1) ?? '');
+        await expectWhole(production);
+      },
+    );
 
     test('a full database takes writes again', async () => {
       const { production } = site;
@@ -170,6 +178,10 @@ describe.skipIf(reason !== undefined)(
 
     test('hosts with new names and only the kit replace all hosts after six commands', async () => {
       await storeCopy('/last/copy');
+      await site.production.put('/only/in/the/log');
+      await expect
+        .poll(async () => (await statusOf(site.production.hosts[0])).atRisk?.what, PATIENT)
+        .toBe('nothing');
       await onAll(site.production, (host) => host.powerCut());
       site.production = await site.newCluster(site.production.keys);
       const story = await storyWithKit('All hosts are gone', site.production);

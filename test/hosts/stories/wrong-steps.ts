@@ -9,7 +9,6 @@ import { KIT_PATHS, type Site } from './site.ts';
 
 const CONFIG = '/etc/etcd-lifeboat/config.yaml';
 const INVITE = 'lifeboat invite';
-const CTRL_C = '\x03';
 
 /**
  * Two hosts have lost their disks, and are off. An operator without the runbook takes each wrong first step, and then types
@@ -61,12 +60,6 @@ export async function leadOutOfWrongSteps(site: Site, [survivor, second, third]:
 
   const restore: Step = [third, 'lifeboat restore run'];
   expectOffered({ host: third, stdout: joined }, restore);
-  // The plan says how to lose less, so the operator does not confirm it.
-  const { stdout } = await third.type(restore[1], (output) =>
-    output.includes('type the plan hash') ? CTRL_C : undefined,
-  );
-  const save: Step = [survivor, 'lifeboat snapshot save'];
-  expectOffered({ host: third, stdout }, save);
-  await operator.type(...save);
+  // With the log, it has the last write of the survivor, which no snapshot has.
   await operator.type(...restore);
 }
