@@ -33,7 +33,7 @@ export function followLog(parts: Parts, opened: ShutdownStack): void {
 }
 
 async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Promise<void> {
-  const { backup, clock, log } = parts;
+  const { backup, clock } = parts;
   // A snapshot can succeed and yet be no base, for example if it is disputed. So each attempt counts.
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
   while (!signal.aborted) {
@@ -43,18 +43,28 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
       retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
     const isReady = archive.state.problem === undefined && !backup.isRunning && clock.now() >= retry.afterMs;
     if (!archive.keeper.needsBase || !isReady) continue;
-    try {
-      // A second snapshot of the same revision would be no better.
-      await takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
-    } catch (error) {
-      const { code, message } = asAgentError(error);
-      // A restore has begun, or another snapshot, which is a base too.
-      if (signal.aborted || code === 'CANCELLED') continue;
-      log.warn({ problem: message }, 'cannot take a snapshot as the base of the log');
-    }
+    // A second snapshot of the same revision would be no better.
+    const attempt = takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
+    if (await wasCancelled(attempt, parts.log, signal)) continue;
     archive.keeper.makeDue();
     retry = { chain, afterMs: clock.now() + retry.waitMs, waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs) };
   }
+}
+
+/** Reports a failure. A restore cancels an attempt, and so does another snapshot, which is a base too. */
+async function wasCancelled(
+  attempt: Promise<void>,
+  log: Parts['log'],
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    await attempt;
+  } catch (error) {
+    const { code, message } = asAgentError(error);
+    if (signal.aborted || code === 'CANCELLED') return true;
+    log.warn({ problem: message }, 'cannot take a snapshot as the base of the log');
+  }
+  return false;
 }
 
 async function takeBase(

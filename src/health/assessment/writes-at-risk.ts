@@ -3,6 +3,7 @@ import { formatDuration } from '../../base/units.ts';
 import type { HostSummary } from '../../formats/cluster-status.ts';
 import type { AtRisk } from '../../formats/log-status.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { quorumOfMember } from './member-quorum.ts';
 
 // What would be lost if all disks failed now. Times are milliseconds since 1970. Pure.
 
@@ -47,7 +48,7 @@ function comparePositions({ member, copy, log }: RiskFacts): 'stored' | 'ahead' 
   if (own !== undefined && own.revision > member.revision) return 'unknown';
   if (!isStored(member, own, log?.clusterId === member.clusterId ? log : undefined)) return 'ahead';
   // The others can have acknowledged more.
-  return member.hasQuorum ? 'stored' : 'unknown';
+  return quorumOfMember(member) === 'yes' ? 'stored' : 'unknown';
 }
 
 function isStored(

@@ -3,6 +3,7 @@ import { MAX_HINT_LENGTH } from '../../../formats/doctor-report.ts';
 import type { HostVitals } from '../../../formats/host-vitals.ts';
 import type { ProblemId, RepairStep } from '../../../formats/problem.ts';
 import { coveredText } from '../../assessment/covered-text.ts';
+import { quorumOfMember } from '../../assessment/member-quorum.ts';
 import type { KnownProblem } from '../../assessment/problem-facts.ts';
 import { ok, skipped, type Check, type CheckId } from './check.ts';
 
@@ -95,7 +96,7 @@ function logCheck(log: HostVitals['log'], member: HostVitals['member']): Check {
       hint: 'To go back to any second, add `log: {}` to `snapshots` on each host, and reload the agents: see docs/point-in-time.md.',
     };
   }
-  if (member?.hasQuorum !== true) return skipped(id, 'the member does not serve');
+  if (quorumOfMember(member) !== 'yes') return skipped(id, 'the member does not serve');
   if (log.covered === undefined) return skipped(id, 'no running agent has read the log yet');
   return ok(id, `a restore can go back ${coveredText(log.covered)}`);
 }
