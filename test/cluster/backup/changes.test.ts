@@ -17,7 +17,7 @@ interface Line {
 
 async function changes({ lab }: Scene, ...args: string[]): Promise<Line[]> {
   const { stdout, stderr, exitCode } = await lab.cli(lab.host(0), '-o', 'json', 'changes', ...args);
-  expect(exitCode, stdout + stderr).toBe(0);
+  expect({ exitCode, stdout, stderr }).toMatchObject({ exitCode: 0 });
   expect(stdout).not.toContain('value of');
   return stdout.split('\n').map((line) => JSON.parse(line) as Line);
 }
@@ -28,7 +28,7 @@ async function followAdvice({ lab }: Scene, lines: readonly Line[]): Promise<voi
   for (const command of lines.at(-1)?.next ?? []) {
     const words = [...command.split(' ').slice(3), ...(command.includes('restore-keys') ? ['--yes'] : [])];
     const { exitCode, stderr } = await lab.cli(host, '--config', host.configFile, ...words);
-    expect(exitCode, stderr).toBe(0);
+    expect({ exitCode, stderr }).toMatchObject({ exitCode: 0 });
   }
 }
 
