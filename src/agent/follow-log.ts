@@ -1,5 +1,5 @@
 import type { Archive } from '../backup/archive/archive.ts';
-import { messageOf } from '../base/agent-error.ts';
+import { asAgentError } from '../base/agent-error.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { trackSnapshot } from './control/snapshot-handlers.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
@@ -44,15 +44,27 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
     const isReady = archive.state.problem === undefined && !backup.isRunning && clock.now() >= retry.afterMs;
     if (!archive.keeper.needsBase || !isReady) continue;
     // A second snapshot of the same revision would be no better.
-    await takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal).catch(
-      (error: unknown) => {
-        if (!signal.aborted)
-          parts.log.warn({ problem: messageOf(error) }, 'cannot take a snapshot as the base of the log');
-      },
-    );
+    const attempt = takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
+    if (await wasCancelled(attempt, parts.log, signal)) continue;
     archive.keeper.makeDue();
     retry = { chain, afterMs: clock.now() + retry.waitMs, waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs) };
   }
+}
+
+/** Reports a failure. A restore cancels an attempt, and so does another snapshot, which is a base too. */
+async function wasCancelled(
+  attempt: Promise<void>,
+  log: Parts['log'],
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    await attempt;
+  } catch (error) {
+    const { code, message } = asAgentError(error);
+    if (signal.aborted || code === 'CANCELLED') return true;
+    log.warn({ problem: message }, 'cannot take a snapshot as the base of the log');
+  }
+  return false;
 }
 
 async function takeBase(
@@ -69,7 +81,7 @@ async function takeBase(
     trackSnapshot(
       parts,
       () => undefined,
-      (report) => backup.save({ trigger: 'schedule', skipUnchanged }, signal, report),
+      (report) => backup.save({ trigger: 'schedule', skipUnchanged, givesWay: true }, signal, report),
     );
   const taken = await unlessRestoring(operations, save, closing);
   if (taken === undefined || 'skipped' in taken) return;

@@ -3,6 +3,7 @@ import { withinTime } from '../../base/within-time.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
 import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
 import type { AgentParts } from '../agent-parts.ts';
@@ -31,7 +32,7 @@ export class Protection {
     this.#parts = parts;
     this.#signal = signal;
     this.#startedAtMs = parts.clock.now();
-    if (parts.offsite !== undefined) void this.#watch();
+    if (parts.offsite !== undefined) this.#watch().catch(() => undefined);
   }
 
   /** @param reading - `undefined` if the member does not respond. */
@@ -54,19 +55,23 @@ export class Protection {
   }
 
   #measure(reading: MemberReading | undefined): AtRisk {
-    const { clock, offsite, logUploads } = this.#parts;
+    const facts = this.#factsWith(reading);
+    const { sinceMs = this.#completeAtMs, ...atRisk } = writesAtRisk(facts, this.#parts.clock.now());
+    this.#completeAtMs = sinceMs;
+    return atRisk.what === 'writes' && this.#awaitsUploads() ? { what: 'unknown' } : atRisk;
+  }
+
+  #factsWith(reading: MemberReading | undefined): RiskFacts {
+    const { offsite, logUploads } = this.#parts;
     const { newest, dataAt } = offsite?.state ?? {};
     const { completeAtMs, withheld } = logUploads?.state ?? {};
     const log = this.#storedLog();
-    const facts = {
+    return {
       hasStore: offsite !== undefined,
       member: withheld?.reason === 'stray' ? undefined : memberOf(reading),
       ...{ copy: newest, log },
       completeAtMs: [this.#completeAtMs, log && completeAtMs, timeOf(dataAt)],
     };
-    const { sinceMs = this.#completeAtMs, ...atRisk } = writesAtRisk(facts, clock.now());
-    this.#completeAtMs = sinceMs;
-    return atRisk.what === 'writes' && this.#awaitsUploads() ? { what: 'unknown' } : atRisk;
   }
 
   /** Otherwise, each start would show the age of the newest copy for some seconds. */
@@ -90,7 +95,7 @@ export class Protection {
   /** Only the entry itself tells a write from a health check, and an old problem may be over. */
   async #catchUp(reading: MemberReading | undefined): Promise<void> {
     const { archive, clock, logUploads } = this.#parts;
-    if (archive === undefined || reading?.member.hasQuorum !== true) return;
+    if (archive === undefined || reading === undefined || !serves(reading)) return;
     const isAhead = reading.status.raftIndex > (this.#storedLog()?.index ?? Infinity);
     if (!isAhead && archive.state.problem === undefined) return;
     const limit = { clock, timeoutMs: DISK_TIMEOUT_MS, what: 'a look at the log' };
@@ -113,12 +118,13 @@ export class Protection {
     const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
     const facts = {
       ...{ archive: archive.state, startedAtMs: this.#startedAtMs, stored },
-      canFollow: reading?.member.hasQuorum === true && operations.active === undefined,
+      canFollow: serves(reading) && operations.active === undefined,
     };
     return {
       ...describeLog(facts, clock.now()),
       ...{ uploader, storeLacksBase: hasBase === false, uploadProblem: problem?.message.slice(0, 2048) },
       ...(withheld?.reason === 'passwords' ? { staysOnHosts: true } : {}),
+      ...(withheld?.reason === 'unsigned' ? { staysOnHosts: true, cannotSign: true } : {}),
     };
   }
 
@@ -132,10 +138,14 @@ export class Protection {
   }
 }
 
+function serves(reading: MemberReading | undefined): boolean {
+  return quorumOfMember(reading?.member) === 'yes';
+}
+
 function memberOf(reading: MemberReading | undefined): RiskFacts['member'] {
   if (reading === undefined) return undefined;
   const { clusterId, revision, raftIndex: index } = reading.status;
-  return { clusterId, revision, index, hasQuorum: reading.member.hasQuorum === true };
+  return { clusterId, revision, index, hasQuorum: serves(reading) };
 }
 
 function timeOf(isoTime: string | undefined): number | undefined {
