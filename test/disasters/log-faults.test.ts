@@ -146,6 +146,8 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
 
     await restoreWith(run, host, `--undo ${decided.operation}`);
     await using undone = await Writers.open(run.site, 2);
+    // Only a write after a look of the agent proves that this cluster has gone on.
+    await untilFollowed(run, host);
     const revision = await undone.write();
     await compactAll(run, undone);
     await expectEqual(old, onHost(host), { revision: discarded });
@@ -178,10 +180,8 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     for (const place of [onHost(host), inBucket]) {
       const message = await expectGap(place, { timeMs: missed.timeMs });
       const times = (message.match(/\d{4}-\d\d-\d\dT[\d:.]+Z/g) ?? []).map((text) => Date.parse(text));
-      expect(
-        [times.some((ms) => ms < missed.timeMs), times.some((ms) => ms > missed.timeMs)],
-        message,
-      ).toEqual([true, true]);
+      const hasEnds = times.some((ms) => ms < missed.timeMs) && times.some((ms) => ms > missed.timeMs);
+      expect({ message, hasEnds }).toEqual({ message, hasEnds: true });
       await expectGap(place, { revision: missed.revision });
       await expectEqual(writers, place, { revision: before });
     }

@@ -77,8 +77,9 @@ export async function surveyPoints(
   const surveyIn = async (window: StoredWindow): Promise<PointSurvey> => {
     const store = storedLog && sourceOf(storedLog, refusals, () => storedLog.list(window, limited()));
     const { chains, silent } = await gatherLog(parts, { store, without }, signal);
+    const inStore = chains.flatMap(({ pieces }) => pieces).filter(({ source }) => source === store);
     return {
-      ...{ hosts, generations, refusals, chains, newestCopy: stored.newest },
+      ...{ hosts, generations, refusals, chains, newestCopy: stored.newest?.(inStore) },
       snapshots: [...hosts.sound.map(({ manifest }) => manifest), ...copies],
       lineage: (position) => snapshotRelation(position, clusterId, generations),
       silent: [...silent, ...(stored.silent ?? [])],
@@ -167,7 +168,7 @@ function sourceOf(store: StoredLog, refusals: AgentError[], list: LogSource['lis
 
 interface Stored {
   readonly copies: readonly SnapshotManifest[];
-  readonly newest?: SnapshotManifest | undefined;
+  readonly newest?: (pieces: readonly Piece[]) => SnapshotManifest | undefined;
   readonly silent?: readonly SilentSource[];
 }
 
@@ -180,7 +181,7 @@ async function listStored(
   try {
     const listed = await (wanted.by === 'now' ? listLiveCopies : listCopies)(context, signal);
     const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
-    return { copies, newest: findNewestOfAll(listed, context).copy?.manifest };
+    return { copies, newest: (pieces) => findNewestOfAll(listed, context, pieces).copy?.manifest };
   } catch (error) {
     return { copies: [], silent: [{ name: context.location, problem: asAgentError(error).message }] };
   }

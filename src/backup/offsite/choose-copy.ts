@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { onlyDisputed } from '../catalog/find-latest.ts';
@@ -91,10 +92,13 @@ export function fetchCommand(id: string): string {
 /**
  * Returns the newest data in the store, whatever cluster this host is in now. Leaves out what a restore
  * discarded. A cluster that began while this host owned the store is not its successor, but a rival.
+ *
+ * @param pieces - See `findNewestData`.
  */
 export function findNewestOfAll(
   { copies }: Pick<OffsiteCopies, 'copies'>,
   { lineage, claim, cluster, recipients }: Chooser,
+  pieces: readonly PieceSummary[] = [],
 ): Partial<NewestOfClusters> {
   const usable = copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded');
   const { clusterIds, createdAt } = claim.file;
@@ -104,7 +108,10 @@ export function findNewestOfAll(
     lineage(copy.manifest) === 'foreign' &&
     !earlier.has(writerOf(copy)) &&
     !clusterIds.includes(writerOf(copy) ?? '');
-  const newest = findNewestData(usable.filter((copy) => !isRival(copy)));
+  const newest = findNewestData(
+    usable.filter((copy) => !isRival(copy)),
+    pieces,
+  );
   const rival = newest?.rival ?? usable.find(isRival);
   return { ...(newest && { copy: preferRecipients(newest.copy, usable, recipients) }), rival };
 }

@@ -1,3 +1,4 @@
+import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { StoreFindings } from '../../formats/offsite/store-claim.ts';
 import { REVISION_STEP } from '../../formats/revision-step.ts';
 import { isUsable, type OffsiteCopies } from './list-copies.ts';
@@ -65,9 +66,13 @@ export interface NewestOfClusters {
  * earlier one is the original.
  *
  * @param copies - The usable ones, the best of each cluster first.
+ * @param pieces - Of the log in the store. They show long before the next copy that a cluster goes on, as after an undo.
  */
-export function findNewestData(copies: readonly OffsiteCopy[]): NewestOfClusters | undefined {
-  const spans = spansOf(copies);
+export function findNewestData(
+  copies: readonly OffsiteCopy[],
+  pieces: readonly PieceSummary[] = [],
+): NewestOfClusters | undefined {
+  const spans = spansOf(copies).map((span) => withLog(span, pieces));
   let [newest] = spans;
   if (newest === undefined) return undefined;
   let rival: Span | undefined;
@@ -89,6 +94,14 @@ function runsBeside(earlier: Span, later: Span): boolean {
 /** For example, new hosts have started an empty cluster. A revision that a restore skipped is no data. */
 function hasLessData({ copy: { manifest: a } }: Span, { copy: { manifest: b } }: Span): boolean {
   return a.revision < b.revision && a.revision % REVISION_STEP < b.revision % REVISION_STEP;
+}
+
+/** A stored piece has a write. Only `afterMs` is surely before it: a host that was down finds old entries late. */
+function withLog(span: Span, pieces: readonly PieceSummary[]): Span {
+  const changedMs = pieces
+    .filter(({ clusterId }) => clusterId === span.copy.manifest.clusterId)
+    .reduce((latest, { afterMs = 0 }) => Math.max(latest, afterMs), span.changedMs);
+  return { ...span, changedMs, lastMs: Math.max(span.lastMs, changedMs) };
 }
 
 /** Returns the span of each cluster, the earliest first. */

@@ -100,7 +100,7 @@ export async function expectEqualSoon({ record }: Writers, place: Place, point: 
 export async function expectGap(place: Place, point: Point): Promise<string> {
   const seen = await place(point);
   const { code, message } = isRefusal(seen) ? seen : { code: 'none', message: `got ${seen.state.revision}` };
-  expect(code, message).toMatch(GAP_CODES);
+  expect({ code, message }).toEqual({ code: expect.stringMatching(GAP_CODES) as string, message });
   return message;
 }
 

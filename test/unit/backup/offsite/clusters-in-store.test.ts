@@ -37,6 +37,14 @@ test.each(STORIES)('the newest data: %s', (_name, rows, newest, rival) => {
   expect([found?.copy.manifest.id, found?.rival?.manifest.id]).toEqual([newest, rival]);
 });
 
+test('the log shows that a cluster goes on after an undo, but entries that were only found late do not', () => {
+  // prettier-ignore
+  const copies = copiesOf([['a', 1, 100], ['undone', 2, RAISED + 90]]);
+  const piece = { name: '', clusterId: 'a', firstIndex: 1, lastIndex: 2, sizeBytes: 1, lastMs: 4 * HOUR_MS };
+  const newestWith = (afterMs: number) => findNewestData(copies, [{ ...piece, afterMs }])?.copy.manifest.id;
+  expect([newestWith(3 * HOUR_MS), newestWith(1.5 * HOUR_MS)]).toEqual(['a 1', 'undone 2']);
+});
+
 test('two clusters that store at the same time find each other, until one has stopped for two days', () => {
   // prettier-ignore
   const copies = copiesOf([['prod', 1, 10], ['drill', 2, RAISED + 11], ['prod', 3, 12]]);
