@@ -96,11 +96,12 @@ function hasLessData({ copy: { manifest: a } }: Span, { copy: { manifest: b } }:
   return a.revision < b.revision && a.revision % REVISION_STEP < b.revision % REVISION_STEP;
 }
 
-/** A stored piece has a write. Only `afterMs` is surely before it: a host that was down finds old entries late. */
+/** A host that was down finds old entries late. So only a look that further entries follow proves a change after it. */
 function withLog(span: Span, pieces: readonly PieceSummary[]): Span {
   const changedMs = pieces
     .filter(({ clusterId }) => clusterId === span.copy.manifest.clusterId)
-    .reduce((latest, { afterMs = 0 }) => Math.max(latest, afterMs), span.changedMs);
+    .map(({ afterMs = 0, firstMs = 0, lastMs = 0 }) => (firstMs < lastMs ? firstMs : afterMs))
+    .reduce((latest, ms) => Math.max(latest, ms), span.changedMs);
   return { ...span, changedMs, lastMs: Math.max(span.lastMs, changedMs) };
 }
 

@@ -41,8 +41,10 @@ test('the log shows that a cluster goes on after an undo, but entries that were 
   // prettier-ignore
   const copies = copiesOf([['a', 1, 100], ['undone', 2, RAISED + 90]]);
   const piece = { name: '', clusterId: 'a', firstIndex: 1, lastIndex: 2, sizeBytes: 1, lastMs: 4 * HOUR_MS };
-  const newestWith = (afterMs: number) => findNewestData(copies, [{ ...piece, afterMs }])?.copy.manifest.id;
-  expect([newestWith(3 * HOUR_MS), newestWith(1.5 * HOUR_MS)]).toEqual(['a 1', 'undone 2']);
+  const newestWith = (afterHour: number, firstHour: number) =>
+    findNewestData(copies, [{ ...piece, afterMs: afterHour * HOUR_MS, firstMs: firstHour * HOUR_MS }])?.copy
+      .manifest.id;
+  expect([newestWith(3, 4), newestWith(1.5, 3), newestWith(1.5, 4)]).toEqual(['a 1', 'a 1', 'undone 2']);
 });
 
 test('two clusters that store at the same time find each other, until one has stopped for two days', () => {
