@@ -1,11 +1,14 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
+import { until } from '../../support/until.ts';
 import type { LogScenario } from '../scenario.ts';
 import type { Site } from '../site.ts';
 import { agentsOf, openBucket, openLogSite, type Stage } from './log-site.ts';
-import { faultsOf, fetchPoint, isRefusal, restoreWith, saveBase, seeMember, seeSnapshot } from './points.ts';
+import { faultsOf, fetchPoint, isRefusal, restoreWith, seeMember, seeSnapshot } from './points.ts';
 import { Writers } from './writers.ts';
+
+const PROTECTED_WITHIN_MS = 120_000;
 
 /** Destroys all hosts while clients write, and recovers on new ones. Makes check 6. Returns the loss in seconds. */
 export async function playAllLost(
@@ -20,7 +23,7 @@ export async function playAllLost(
   const { record } = writers;
   const endMs = await writers.during(async () => {
     await writers.untilWritten(50);
-    await saveBase(lost, random.pick(lost.site.lab.hosts), bucket);
+    await untilProtected(lost.site);
     await sleep(seconds * 500 * (1 + random.next()));
     return await destroy(lost.site);
   });
@@ -45,6 +48,18 @@ export async function playAllLost(
   const count = record.acknowledged.filter((write) => write.revision > revision).length;
   stage.ends.push(`lost ${lossSeconds.toFixed(2)} s, ${count} of ${record.acknowledged.length} writes`);
   return lossSeconds;
+}
+
+/** No operator helps: the agents take and store the first base by themselves. */
+async function untilProtected({ lab }: Site): Promise<void> {
+  const isProtected = async (): Promise<boolean> => {
+    const all = await Promise.all(lab.hosts.map((host) => lab.ask(host, 'status', {})));
+    return all.some(
+      ({ atRisk, log }) =>
+        atRisk?.seconds !== undefined && log?.uploader !== undefined && log.storeLacksBase === false,
+    );
+  };
+  await until('a base and the log in the bucket', isProtected, PROTECTED_WITHIN_MS);
 }
 
 /** Kills all agents and members at one moment, which it returns. Then removes their disks. */
