@@ -27,8 +27,8 @@ test(
   },
 );
 
-// The rarest mistake shows in one of about 3,000 scenes.
-const UNTIL_FOUND = { numRuns: 200_000, endOnFailure: true };
+// The rarest mistake shows in one of about 3,000 scenes. With a random seed, the search can take minutes.
+const UNTIL_FOUND = { numRuns: 200_000, endOnFailure: true, seed: 1 };
 
 const MISTAKES: readonly (readonly [mistake: string, file: string, from: string, to: string])[] = [
   [
