@@ -51,7 +51,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     const crashAt = async (point: string): Promise<void> => {
       run.note(`kill at ${point}`);
       await run.site.lab.stopAgent(host, 'SIGKILL');
-      const signal = await writers.during(() => runAgentUntil(host, point));
+      const signal = await writers.during(() => runAgentUntil(host, point), 'slow');
       await run.site.startAgent(host);
       expect([point, signal]).toEqual([point, 'SIGKILL']);
       await writers.write(20);
@@ -75,7 +75,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     bucket.isAway = true;
     const timeMs = Date.now() + BUCKET_AWAY_SECONDS * 500;
     try {
-      await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000));
+      await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000), 'slow');
       const { atRisk } = await run.site.lab.ask(run.site.lab.host(0), 'status', {});
       expect(atRisk?.what).toBe('writes');
       expect(atRisk?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);
@@ -146,6 +146,8 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
 
     await restoreWith(run, host, `--undo ${decided.operation}`);
     await using undone = await Writers.open(run.site, 2);
+    // Only a write after a look of the agent proves that this cluster has gone on.
+    await untilFollowed(run, host);
     const revision = await undone.write();
     await compactAll(run, undone);
     await expectEqual(old, onHost(host), { revision: discarded });
@@ -178,10 +180,8 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     for (const place of [onHost(host), inBucket]) {
       const message = await expectGap(place, { timeMs: missed.timeMs });
       const times = (message.match(/\d{4}-\d\d-\d\dT[\d:.]+Z/g) ?? []).map((text) => Date.parse(text));
-      expect(
-        [times.some((ms) => ms < missed.timeMs), times.some((ms) => ms > missed.timeMs)],
-        message,
-      ).toEqual([true, true]);
+      const hasEnds = times.some((ms) => ms < missed.timeMs) && times.some((ms) => ms > missed.timeMs);
+      expect({ message, hasEnds }).toEqual({ message, hasEnds: true });
       await expectGap(place, { revision: missed.revision });
       await expectEqual(writers, place, { revision: before });
     }
