@@ -53,6 +53,8 @@ export async function playAllLost(
 /** No operator helps: the agents take and store the first base by themselves. */
 async function untilProtected({ lab }: Site): Promise<void> {
   const isProtected = async (): Promise<boolean> => {
+    // A status costs the agents more than a write.
+    await sleep(500);
     const all = await Promise.all(lab.hosts.map((host) => lab.ask(host, 'status', {})));
     return all.some(
       ({ atRisk, log }) =>

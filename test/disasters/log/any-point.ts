@@ -21,11 +21,15 @@ import { Writers } from './writers.ts';
 /** The leader changes after each part of the writes. */
 const PART_SECONDS = 30;
 const FEWEST_PARTS = 3;
+/** The last look before an outage is at most this old, and the first one after it comes this soon. */
+const LOOK_MS = 3500;
 
 interface Play {
   readonly run: Run;
   readonly writers: Writers;
   readonly random: SeededRandom;
+  /** The times around each loss of the leader. No agent can tell what was committed while its member had none. */
+  readonly outages: { readonly fromMs: number; readonly toMs: number }[];
 }
 
 /** Writes with changes of the leader, and then goes back to random revisions and times. Makes check 7. */
@@ -36,7 +40,7 @@ export async function playAnyPoint(
   const run = await openLogSite(stage, { members: 3, login });
   const { hosts } = run.site.lab;
   await using writers = await Writers.open(run.site, seed);
-  const play = { run, writers, random: SeededRandom.of(seed, 3) };
+  const play: Play = { run, writers, random: SeededRandom.of(seed, 3), outages: [] };
   const { random } = play;
   await writers.write(50);
   const base = await saveBase(run, random.pick(hosts));
@@ -63,14 +67,15 @@ export async function playAnyPoint(
       ? { revision: base.revision + random.below(last - base.revision + 1) }
       : { timeMs: fromMs + random.below(toMs - fromMs) };
   for (let index = 0; index < points; index += 1) await checkPoint(play, random.pick(hosts), pointOf(index));
-  await restoreTo(play, pointOf(random.below(2)));
+  const point = pointOf(random.below(2));
+  await restoreTo(play, isInOutage(play, point) ? pointOf(0) : point);
   const revisions = last - base.revision;
   const rate = `${((revisions * 1000) / (toMs - fromMs)).toFixed(0)} a second`;
   stage.ends.push(`${points} points of ${revisions} revisions (${rate}), ${changes} changes of the leader`);
 }
 
 async function changeLeader(
-  { run: { site, note }, writers, random }: Play,
+  { run: { site, note }, writers, random, outages }: Play,
   isKilled: boolean,
 ): Promise<void> {
   const leader = await leaderOf(site);
@@ -79,8 +84,10 @@ async function changeLeader(
     await moveLeader(site, random.pick(othersOf(site, leader)));
     return;
   }
+  const fromMs = Date.now();
   await inflict(site, 'kill', [leader]);
   await writers.untilWritten(50);
+  outages.push({ fromMs, toMs: Date.now() });
   await bringBack(site, [leader]);
 }
 
@@ -89,20 +96,40 @@ async function replaceWrite(play: Play): Promise<void> {
   const { run, writers } = play;
   const { site } = run;
   const before = await writers.catchUp();
+  const fromMs = Date.now();
   const leader = await writeWithoutFollowers(site, `/never-committed/${site.client.nextId()}`);
   const timeMs = Date.now();
   run.note(`only the log of ${leader.name} has a write after revision ${before}`);
   await inflict(site, 'kill', [leader]);
   await bringBack(site, othersOf(site, leader));
   await writers.write();
+  play.outages.push({ fromMs, toMs: Date.now() });
   await checkPoint(play, leader, 'now');
   await bringBack(site, [leader]);
   for (const point of [{ timeMs }, { revision: before + 1 }]) await checkPoint(play, leader, point);
 }
 
-async function checkPoint({ run, writers }: Play, host: LabHost, point: Point): Promise<void> {
+function isInOutage({ outages }: Play, point: Point): boolean {
+  if (point === 'now' || 'revision' in point) return false;
+  return outages.some(
+    ({ fromMs, toMs }) => fromMs - LOOK_MS <= point.timeMs && point.timeMs <= toMs + LOOK_MS,
+  );
+}
+
+/** A time without a leader can be in a gap. The earlier end of that gap must then pass the checks for the time. */
+async function seePointOrEnd(play: Play, host: LabHost, point: Point): ReturnType<typeof seePoint> {
+  const seen = await seePoint(play.run, host, point);
+  if (!isRefusal(seen) || seen.code !== 'LOG_GAP' || !isInOutage(play, point)) return seen;
+  const end = /can be restored are (\S+) and/.exec(seen.message)?.[1];
+  if (end === undefined) return seen;
+  play.run.ends.push('a time without a leader was in a gap');
+  return await seePoint(play.run, host, { timeMs: Date.parse(end) });
+}
+
+async function checkPoint(play: Play, host: LabHost, point: Point): Promise<void> {
+  const { run, writers } = play;
   const acknowledged = await writers.catchUp();
-  const seen = await seePoint(run, host, point);
+  const seen = await seePointOrEnd(play, host, point);
   await writers.catchUp();
   const faults = faultsOf(writers.record, point, seen);
   if (point === 'now' && !isRefusal(seen) && seen.state.revision < acknowledged)
