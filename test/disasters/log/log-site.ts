@@ -64,10 +64,12 @@ export async function openBucket({ cleanups }: Stage): Promise<Bucket> {
 
 /** Starts hosts with `snapshots.log` that know each other by their keys, as after `init` and `join`. */
 export async function openLogSite(stage: Stage, options: LogSiteOptions): Promise<Run> {
-  const { members, login, bucket, formerAgents, ...extras } = options;
+  const { members, login, bucket, formerAgents, launcher, ...extras } = options;
   const cluster = { members, login, hasSmallQuota: false, disaster: [] };
   const site = await openSite(cluster, stage.program, stage.cleanups, {
     ...extras,
+    // Linux shares the CPU between sessions first. So the writers do not starve an agent's threads of low priority.
+    launcher: (host) => ['setsid', ...(launcher?.(host) ?? [])],
     configure: ({ mesh = {}, snapshots, ...config }) => ({
       ...config,
       mesh: { listen: mesh['listen'] },
