@@ -69,8 +69,12 @@ function restoreOf({ headline, hosts, proposals, quorum, silent }: Findings): Ne
     ...(ahead === undefined ? [] : [`\`${SAVE_COMMAND}\` on ${ahead} has saved the newest data`]),
   ];
   const note = before.length === 0 ? '' : `  # after ${before.join(', and ')}`;
+  // With `--discard-current`, the log is not the default.
+  const discard = proposals.some(({ command }) => command?.includes(' --at now'))
+    ? ' --at now --discard-current'
+    : ' --discard-current';
   return {
     reason: `${headline} Restore the cluster from any host. The command shows what is lost, and asks.`,
-    command: `lifeboat restore run${servesEmpty ? ' --discard-current' : ''}${note}`,
+    command: `lifeboat restore run${servesEmpty ? discard : ''}${note}`,
   };
 }

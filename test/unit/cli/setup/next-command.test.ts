@@ -55,6 +55,14 @@ test.each<[string, Partial<ClusterStatus>, string | undefined]>([
     { hosts: [SURVIVOR, { ...EMPTY, member: 'follower', revision: 1 }], proposals: [PLAN] },
     'lifeboat restore run --discard-current',
   ],
+  [
+    'an empty cluster beside a survivor with the log',
+    {
+      hosts: [SURVIVOR, { ...EMPTY, member: 'follower', revision: 1 }],
+      proposals: [proposal('restore', 'lifeboat restore run --without h3 --at now --discard-current')],
+    },
+    'lifeboat restore run --at now --discard-current',
+  ],
   ['a dead member with the newest data', { proposals: [proposal('restore', COPY)] }, COPY],
   ['a cluster that may work', { quorum: 'unknown', silent: [{ agent: 'h3', message: '' }] }, undefined],
   ['a new cluster that has never run', { hosts: [EMPTY], proposals: [PLAN] }, undefined],
