@@ -1,6 +1,7 @@
+import { chooseCluster } from '../../backup/changes/choose-cluster.ts';
 import { chooseRevisions, snapshotsOfHistory } from '../../backup/changes/choose-revisions.ts';
 import { WriteTimes } from '../../backup/changes/log-marks.ts';
-import { HistoryWalk, replaysOf, type HistoryFile } from '../../backup/changes/walk-history.ts';
+import { HistoryWalk, replaysOf, type HistoryFile, type Replay } from '../../backup/changes/walk-history.ts';
 import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import type { Chain } from '../../backup/points/log-chains.ts';
@@ -38,10 +39,12 @@ async function listChanges(
   query: ChangesQuery,
   { signal, onProgress, sendData }: ControlContext,
 ): Promise<ChangesResult> {
-  const problems: string[] = [];
+  const { formerId, firstRevision, note } = chooseCluster(parts.history.record, query);
+  const problems = note === undefined ? [] : [note];
   const onProblem = (problem: string): void => void problems.push(problem);
-  const { clusterId, member, runningRevision } = await findMember(parts, points, onProblem, signal);
-  const chains = await findChains(parts, onProblem, signal);
+  const { clusterId, member, runningRevision }: Member =
+    formerId === undefined ? await findMember(parts, points, onProblem, signal) : { clusterId: formerId };
+  const chains = await findChains(parts, formerId, onProblem, signal);
   const pieces = chains[0]?.pieces ?? [];
   const snapshots = snapshotsOfHistory(await parts.catalog.list(), clusterId);
   const stored = snapshots.map((manifest) => fileOf(parts, manifest));
@@ -56,7 +59,8 @@ async function listChanges(
   await new HistoryWalk(
     points,
     {
-      ...{ files, replays, afterRevision, prefixes: query.prefixes, onProblem, onProgress },
+      ...{ files, replays, prefixes: query.prefixes, onProblem, onProgress },
+      afterRevision: Math.max(afterRevision, firstRevision),
       lastRevision: Math.min(lastRevision, possibleRevision),
       onChanges: (changes) => sendChanges(changes, times, send),
       onGap: async (gap) => {
@@ -66,7 +70,14 @@ async function listChanges(
     },
     signal,
   ).run();
-  const restorable = [
+  return { followsLog: parts.archive !== undefined, restorable: restorableOf(stored, replays), problems };
+}
+
+function restorableOf(
+  stored: readonly HistoryFile[],
+  replays: readonly Replay[],
+): ChangesResult['restorable'] {
+  return [
     ...stored.map(({ snapshot, compactRevision, revision }) => ({
       snapshot,
       firstRevision: Math.max(0, compactRevision),
@@ -77,7 +88,6 @@ async function listChanges(
       lastRevision: revisionAtMost,
     })),
   ];
-  return { followsLog: parts.archive !== undefined, restorable, problems };
 }
 
 interface Member {
@@ -117,9 +127,10 @@ async function findMember(
   }
 }
 
-/** Returns the chain of the member, if there is one. */
+/** Returns the chain of the member or of a former cluster, if there is one. */
 async function findChains(
   parts: AgentParts,
+  formerId: string | undefined,
   onProblem: (problem: string) => void,
   signal: AbortSignal,
 ): Promise<Chain<Piece>[]> {
@@ -128,6 +139,7 @@ async function findChains(
   const { chains, silent } = await gatherLog(parts, {}, signal);
   if (archive !== undefined)
     for (const { name, problem } of silent) onProblem(`cannot read the log of ${name}: ${problem}`);
+  if (formerId !== undefined) return chains.filter(({ clusterId }) => clusterId === formerId).slice(0, 1);
   const own = archive?.state.chain;
   const current = chains.filter(({ relation }) => relation === 'current');
   const chain = current.find(({ pieces }) => own === undefined || pieces.every((p) => isSameChain(p, own)));

@@ -4,7 +4,7 @@ import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts
 import { applyChanges, DELETION, OBJECTS } from '../../support/kubernetes/recorded-objects.ts';
 import { LIFEBOAT } from '../../support/lab-cluster.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
-import { openHealthyScene, putKeys, save, type Scene } from '../restore-scene.ts';
+import { openHealthyScene, plan, putKeys, run, save, type Scene } from '../restore-scene.ts';
 
 const { signal } = new AbortController();
 
@@ -12,6 +12,7 @@ interface Line {
   readonly kind: string;
   readonly time?: string;
   readonly revision?: number;
+  readonly problems?: readonly string[];
   readonly next?: readonly string[];
 }
 
@@ -45,7 +46,7 @@ async function compact(etcd: EtcdClient): Promise<number> {
 
 const APP = { key: '/app/', rangeEnd: '/app0' };
 
-test('with the log, compacted writes are listed with their times, and the last line brings a deletion back', async () => {
+test('with the log, compacted writes are listed with their times, the last line brings a deletion back, and a restore hides none', async () => {
   await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
   using etcd = clientOf(scene);
   const host = scene.lab.host(0);
@@ -72,6 +73,16 @@ test('with the log, compacted writes are listed with their times, and the last l
   expect(Date.parse(time) - 1000).toBeLessThan(deletedMs);
   await followAdvice(scene, lines);
   expect((await etcd.range({ ...APP, countOnly: true }, signal)).count).toBe(201);
+
+  await run(scene, host, await plan(scene, host, '--revision', `${revision}`, '--discard-current'));
+  const [summary, ...more] = await changes(scene, '--prefix', '/app');
+  expect([summary, ...more]).toMatchObject([{ kind: 'summary', writes: 0, gaps: 0 }]);
+  const [, until = ''] = /`--until (\S+)`/.exec(summary?.problems?.join() ?? '') ?? [];
+  const earlier = await changes(scene, '--prefix', '/app', '--until', until);
+  expect(earlier.slice(0, 4)).toEqual(lines.slice(0, 4));
+  await followAdvice(scene, earlier);
+  using restored = clientOf(scene);
+  expect((await restored.range({ ...APP, countOnly: true }, signal)).count).toBe(200);
 });
 
 test('without the log, snapshots and the member have the writes, and compacted ones are a gap', async () => {

@@ -1,0 +1,35 @@
+import { momentText } from '../../base/moment-text.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
+import type { Times } from './choose-revisions.ts';
+
+/** The cluster whose writes are listed. */
+export interface ListedCluster {
+  /** Set if it is not the present one. */
+  readonly formerId?: string | undefined;
+  /** A restore raised the revision to this one. So the cluster has no write up to it, and lacks none. */
+  readonly firstRevision: number;
+  /** Says how to list the rest, if a restore made the cluster within the time. */
+  readonly note?: string | undefined;
+}
+
+/** Returns the cluster that served at the end of a time. Pure. */
+export function chooseCluster(
+  { clusterId, generations }: Pick<LineageRecord, 'clusterId' | 'generations'>,
+  times: Times,
+): ListedCluster {
+  const made = generations.find((each) => each.clusterId === clusterId);
+  if (made === undefined) return { firstRevision: 0 };
+  const { operation, parentClusterId, restoredRevision, revisionBump } = made;
+  const madeMs = Date.parse(made.finishedAt);
+  if (parentClusterId !== undefined && (times.untilMs ?? Infinity) <= madeMs) {
+    const earlier = generations.filter((each) => each !== made);
+    const parent = chooseCluster({ clusterId: parentClusterId, generations: earlier }, times);
+    return { ...parent, formerId: parent.formerId ?? parentClusterId };
+  }
+  const advice = parentClusterId === undefined ? '' : `. To list them, add \`--until ${momentText(madeMs)}\``;
+  return {
+    firstRevision: revisionBump === undefined ? 0 : restoredRevision + revisionBump,
+    note:
+      madeMs > times.sinceMs ? `the list lacks the writes before restore ${operation}${advice}` : undefined,
+  };
+}
