@@ -1,3 +1,4 @@
+import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { StoreFindings } from '../../formats/offsite/store-claim.ts';
 import { REVISION_STEP } from '../../formats/revision-step.ts';
 import { isUsable, type OffsiteCopies } from './list-copies.ts';
@@ -65,9 +66,13 @@ export interface NewestOfClusters {
  * earlier one is the original.
  *
  * @param copies - The usable ones, the best of each cluster first.
+ * @param pieces - Of the log in the store. They show long before the next copy that a cluster goes on, as after an undo.
  */
-export function findNewestData(copies: readonly OffsiteCopy[]): NewestOfClusters | undefined {
-  const spans = spansOf(copies);
+export function findNewestData(
+  copies: readonly OffsiteCopy[],
+  pieces: readonly PieceSummary[] = [],
+): NewestOfClusters | undefined {
+  const spans = spansOf(copies).map((span) => withLog(span, pieces));
   let [newest] = spans;
   if (newest === undefined) return undefined;
   let rival: Span | undefined;
@@ -89,6 +94,15 @@ function runsBeside(earlier: Span, later: Span): boolean {
 /** For example, new hosts have started an empty cluster. A revision that a restore skipped is no data. */
 function hasLessData({ copy: { manifest: a } }: Span, { copy: { manifest: b } }: Span): boolean {
   return a.revision < b.revision && a.revision % REVISION_STEP < b.revision % REVISION_STEP;
+}
+
+/** A host that was down finds old entries late. So only a look that further entries follow proves a change after it. */
+function withLog(span: Span, pieces: readonly PieceSummary[]): Span {
+  const changedMs = pieces
+    .filter(({ clusterId }) => clusterId === span.copy.manifest.clusterId)
+    .map(({ afterMs = 0, firstMs = 0, lastMs = 0 }) => (firstMs < lastMs ? firstMs : afterMs))
+    .reduce((latest, ms) => Math.max(latest, ms), span.changedMs);
+  return { ...span, changedMs, lastMs: Math.max(span.lastMs, changedMs) };
 }
 
 /** Returns the span of each cluster, the earliest first. */

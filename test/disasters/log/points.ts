@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { startRestored } from '../../support/etcd/restore-snapshot.ts';
@@ -31,6 +32,8 @@ export interface Seen {
   readonly mayHaveExpired: boolean;
   /** Set if etcd had another revision than the product stated. */
   readonly otherRevision?: number;
+  /** Whether a password was hashed with another cost than the members have. */
+  readonly hasOtherCost?: boolean;
 }
 
 /** Agents give no time to entries that they find later than this. */
@@ -46,7 +49,7 @@ export function optionOf(point: Point): string {
 }
 
 /** Types a command with `-o json`, and returns its last line. The transcript gets only errors. */
-export async function ask<T extends object>(run: Run, host: LabHost, words: string): Promise<T | Refusal> {
+async function ask<T extends object>(run: Run, host: LabHost, words: string): Promise<T | Refusal> {
   run.note(`${host.name}# lifeboat ${words}`);
   const { stdout, output, exitCode } = await type(
     { ...run, note: () => undefined },
@@ -65,7 +68,7 @@ export function isRefusal(answer: object): answer is Refusal {
   return 'code' in answer;
 }
 
-export async function mustAsk<T extends object>(run: Run, host: LabHost, words: string): Promise<T> {
+async function mustAsk<T extends object>(run: Run, host: LabHost, words: string): Promise<T> {
   let answer = await ask<T>(run, host, words);
   // An agent takes and stores a base by itself after its start, a gap or a restore.
   const isBusy = (): boolean => isRefusal(answer) && answer.code === 'SNAPSHOT_RUNNING';
@@ -128,6 +131,7 @@ export async function seeSnapshot({
   return {
     state: { ...state, revision },
     mayHaveExpired,
+    hasOtherCost: /\$2a\$(?!04)\d\d\$/.test(await readFile(path, 'latin1')),
     ...(isRight ? {} : { otherRevision: state.revision }),
   };
 }
@@ -152,6 +156,7 @@ export function faultsOf(record: WriteRecord, point: Point, seen: Seen | Refusal
     ? [`refused with ${seen.code}: ${seen.message}`]
     : [
         ...(seen.otherRevision === undefined ? [] : [`etcd has revision ${seen.otherRevision}`]),
+        ...(seen.hasOtherCost === true ? ['a password has another bcrypt cost'] : []),
         ...faultsOfChoice(record, point, seen.state.revision),
         ...record.differences(seen.state, seen.mayHaveExpired),
       ].map((fault) => `at revision ${seen.state.revision}: ${fault}`);
