@@ -102,7 +102,8 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     await compactAll(run, writers);
     const inBoth: Place = (point) => seePoint(run, host, point, bucket);
 
-    for (const damage of [changeByte, hide]) {
+    // The gate has each damage in one place.
+    for (const damage of RUNS_ALL ? [changeByte, hide] : [changeByte]) {
       await whileDamaged(
         second.stored.filter((file) => !first.stored.includes(file)),
         damage,
@@ -112,6 +113,8 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
           await expectEqual(writers, inBucket, { revision: first.revision });
         },
       );
+    }
+    for (const damage of RUNS_ALL ? [changeByte, hide] : [hide]) {
       await whileDamaged(
         second.local.filter((file) => !first.local.includes(file)),
         damage,
