@@ -33,7 +33,7 @@ export function followLog(parts: Parts, opened: ShutdownStack): void {
 }
 
 async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Promise<void> {
-  const { backup, clock } = parts;
+  const { clock } = parts;
   // A snapshot can succeed and yet be no base, for example if it is disputed. So each attempt counts.
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
   while (!signal.aborted) {
@@ -41,14 +41,17 @@ async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Pr
     const chain = archive.state.chain?.clusterId;
     if (!archive.keeper.needsBase || chain !== retry.chain)
       retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
-    const isReady = archive.state.problem === undefined && !backup.isRunning && clock.now() >= retry.afterMs;
-    if (!archive.keeper.needsBase || !isReady) continue;
+    if (!isBaseDue(parts, archive) || clock.now() < retry.afterMs) continue;
     // A second snapshot of the same revision would be no better.
     const attempt = takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
     if (await wasCancelled(attempt, parts.log, signal)) continue;
     archive.keeper.makeDue();
     retry = { chain, afterMs: clock.now() + retry.waitMs, waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs) };
   }
+}
+
+function isBaseDue({ backup }: Parts, { keeper, state }: Archive): boolean {
+  return keeper.needsBase && state.problem === undefined && !backup.isRunning;
 }
 
 /** Reports a failure. A restore cancels an attempt, and so does another snapshot, which is a base too. */

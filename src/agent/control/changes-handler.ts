@@ -1,7 +1,12 @@
 import { chooseCluster } from '../../backup/changes/choose-cluster.ts';
 import { chooseRevisions, snapshotsOfHistory } from '../../backup/changes/choose-revisions.ts';
 import { WriteTimes } from '../../backup/changes/log-marks.ts';
-import { HistoryWalk, replaysOf, type HistoryFile, type Replay } from '../../backup/changes/walk-history.ts';
+import {
+  HistoryWalk,
+  replaysOf,
+  type HistoryFile,
+  type RouteToReplay,
+} from '../../backup/changes/walk-history.ts';
 import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import type { Chain } from '../../backup/points/log-chains.ts';
@@ -75,7 +80,7 @@ async function listChanges(
 
 function restorableOf(
   stored: readonly HistoryFile[],
-  replays: readonly Replay[],
+  replays: readonly RouteToReplay[],
 ): ChangesResult['restorable'] {
   return [
     ...stored.map(({ snapshot, compactRevision, revision }) => ({

@@ -172,7 +172,9 @@ function singleFlight(): {
       if (before !== undefined && (givesWay || before.cancel === undefined))
         throw new AgentError('SNAPSHOT_RUNNING', 'another snapshot is being taken on this host');
       let resolve = ignore;
-      const released = new Promise<void>((done) => (resolve = done));
+      const released = new Promise<void>((done) => {
+        resolve = done;
+      });
       const cancel = new AbortController();
       const own = { released, ...(givesWay ? { cancel } : {}) };
       running = own;

@@ -88,7 +88,8 @@ test('the doctor says why the log stays on the host', async () => {
   const { etcdVersion = '' } = await save(scene, host);
   const hasPasswords = etcdVersion.startsWith('3.4.');
   await expect.poll(check, PATIENT).toMatch(hasPasswords ? /^warn: .*contains passwords/ : /^ok: /);
-  if (hasPasswords) expect(await readdir(store.path, { recursive: true })).not.toContain('copies/log');
+  const hasPieces = async () => (await readdir(store.path, { recursive: true })).includes('copies/log');
+  await expect.poll(hasPieces, PATIENT).toBe(!hasPasswords);
 
   await lab.stopAgent(host, 'SIGTERM');
   await writeFile(
