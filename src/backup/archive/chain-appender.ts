@@ -48,6 +48,8 @@ export class ChainAppender {
   readonly #parts: AppenderParts;
   /** The last time at which the log was known to end at the last mark. */
   #knownMs: number | undefined;
+  /** The same, but only from looks that asked the member. */
+  #confirmedMs: number | undefined;
   #batch: LogEntry[] = [];
   #batchBytes = 0;
 
@@ -64,6 +66,7 @@ export class ChainAppender {
     this.end = start.end;
     this.isCompared = start.end === undefined;
     this.#knownMs = start.knownMs;
+    this.#confirmedMs = start.knownMs;
   }
 
   /** The last entry that `add` took and `mark` has not written. */
@@ -91,11 +94,11 @@ export class ChainAppender {
   /** Writes the remaining entries of a look, with its time. */
   async mark(atMs: number, revisionAtMost: number | undefined): Promise<void> {
     await this.#write({ atMs, revisionAtMost });
-    this.#knownMs = atMs;
+    [this.#knownMs, this.#confirmedMs] = [atMs, atMs];
   }
 
   /** Notes that nothing followed the last entry at this time. */
-  async noteUnchanged(atMs: number): Promise<void> {
+  async noteUnchanged(atMs: number, wasAsked: boolean): Promise<void> {
     const { end } = this;
     if (end?.isMarked !== true) return;
     if (this.#parts.clock.now() < (this.#knownMs ?? 0) - MAX_LOOK_DISTANCE_MS) {
@@ -105,6 +108,15 @@ export class ChainAppender {
       return;
     }
     this.#knownMs = Math.max(atMs, this.#knownMs ?? 0);
+    if (wasAsked) this.#confirmedMs = this.#knownMs;
+    this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
+  }
+
+  /** Takes back the looks since the member's last good answer. It can have been down or cut off during them. */
+  noteUnwell(): void {
+    const { end } = this;
+    if (end?.isMarked !== true || this.#confirmedMs === undefined) return;
+    this.#knownMs = this.#confirmedMs;
     this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
   }
 

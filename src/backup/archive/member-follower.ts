@@ -43,11 +43,9 @@ export class MemberFollower {
     const startedMs = this.#parts.clock.now();
     try {
       const hasNews = (await this.following?.cursor.hasNews()) ?? false;
-      if (hasNews || isThorough || this.#mustAsk(startedMs))
-        this.#asked = { atMs: startedMs, problem: await this.#follow(hasNews, signal) };
-      const problem = this.#asked?.problem;
-      if (problem === undefined) await this.following?.appender.noteUnchanged(startedMs);
-      return problem;
+      const asks = hasNews || isThorough || this.#mustAsk(startedMs);
+      if (asks) this.#asked = { atMs: startedMs, problem: await this.#follow(hasNews, signal) };
+      return await this.#noteResult(startedMs, asks);
     } catch (error) {
       this.forget();
       throw error;
@@ -57,6 +55,13 @@ export class MemberFollower {
   /** Makes the next look begin with what is on the disks. */
   forget(): void {
     [this.following, this.#asked, this.#behindSinceMs] = [undefined, undefined, undefined];
+  }
+
+  async #noteResult(startedMs: number, wasAsked: boolean): Promise<string | undefined> {
+    const problem = this.#asked?.problem;
+    if (problem === undefined) await this.following?.appender.noteUnchanged(startedMs, wasAsked);
+    else this.following?.appender.noteUnwell();
+    return problem;
   }
 
   #mustAsk(nowMs: number): boolean {
