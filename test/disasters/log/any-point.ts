@@ -15,6 +15,8 @@ import {
   seeMember,
   seePoint,
   type Point,
+  type Refusal,
+  type Seen,
 } from './points.ts';
 import { Writers } from './writers.ts';
 
@@ -22,7 +24,7 @@ import { Writers } from './writers.ts';
 const PART_SECONDS = 30;
 const FEWEST_PARTS = 3;
 /** The last look before an outage is at most this old, and the first one after it comes this soon. */
-const LOOK_MS = 3500;
+const LOOK_MS = 4000;
 
 interface Play {
   readonly run: Run;
@@ -116,20 +118,19 @@ function isInOutage({ outages }: Play, point: Point): boolean {
   );
 }
 
-/** A time without a leader can be in a gap. The earlier end of that gap must then pass the checks for the time. */
-async function seePointOrEnd(play: Play, host: LabHost, point: Point): ReturnType<typeof seePoint> {
-  const seen = await seePoint(play.run, host, point);
-  if (!isRefusal(seen) || seen.code !== 'LOG_GAP' || !isInOutage(play, point)) return seen;
-  const end = /can be restored are (\S+) and/.exec(seen.message)?.[1];
-  if (end === undefined) return seen;
-  play.run.ends.push('a time without a leader was in a gap');
-  return await seePoint(play.run, host, { timeMs: Date.parse(end) });
+/** A time without a leader can be in a gap. Returns the earlier end of that gap, if it belongs to the outage too. */
+function endOfGap(play: Play, point: Point, seen: Seen | Refusal): Point | undefined {
+  if (!isRefusal(seen) || seen.code !== 'LOG_GAP' || !isInOutage(play, point)) return undefined;
+  const end = { timeMs: Date.parse(/can be restored are (\S+) and/.exec(seen.message)?.[1] ?? '') };
+  return isInOutage(play, end) ? end : undefined;
 }
 
-async function checkPoint(play: Play, host: LabHost, point: Point): Promise<void> {
+async function checkPoint(play: Play, host: LabHost, wanted: Point): Promise<void> {
   const { run, writers } = play;
   const acknowledged = await writers.catchUp();
-  const seen = await seePointOrEnd(play, host, point);
+  const first = await seePoint(run, host, wanted);
+  const end = endOfGap(play, wanted, first);
+  const [point, seen] = end === undefined ? [wanted, first] : [end, await seePoint(run, host, end)];
   await writers.catchUp();
   const faults = faultsOf(writers.record, point, seen);
   if (point === 'now' && !isRefusal(seen) && seen.state.revision < acknowledged)
