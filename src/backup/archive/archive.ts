@@ -4,6 +4,7 @@ import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
+import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
@@ -15,7 +16,7 @@ import type { StoredPieces } from './stored-pieces.ts';
 
 export interface ArchiveOptions extends KeeperOptions {
   readonly walDir: string;
-  readonly etcd: Pick<EtcdClient, 'status'>;
+  readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly pass: PassPoint;
   readonly clock: Clock;
@@ -57,6 +58,7 @@ export class Archive implements LogArchive {
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
       etcdVersion: () => this.state.etcdVersion,
       status: (signal) => this.#status(signal),
+      isBehind: (signal) => this.#isBehind(signal),
       requireSpace: (sizeBytes) => this.keeper.requireSpace(sizeBytes),
       onAppended: (chain, block, isAfterGap) => {
         this.#onAppended(chain, block, isAfterGap);
@@ -162,6 +164,20 @@ export class Archive implements LogArchive {
     if (isAfterGap) this.keeper.makeDue();
     this.state = { ...this.state, chain, lastIndex, lastTerm, appendedAtMs: clock.now() };
     for (const listener of this.#listeners) listener(chain, block);
+  }
+
+  /** A learner cannot tell, and neither can a member that refuses the login. Their log is still followed. */
+  async #isBehind(signal: AbortSignal): Promise<boolean> {
+    const status = await this.#status(signal);
+    if (status?.leaderId === undefined) return true;
+    if (status.isLearner) return false;
+    const timeout = AbortSignal.timeout(STATUS_TIMEOUT_MS);
+    try {
+      await readLinearizably(this.#options.etcd, timeout);
+      return false;
+    } catch (error) {
+      return timeout.aborted || ['ETCD_TIMEOUT', 'ETCD_UNREACHABLE'].includes(asAgentError(error).code);
+    }
   }
 
   async #status(signal: AbortSignal): Promise<MemberStatus | undefined> {

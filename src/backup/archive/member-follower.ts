@@ -6,6 +6,8 @@ import { beginFollowing, isOfLog, type BeginParts, type Following } from './begi
 export interface FollowerParts extends BeginParts {
   /** Returns `undefined` if the member does not answer. */
   readonly status: (signal: AbortSignal) => Promise<MemberStatus | undefined>;
+  /** Whether the member cannot show within seconds that it has all committed entries. */
+  readonly isBehind: (signal: AbortSignal) => Promise<boolean>;
   /** A later log without an origin could be taken for the history of a stray. So a stray gets no pieces. */
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly onOtherHistory: (ended: ChainId) => void;
@@ -44,7 +46,7 @@ export class MemberFollower {
     try {
       const hasNews = (await this.following?.cursor.hasNews()) ?? false;
       const asks = hasNews || isThorough || this.#mustAsk(startedMs);
-      if (asks) this.#asked = { atMs: startedMs, problem: await this.#follow(hasNews, signal) };
+      if (asks) this.#asked = { atMs: startedMs, problem: await this.#ask(hasNews, signal) };
       return await this.#noteResult(startedMs, asks);
     } catch (error) {
       this.forget();
@@ -55,6 +57,16 @@ export class MemberFollower {
   /** Makes the next look begin with what is on the disks. */
   forget(): void {
     [this.following, this.#asked, this.#behindSinceMs] = [undefined, undefined, undefined];
+  }
+
+  /** A member that was away names its leader before it has the writes of that time. It must not look idle then. */
+  async #ask(hasNews: boolean, signal: AbortSignal): Promise<string | undefined> {
+    const wasWell = this.#asked !== undefined && this.#asked.problem === undefined;
+    const isBehind = !wasWell && (await this.#parts.isBehind(signal));
+    return (
+      (await this.#follow(hasNews, signal)) ??
+      (isBehind ? 'the member has not caught up with its leader' : undefined)
+    );
   }
 
   async #noteResult(startedMs: number, wasAsked: boolean): Promise<string | undefined> {

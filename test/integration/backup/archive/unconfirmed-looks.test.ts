@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { ArchiveOptions } from '../../../../src/backup/archive/archive.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { followMember } from '../../../support/log/followed-member.ts';
@@ -23,4 +24,33 @@ test('takes back the idle time since the last answer of a member that turns out 
   await until('a look that does not ask the member', async () => (await endMs()) === nowMs);
   await member.look();
   expect(await endMs()).toBe(100_000);
+});
+
+test('covers no idle time until a member that was away has shown that it has all entries', async () => {
+  await using directory = await temporaryDirectory();
+  await using etcd = await startEtcd();
+  await using first = followMember(etcd, directory.path, { now: () => 100_000 });
+  await first.catchUp();
+  await first.archive.close();
+
+  // As on a member that waits for a raft snapshot, only the linearizable read gets no answer.
+  let isBehind = true;
+  const behind: ArchiveOptions['etcd'] = {
+    status: (signal) => first.client.status(signal),
+    range: async (request, signal) => {
+      if (isBehind) await systemClock.sleep(60_000, signal);
+      return await first.client.range(request, signal);
+    },
+  };
+  await using member = followMember(etcd, directory.path, { now: () => 200_000, etcd: behind });
+  const endMs = async (): Promise<number | undefined> => (await member.pieces()).at(-1)?.lastMs;
+  await member.look();
+  expect([member.archive.state.problem, await endMs()]).toEqual([
+    'the member has not caught up with its leader',
+    100_000,
+  ]);
+
+  isBehind = false;
+  await member.catchUp();
+  expect(await endMs()).toBe(200_000);
 });
