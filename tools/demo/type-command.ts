@@ -1,4 +1,5 @@
 import { execa } from 'execa';
+import { stripVTControlCharacters } from 'node:util';
 import { etcdBinary } from '../../test/support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../test/support/lab-cluster.ts';
 import type { Output } from './output.ts';
@@ -33,10 +34,12 @@ export async function typeCommand(
   };
   output.command(commandLine);
   const { exitCode = -1, all } = await execa(file, words, { env, all: true, reject: false, stdin: 'ignore' });
-  const line = choose(all.split('\n'));
+  // With FORCE_COLOR, as for the recording, a large deletion is red.
+  const text = stripVTControlCharacters(all);
+  const line = choose(text.split('\n'));
   if (output.isVerbose) output.line(all);
   else if (line !== undefined) output.line(line.length > COLUMNS ? `${line.slice(0, COLUMNS - 1)}…` : line);
-  return { exitCode, text: all };
+  return { exitCode, text };
 }
 
 /** With `--verbose`, runs and prints commands that only show details. */
