@@ -112,12 +112,19 @@ async function commit({ peerSocket, ids }: EtcdToDrive, index: number): Promise<
 
 /** etcd: etcdserver/api/rafthttp/http.go, pipelineHandler. */
 function post(socketPath: string, clusterId: string, message: Buffer): Promise<void> {
-  const headers = { 'X-Etcd-Cluster-ID': clusterId, 'X-Server-Version': '3.4.0', 'X-Min-Cluster-Version': '3.0.0' };
+  const headers = {
+    'X-Etcd-Cluster-ID': clusterId,
+    'X-Server-Version': '3.4.0',
+    'X-Min-Cluster-Version': '3.0.0',
+  };
   return new Promise((resolve, reject) => {
     request({ socketPath, path: '/raft', method: 'POST', headers, agent: false }, (response) => {
       response.resume();
       if (response.statusCode === 204) resolve();
-      else reject(new Error(`the temporary etcd refused a heartbeat with the status ${response.statusCode ?? 0}`));
+      else
+        reject(
+          new Error(`the temporary etcd refused a heartbeat with the status ${response.statusCode ?? 0}`),
+        );
     })
       .on('error', reject)
       .end(message);

@@ -39,7 +39,11 @@ const SPACE_PER_BYTE = 3;
  * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE` if etcd cannot run; `POINT_UNAVAILABLE`;
  *   `REPLAY_MISMATCH`; the errors of `runs` and `BuildMember`. Then `database` is missing or incomplete.
  */
-export async function replayEntries(context: ReplayContext, replay: Replay, signal: AbortSignal): Promise<Replayed> {
+export async function replayEntries(
+  context: ReplayContext,
+  replay: Replay,
+  signal: AbortSignal,
+): Promise<Replayed> {
   const { database, target } = replay;
   const job = { job: 'read-base', params: { path: database } };
   const base = (await runInThread(context.threadProgram, job, { signal })) as Base;
@@ -52,7 +56,11 @@ export async function replayEntries(context: ReplayContext, replay: Replay, sign
   while (distanceTo(target, state) > 0 && (await runs.peek()) !== undefined) {
     programs ??= await findPrograms(context.launch, replay.etcdVersion, signal);
     const afterRevision = state.revision;
-    state = await applyRound({ context, replay, programs, runs, maxBytes, scratch: scratch.path }, state, signal);
+    state = await applyRound(
+      { context, replay, programs, runs, maxBytes, scratch: scratch.path },
+      state,
+      signal,
+    );
     replay.onIndex?.(state.index);
     await replay.onRound?.({ database, afterRevision, revision: state.revision, index: state.index });
   }
@@ -79,7 +87,11 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
   const { database, target } = replay;
   const mayBeUncommitted = (await runs.peek())?.mayBeUncommitted === true;
   const requestFile = join(scratch, 'requests');
-  const round = await collect(replaying, { requestFile, mayBeUncommitted, revision: before.revision }, signal);
+  const round = await collect(
+    replaying,
+    { requestFile, mayBeUncommitted, revision: before.revision },
+    signal,
+  );
   const wanted = revisionOf(target);
   if (runs.failure !== undefined && wanted === undefined) throw runs.failure.error;
   await replay.requireSpace?.(WAL_BYTES + SPACE_PER_BYTE * round.sizeBytes);
@@ -117,7 +129,8 @@ async function collect(
   const round = new Round({ target, maxBytes, skipsCompactions: onRound !== undefined });
   try {
     await using file = await open(requestFile, 'ax', 0o600);
-    if (onRound !== undefined) await file.appendFile(encodeRequests(round.addOwn(compactionRequest(revision))));
+    if (onRound !== undefined)
+      await file.appendFile(encodeRequests(round.addOwn(compactionRequest(revision))));
     while (!round.isFull) {
       signal.throwIfAborted();
       const run = await runs.peek();
