@@ -239,6 +239,11 @@ export function describeLoss(plan: RestorePlan): string[] {
   return [...describeLostRevisions(plan), `Also ${lostAuth}.`];
 }
 
+/** The revisions of two histories give no number of lost ones. */
+function isAheadInOtherHistory({ decided, measured }: RestorePlan): boolean {
+  return measured.lostRevisions === undefined && (measured.newest?.revision ?? 0) > decided.snapshot.revision;
+}
+
 function describeLostRevisions(plan: RestorePlan): string[] {
   const { decided, measured } = plan;
   const { newest, lostRevisions, lostAtMost, lossUnknown } = measured;
@@ -248,6 +253,8 @@ function describeLostRevisions(plan: RestorePlan): string[] {
   const after = `everything written after revision ${formatCount(decided.snapshot.revision)}`;
   const until = decided.discardCurrent ? ', and every write until etcd is stopped' : '';
   if (lostAtMost === 0) return [`Nothing: the snapshot has all writes${where}.`];
+  if (isAheadInOtherHistory(plan))
+    return [`Unknown: all present data that the snapshot lacks${where}${until}.`, ...more];
   if (lostRevisions === undefined || (lostRevisions === 0 && lostAtMost === undefined))
     return [`Unknown: ${after}${until}. No known data is newer${where}.`, ...more];
   const count = lossNumber(measured);

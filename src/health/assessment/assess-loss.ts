@@ -27,7 +27,9 @@ interface Lost {
 /** Computes the loss from the newest data that any host has, not only from the members that answer. */
 export function assessLoss({ snapshot, clusterId, newest, generations }: Lost): Loss {
   const relation = snapshotRelation(snapshot, clusterId, generations);
-  if (relation === 'foreign' || relation === 'discarded')
+  if (relation === 'discarded')
+    return { atMost: { unknown: 'the snapshot has writes that an earlier restore discarded' } };
+  if (relation === 'foreign')
     return { atMost: { unknown: 'the snapshot is not from the history of this cluster' } };
   if (newest === undefined) return { atMost: { unknown: 'no host has data of this cluster' } };
   const loss = countLoss({ snapshot, clusterId, newest, generations });

@@ -234,3 +234,11 @@ test.each([
   const measured = { ...plan.measured, lostKeys };
   expect(describeLoss({ ...plan, measured })).toContain(expected);
 });
+
+test('a plan from another history does not claim that no data is newer', () => {
+  const { measured, ...plan } = samplePlan();
+  const { lostRevisions: _known, lostAtMost: _most, ...others } = measured;
+  expect(describeLoss({ ...plan, measured: others })[0]).toMatch(
+    /^Unknown: all present data that the snapshot lacks \(\w+ is at revision/,
+  );
+});

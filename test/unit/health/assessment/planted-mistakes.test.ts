@@ -65,12 +65,7 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
     'a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm',
     'a.lastIndex > b.lastIndex',
   ],
-  [
-    'compares revisions of different histories',
-    'assess-loss.ts',
-    "relation === 'foreign' || relation === 'discarded'",
-    "relation === 'foreign'",
-  ],
+  ['compares revisions of different histories', 'assess-loss.ts', "relation === 'discarded'", 'false'],
   [
     'recommends a rejoin for a host that it could not ask',
     'recommend-actions.ts',
