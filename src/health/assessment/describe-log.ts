@@ -31,11 +31,12 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   const notFollowed = canFollow ? whyNotFollowed(facts, nowMs) : undefined;
   if (stored === undefined) return { notFollowed };
   const { chain } = archive;
-  // As `--at` finds them, so that it accepts each time that the status shows.
-  const routes = routesOf(chainsOf(stored.pieces), stored.manifests).filter(({ pieces }) =>
-    pieces.some((piece) => chain !== undefined && isSameChain(piece, chain)),
-  );
-  const newest = routes.toSorted((a, b) => a.lastIndex - b.lastIndex).at(-1);
+  // As `--at` finds them, so also from before a restore.
+  const routes = routesOf(chainsOf(stored.pieces), stored.manifests);
+  const newest = routes
+    .filter(({ pieces }) => pieces.some((piece) => chain !== undefined && isSameChain(piece, chain)))
+    .sort((a, b) => a.lastIndex - b.lastIndex)
+    .at(-1);
   const isDue = newest !== undefined && canFollow && nowMs - firstTimeOf(newest) > WORK_GRACE_MS;
   return {
     covered: chain && coveredListOf(routes.flatMap(({ pieces, bases }) => coveredTimes(pieces, bases))),

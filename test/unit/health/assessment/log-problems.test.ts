@@ -106,6 +106,13 @@ test('the covered times begin at a base, and another host can fill a gap', () =>
   );
 });
 
+test('the covered times include those of the cluster before a restore', () => {
+  const earlier = { clusterId: 'b' };
+  const pieces = [{ ...piece(1, 0, 100), ...earlier }, piece(1, 200, 600)];
+  const { covered = [] } = logAt600({ stored: { pieces, manifests: [base(5, 10, earlier), base(5, 210)] } });
+  expect(coveredText(covered)).toBe('from 2026-12-26T17:00:10Z to 2026-12-26T17:10:00Z, with 1 gap');
+});
+
 test('without the log, the doctor suggests it, and does not warn', () => {
   const checks = checkProblems([], { access: { endpoint: '' }, hasOffsiteStore: false }, undefined);
   expect(checks.filter(({ id }) => id === 'snapshots.log')).toMatchObject([
