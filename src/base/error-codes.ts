@@ -363,7 +363,7 @@ export const ERROR_CODES = {
   LOG_GAP: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was changed. Choose a time before or after the gap. A host that is down can have the missing pieces.',
+    hint: 'Nothing was changed. Choose a time before or after the gap. A restore leaves a gap of seconds. A host that is down can have the missing pieces.',
   },
   POINT_UNAVAILABLE: {
     retryable: false,

@@ -38,6 +38,8 @@ interface Planning {
   readonly makePlan: (offsiteRevision?: number) => Promise<RestorePlan>;
   /** Returns the command for the same plan with this snapshot. */
   readonly planCommand: (id: string, isForeign: boolean) => string;
+  /** Whether the operator named an earlier point. Newer data is then no advice. */
+  readonly goesBack?: boolean;
 }
 
 /**
@@ -48,7 +50,7 @@ interface Planning {
  */
 export async function withNewerCopy(
   { offsite, history }: Sources,
-  { makePlan, planCommand }: Planning,
+  { makePlan, planCommand, goesBack = false }: Planning,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
   if (offsite === undefined) return await makePlan();
@@ -60,7 +62,7 @@ export async function withNewerCopy(
     // Only the store knows of a restore whose hosts are all gone.
     const isPassed = revisions?.action !== 'bump' || revisions.to > found.highestRevision;
     const plan = isPassed ? first : await makePlan(found.highestRevision);
-    return recommendCopy(plan, found, history.record.generations);
+    return goesBack ? plan : recommendCopy(plan, found, history.record.generations);
   } catch (cause) {
     const error = asAgentError(cause);
     if (error.code !== 'NO_SNAPSHOT' && !isAboutEmptyCluster(error)) throw cause;

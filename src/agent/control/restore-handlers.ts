@@ -96,7 +96,8 @@ async function planRestore(
   };
   const planCommand = (id: string, isForeign: boolean): string =>
     planCommandFor({ ...input, allowForeign: input.allowForeign || isForeign }, id);
-  const plan = await withNewerCopy(parts, { makePlan, planCommand }, signal);
+  const goesBack = wanted !== undefined && wanted.by !== 'now';
+  const plan = await withNewerCopy(parts, { makePlan, planCommand, goesBack }, signal);
   const { point } = (await made.reaching) ?? {};
   if (point === undefined) return plan;
   const warnings = [

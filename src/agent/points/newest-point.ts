@@ -8,6 +8,7 @@ import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
 import { lastEntryOf, reachMemberEnd } from './member-end.ts';
@@ -99,7 +100,7 @@ async function replayAll(task: PointTask, survey: PointSurvey, goal: Goal): Prom
     const ofMember = await fromMember(task, left, reach);
     if ('manifest' in ofMember) return ofMember;
     const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach));
-    warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, problems));
+    warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, { problems, floor }));
     return made;
   });
 }
@@ -154,18 +155,24 @@ async function fromPieces(task: PointTask, survey: PointSurvey, reach: Reach<Pie
 function gapWarnings(
   { chains, hosts }: PointSurvey,
   { base, route, lastIndex }: Reach<Piece>,
-  problems: readonly string[],
+  { problems, floor }: { readonly problems: readonly string[]; readonly floor: SnapshotManifest },
 ): string[] {
   const chain = chains.find(({ clusterId }) => clusterId === base.manifest.clusterId);
   const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
-  const isAlone = route === undefined && hosts.assessment.newest?.logEnd === undefined;
   if (untilMs === undefined)
-    return isAlone ? ['No log continues the newest snapshot, so this is that snapshot.'] : [];
+    return route === undefined && isOnlySource(hosts, floor)
+      ? ['No log continues the newest snapshot, so this is that snapshot.']
+      : [];
   const from = momentText((route && lastTimeOf(route)) ?? base.takenAtMs);
   const why = problems.length === 0 ? '' : ` (${problems.join('; ')})`;
   return [
     `The log has a gap after ${from}${why}, and no snapshot follows it. The writes from there to ${momentText(untilMs)} are missing.`,
   ];
+}
+
+/** A fetched point already has the log. */
+function isOnlySource({ assessment }: PointSurvey['hosts'], floor: SnapshotManifest): boolean {
+  return assessment.newest?.logEnd === undefined && !isPointSnapshot(floor);
 }
 
 /** New hosts have no history of restores. Only the log shows a cluster that has stored no copy yet. */

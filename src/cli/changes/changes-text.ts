@@ -93,10 +93,7 @@ export function notesOf(summary: Summary): string[] {
   const notes: readonly (readonly [applies: boolean, text: string])[] = [
     [gaps > 0, 'A gap has revisions that etcd compacted, and that neither a snapshot nor the log has.'],
     [withoutTime > 0, 'A write without a time can be outside of --since and --until.'],
-    [
-      withoutTime > 0 && followsLog,
-      'It is older than the log, or from a time in which no agent followed it.',
-    ],
+    [withoutTime > 0 && followsLog, 'It is older than the log, or no agent read it while the member ran.'],
     [
       !followsLog,
       'The log is off on this host. For times and all writes, add `log: {}` to the section `snapshots` on each host, ' +

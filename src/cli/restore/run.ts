@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
-import { shellCommand } from '../../base/shell-word.ts';
 import { formatCount } from '../../base/units.ts';
 import { planHashBeginning } from '../../formats/plan-hash.ts';
 import { type OperationPlan, type UndoPlan, isUndo } from '../../formats/restore-plan.ts';
@@ -125,12 +124,7 @@ async function makeUndoPlan(
 
 async function runRestore(session: Session, options: RunOptions): Promise<number> {
   if (options.confirm !== undefined) return await runPlan(session, confirmedHash(options.confirm, options));
-  const { at, revision } = options;
-  const point = [
-    ...(at === undefined ? [] : ['--at', at]),
-    ...(revision === undefined ? [] : ['--revision', revision]),
-  ];
-  requireTerminal(session, shellCommand(['restore', 'plan', ...point]));
+  requireTerminal(session, 'restore plan', givenPlanFlags(options).length > 0);
   return await confirmAndRun(session, await makePlan(session, options));
 }
 
@@ -156,11 +150,11 @@ function confirmedHash(hash: string, options: PlanOptions): string {
 }
 
 /** @throws {AgentError} `USAGE` without a terminal, with the commands to use instead. */
-function requireTerminal(session: Session, planCommand: string): void {
+function requireTerminal(session: Session, planCommand: string, hasOptions = false): void {
   if (!session.isJson && isInteractive(session.surroundings.terminal)) return;
   throw new AgentError(
     'USAGE',
-    `cannot prompt without a terminal: run \`lifeboat ${planCommand}\`, read the plan, then run \`lifeboat restore run --confirm HASH\``,
+    `cannot prompt without a terminal: run \`lifeboat ${planCommand}\`${hasOptions ? ' with the same options' : ''}, read the plan, then run \`lifeboat restore run --confirm HASH\``,
   );
 }
 
