@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectEtcd, type EtcdClient } from '../../src/etcd/client/client.ts';
 import { objectValue } from './object-values.ts';
@@ -13,7 +14,7 @@ export class SameKeysLoad implements Disposable {
   /** The highest one that etcd acknowledged. */
   revision = 0;
   readonly #members: readonly EtcdClient[];
-  readonly #signal = new AbortController().signal;
+  readonly #signal = sharedSignal();
   #written = 0;
 
   constructor(endpoints: readonly string[]) {
@@ -46,4 +47,11 @@ export class SameKeysLoad implements Disposable {
     this.revision = Math.max(this.revision, revision);
     if (number % WRITES_PER_COMPACTION === 0) await member.compact({ revision }, this.#signal);
   }
+}
+
+/** Each request in flight listens to it. */
+function sharedSignal(): AbortSignal {
+  const { signal } = new AbortController();
+  setMaxListeners(0, signal);
+  return signal;
 }
