@@ -157,12 +157,12 @@ export class Archive implements LogArchive {
   }
 
   #onAppended(chain: ChainId, block: LogBlock, isAfterGap: boolean): void {
-    const { clock, log } = this.#options;
+    const { log } = this.#options;
     const { firstIndex, lastIndex, lastTerm } = block;
     if (isAfterGap) log.info({ ...chain, firstIndex }, 'the pieces of the log begin at a new entry');
     this.keeper.newest = this.source.open?.summary.name;
     if (isAfterGap) this.keeper.makeDue();
-    this.state = { ...this.state, chain, lastIndex, lastTerm, appendedAtMs: clock.now() };
+    this.state = { ...this.state, chain, lastIndex, lastTerm };
     for (const listener of this.#listeners) listener(chain, block);
   }
 

@@ -9,8 +9,6 @@ export interface ArchiveState {
   /** The last entry of this chain in the pieces. Both are missing if the chain has no piece. */
   readonly lastIndex?: number | undefined;
   readonly lastTerm?: number | undefined;
-  /** When the agent appended that entry. Missing after a start, until it appends one. */
-  readonly appendedAtMs?: number | undefined;
   /** The last time at which the pieces had all entries that the member had committed. */
   readonly lookedAtMs?: number | undefined;
   /** Why the last look failed. Missing after a good look. */
