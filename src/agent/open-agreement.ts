@@ -21,7 +21,7 @@ export function openAgreement(
   const running = agreement.run({
     peers: { names: config.mesh.peers.map(({ name }) => name), call: methods.call },
     // A stray can have the ID and a revision of the real cluster. Its other keys would dispute the real snapshots.
-    // It may not know yet that it is one, but a cluster that never had another member has nobody to compare with.
+    // A host can be a stray before it knows that. So no cluster that was founded alone compares.
     unlessRestoring: async (work, signal) =>
       (await stray.isFoundedAlone(signal)) ? undefined : await unlessRestoring(operations, work, signal),
     signal: closing.signal,

@@ -96,7 +96,10 @@ function hasLessData({ copy: { manifest: a } }: Span, { copy: { manifest: b } }:
   return a.revision < b.revision && a.revision % REVISION_STEP < b.revision % REVISION_STEP;
 }
 
-/** A host that was down finds old entries late. So only a look that further entries follow proves a change after it. */
+/**
+ * A host that was down reads old entries late, so the time of a look does not date its entries.
+ * But entries that come after a look prove that the cluster changed after it.
+ */
 function withLog(span: Span, pieces: readonly PieceSummary[]): Span {
   const changedMs = pieces
     .filter(({ clusterId }) => clusterId === span.copy.manifest.clusterId)

@@ -239,7 +239,7 @@ export function describeLoss(plan: RestorePlan): string[] {
   return [...describeLostRevisions(plan), `Also ${lostAuth}.`];
 }
 
-/** The revisions of two histories give no number of lost ones. */
+/** Revisions of two histories cannot be subtracted, so the loss has no number. */
 function isAheadInOtherHistory({ decided, measured }: RestorePlan): boolean {
   return measured.lostRevisions === undefined && (measured.newest?.revision ?? 0) > decided.snapshot.revision;
 }

@@ -31,7 +31,7 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   const notFollowed = canFollow ? whyNotFollowed(facts, nowMs) : undefined;
   if (stored === undefined) return { notFollowed };
   const { chain } = archive;
-  // As `--at` finds them, so also from before a restore.
+  // `--at` uses the same routes. They include those from before a restore.
   const routes = routesOf(chainsOf(stored.pieces), stored.manifests);
   const newest = routes
     .filter(({ pieces }) => pieces.some((piece) => chain !== undefined && isSameChain(piece, chain)))

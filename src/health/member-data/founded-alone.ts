@@ -14,9 +14,9 @@ export interface OwnMember {
 }
 
 /**
- * Whether the etcd of this host created this data on an empty disk, as a cluster that never had another member. A restore with etcd's
- * tool, `--force-new-cluster` and the removal of members all leave other data. False if the files cannot be read, and
- * after `keepFoundedCluster`.
+ * Whether the etcd of this host created this data on an empty disk, as a cluster that never had
+ * another member. A restore with etcd's tool, `--force-new-cluster` and the removal of members all
+ * leave other data. False if the files cannot be read, and after `keepFoundedCluster`.
  */
 export async function isFoundedAlone(
   files: MemberPaths,
