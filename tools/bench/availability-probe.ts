@@ -28,6 +28,11 @@ export class AvailabilityProbe implements Disposable {
     }));
   }
 
+  /** Waits until every member has answered a linearizable read. */
+  async untilAllRead(): Promise<void> {
+    await this.#firstReads();
+  }
+
   /** Waits until all members serve. From then on, another cluster ID means the new cluster. */
   async untilServing(): Promise<void> {
     const [old] = await this.#firstReads();

@@ -1,9 +1,8 @@
 import { execa } from 'execa';
-import { copyFile, mkdir, rename, rm } from 'node:fs/promises';
+import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { etcdBinary, findEtcdBinary } from '../../test/support/etcd/etcd-binaries.ts';
 import { freePorts } from '../../test/support/free-port.ts';
-import { LARGE_DATABASE_FLAGS } from './fill-database.ts';
 
 interface HandMember {
   readonly name: string;
@@ -17,32 +16,26 @@ interface HandMember {
 /** Three members without agents, restored as etcd's documentation tells a person to do it. */
 export class HandCluster implements AsyncDisposable {
   readonly #members: readonly HandMember[];
+  readonly #flags: readonly string[];
   #running: ReturnType<typeof spawnEtcd>[] = [];
   #restores = 0;
 
-  constructor(members: readonly HandMember[]) {
+  constructor(members: readonly HandMember[], flags: readonly string[]) {
     this.#members = members;
+    this.#flags = flags;
   }
 
   get clientUrls(): string[] {
     return this.#members.map(({ clientUrl }) => clientUrl);
   }
 
-  /** The snapshot on the first host. */
+  /** Where the caller puts the snapshot. Only the first host holds it, as on the other side. */
   get snapshot(): string {
     return this.#members[0]?.snapshot ?? '';
   }
 
-  /** The first host holds the snapshot, as the first host of the other side does. */
-  async provide(snapshot: string): Promise<void> {
-    for (const { directory } of this.#members) await mkdir(directory, { recursive: true });
-    await copyFile(snapshot, this.snapshot);
-  }
-
   start(): void {
-    this.#running = this.#members.map((member) =>
-      spawnEtcd(this.#flagsOf(member), join(member.directory, 'etcd.log')),
-    );
+    for (const member of this.#members) this.#startMember(member);
   }
 
   /** One after the other: all at once, the leader waits 5 s for a successor that stops too. */
@@ -62,6 +55,24 @@ export class HandCluster implements AsyncDisposable {
     await Promise.all(this.#members.map((member) => this.#restoreMember(member)));
   }
 
+  /** Like `restore` and `start`, but no host waits for another. */
+  async recover(): Promise<void> {
+    this.#restores += 1;
+    await Promise.all(
+      this.#members.map(async (member) => {
+        if (member.snapshot !== this.snapshot) await execa('cp', [this.snapshot, member.snapshot]);
+        await this.#restoreMember(member);
+        this.#startMember(member);
+      }),
+    );
+  }
+
+  /** Leaves only the snapshot on the first host. */
+  async destroy(): Promise<void> {
+    await this.tidy();
+    for (const { dataDir } of this.#members) await rm(dataDir, { recursive: true });
+  }
+
   /** What a restore left beside the new data, before the next one. */
   async tidy(): Promise<void> {
     const [, ...others] = this.#members;
@@ -73,6 +84,10 @@ export class HandCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop('SIGKILL');
+  }
+
+  #startMember(member: HandMember): void {
+    this.#running.push(spawnEtcd(this.#flagsOf(member), join(member.directory, 'etcd.log')));
   }
 
   async #restoreMember(member: HandMember): Promise<void> {
@@ -101,28 +116,32 @@ export class HandCluster implements AsyncDisposable {
       ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
       ...['--initial-cluster', this.#initialCluster(), '--initial-cluster-state', 'new'],
       ...['--heartbeat-interval', '50', '--election-timeout', '500'],
-      ...LARGE_DATABASE_FLAGS,
+      ...this.#flags,
     ];
   }
 }
 
-export async function planHandCluster(directory: string, hosts: number): Promise<HandCluster> {
+export async function planHandCluster(
+  directory: string,
+  hosts: number,
+  etcdFlags: readonly string[],
+): Promise<HandCluster> {
   const ports = await freePorts(hosts * 2);
-  return new HandCluster(
-    Array.from({ length: hosts }, (_, index) => {
-      const name = `hand${index + 1}`;
-      const own = join(directory, name);
-      const [clientPort = 0, peerPort = 0] = ports.slice(index * 2);
-      return {
-        name,
-        directory: own,
-        dataDir: join(own, 'etcd'),
-        snapshot: join(own, 'snapshot.db'),
-        clientUrl: `http://127.0.0.1:${clientPort}`,
-        peerUrl: `http://127.0.0.1:${peerPort}`,
-      };
-    }),
-  );
+  const members = Array.from({ length: hosts }, (_, index) => {
+    const name = `hand${index + 1}`;
+    const own = join(directory, name);
+    const [clientPort = 0, peerPort = 0] = ports.slice(index * 2);
+    return {
+      name,
+      directory: own,
+      dataDir: join(own, 'etcd'),
+      snapshot: join(own, 'snapshot.db'),
+      clientUrl: `http://127.0.0.1:${clientPort}`,
+      peerUrl: `http://127.0.0.1:${peerPort}`,
+    };
+  });
+  for (const member of members) await mkdir(member.directory, { recursive: true });
+  return new HandCluster(members, etcdFlags);
 }
 
 function spawnEtcd(flags: readonly string[], logFile: string) {

@@ -7,6 +7,7 @@ import { benchmarkLog, benchmarkLogMemory } from './log-benchmark.ts';
 import { parseOptions, USAGE, type BenchOptions } from './options.ts';
 import { formatJson, formatTable } from './report.ts';
 import { benchmarkPage } from './page-benchmark.ts';
+import { benchmarkRecovery, type RecoveryRun } from './recovery-benchmark.ts';
 import { benchmarkRestore } from './restore-benchmark.ts';
 import { benchmarkStage } from './stage-benchmark.ts';
 import { benchmarkNoWait, benchmarkSave } from './save-benchmark.ts';
@@ -14,6 +15,7 @@ import { benchmarkBusyUpload, benchmarkUpload } from './upload-benchmark.ts';
 import { benchmarkVerify } from './verify-benchmark.ts';
 
 const LARGE_FACTOR = 4;
+const MORE_OBJECTS = 10;
 const LARGER_VALUES = { smallestBytes: 1024, largestBytes: 100 * 1024 } as const;
 const SMALL_VALUES = { smallestBytes: 100, largestBytes: 100 } as const;
 
@@ -23,14 +25,25 @@ function say(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
-function benchmarksOf({ sizeMib, rounds, seconds, writes }: BenchOptions): Record<string, Benchmark> {
+function benchmarksOf({
+  sizeMib,
+  rounds,
+  seconds,
+  writes,
+  objects,
+}: BenchOptions): Record<string, Benchmark> {
   const save = (name: string, mib: number): Benchmark => {
     return (directory) => benchmarkSave({ name, sizeMib: mib, rounds, directory, say });
   };
   const verify = (name: string, valueBytes: ValueSizes): Benchmark => {
     return (directory) => benchmarkVerify({ name, sizeMib, valueBytes, rounds, directory, say });
   };
+  const recovery = (name: string, count: number, limits: RecoveryRun['limits']): Benchmark => {
+    return (directory) => benchmarkRecovery({ name, objects: count, limits, rounds, directory, say });
+  };
   return {
+    recovery: recovery('recovery', objects, { snapshot: 2, survivor: 2.5 }),
+    'recovery-large': recovery('recovery-large', objects * MORE_OBJECTS, { snapshot: 1, survivor: 1.3 }),
     'snapshot-save': save('snapshot-save', sizeMib),
     'snapshot-save-no-wait': (directory) =>
       benchmarkNoWait({ name: 'snapshot-save-no-wait', sizeMib, rounds, directory, say }),

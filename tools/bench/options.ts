@@ -3,6 +3,8 @@ import { parseArgs } from 'node:util';
 export interface BenchOptions {
   /** Size of the database, in MiB; the large one has four times as much. */
   readonly sizeMib: number;
+  /** In the database of `recovery`; the large one has ten times as many. */
+  readonly objects: number;
   readonly rounds: number;
   /** Of each round of `log`. */
   readonly seconds: number;
@@ -15,18 +17,19 @@ export interface BenchOptions {
   readonly isStrict: boolean;
 }
 
-const FULL = { sizeMib: 1024, rounds: 5, seconds: 60, writes: 1_000_000 } as const;
-const QUICK = { sizeMib: 128, rounds: 3, seconds: 20, writes: 200_000 } as const;
+const FULL = { sizeMib: 1024, objects: 20_000, rounds: 5, seconds: 60, writes: 1_000_000 } as const;
+const QUICK = { sizeMib: 128, objects: 5000, rounds: 3, seconds: 20, writes: 200_000 } as const;
 
 export const USAGE = `npm run bench -- [options]
-  --only NAME    snapshot-save, snapshot-save-no-wait, snapshot-save-large, snapshot-verify,
-                 snapshot-verify-small, restore-stage, page, upload, upload-busy, restore, log or
-                 log-memory
+  --only NAME    recovery, recovery-large, snapshot-save, snapshot-save-no-wait,
+                 snapshot-save-large, snapshot-verify, snapshot-verify-small, restore-stage, page,
+                 upload, upload-busy, restore, log or log-memory
+  --objects N    recovery: objects in etcd (default ${FULL.objects}; the large one has ten times as many)
   --size-mib N   size of the database (default ${FULL.sizeMib}; the large one has four times as much)
   --rounds N     paired rounds (default ${FULL.rounds})
   --seconds N    log: the length of a round (default ${FULL.seconds})
   --writes N     log-memory: writes in the long log (default ${FULL.writes}; the short one has a tenth)
-  --quick        ${QUICK.sizeMib} MiB, ${QUICK.rounds} rounds, ${QUICK.seconds} seconds and ${QUICK.writes} writes
+  --quick        ${QUICK.objects} objects, ${QUICK.sizeMib} MiB, ${QUICK.rounds} rounds, ${QUICK.seconds} seconds and ${QUICK.writes} writes
   --json FILE    also write the results there
   --strict       exit with 1 when a limit is missed
 `;
@@ -39,6 +42,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       only: { type: 'string' },
       json: { type: 'string' },
       'size-mib': { type: 'string' },
+      objects: { type: 'string' },
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       writes: { type: 'string' },
@@ -49,6 +53,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   const defaults = values.quick === true ? QUICK : FULL;
   return {
     sizeMib: count('--size-mib', values['size-mib'], defaults.sizeMib),
+    objects: count('--objects', values.objects, defaults.objects),
     rounds: count('--rounds', values.rounds, defaults.rounds),
     seconds: count('--seconds', values.seconds, defaults.seconds),
     writes: count('--writes', values.writes, defaults.writes),

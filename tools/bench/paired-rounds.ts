@@ -4,21 +4,21 @@ export interface Pair {
   readonly theirsMs: number;
 }
 
-export interface Sides<T> {
-  readonly ours: (round: number) => Promise<T>;
-  readonly theirs: (round: number) => Promise<T>;
+export interface Sides<Ours, Theirs = Ours> {
+  readonly ours: (round: number) => Promise<Ours>;
+  readonly theirs: (round: number) => Promise<Theirs>;
 }
 
 /**
  * Measures both sides in turn, and changes who is first from round to round: what the machine does besides falls on both
  * alike. One round before the first is not counted.
  */
-export async function measurePairs<T>(
+export async function measurePairs<Ours, Theirs = Ours>(
   rounds: number,
-  sides: Sides<T>,
-  onRound: (round: number, ours: T, theirs: T) => void,
-): Promise<{ ours: T; theirs: T }[]> {
-  const results: { ours: T; theirs: T }[] = [];
+  sides: Sides<Ours, Theirs>,
+  onRound: (round: number, ours: Ours, theirs: Theirs) => void,
+): Promise<{ ours: Ours; theirs: Theirs }[]> {
+  const results: { ours: Ours; theirs: Theirs }[] = [];
   for (let round = 0; round <= rounds; round += 1) {
     const oursFirst = round % 2 === 0;
     const early = oursFirst ? await sides.ours(round) : undefined;

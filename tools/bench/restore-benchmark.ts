@@ -1,4 +1,4 @@
-import { readdir, rm } from 'node:fs/promises';
+import { copyFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { findEtcdBinary } from '../../test/support/etcd/etcd-binaries.ts';
 import { startEtcd } from '../../test/support/etcd/etcd-process.ts';
@@ -31,6 +31,8 @@ interface Restored {
  * documentation (stop, copy, restore, start). Both begin with a cluster that serves, because without one there is no
  * first stop from which a downtime could be counted; for ours that takes `--discard-current`, which adds its guards.
  *
+ * This leaves out the plan and the test restore. recovery-benchmark.ts measures all of it.
+ *
  * Each side has a cluster of its own, and only the one that is measured runs. The agents run on the Node of the packages.
  */
 export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonly BenchmarkResult[]> {
@@ -51,8 +53,8 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
     snapshot,
   );
   await stopAgents(lab);
-  await using byHand = await planHandCluster(join(directory, 'by-hand'), HOSTS);
-  await byHand.provide(snapshot);
+  await using byHand = await planHandCluster(join(directory, 'by-hand'), HOSTS, LARGE_DATABASE_FLAGS);
+  await copyFile(snapshot, byHand.snapshot);
   await byHand.restore();
   await byHand.tidy();
   const peaks: number[] = [];
@@ -71,7 +73,7 @@ export async function benchmarkRestore(benchmark: BenchmarkRun): Promise<readonl
   const pairsOf = (key: 'wallMs' | 'downtimeMs') =>
     results.map(({ ours, theirs }) => ({ oursMs: ours[key], theirsMs: theirs[key] }));
   return [
-    { name: 'restore', limit: WALL_LIMIT, pairs: pairsOf('wallMs'), peakRssMib: peak },
+    { name: 'restore-without-plan-and-test', limit: WALL_LIMIT, pairs: pairsOf('wallMs'), peakRssMib: peak },
     { name: 'restore-downtime', limit: DOWNTIME_LIMIT, pairs: pairsOf('downtimeMs') },
   ];
 }
