@@ -7,6 +7,7 @@ const GARBAGE_SHARE = 0.2;
 
 /** Each thread has its own heap, and its own values here. */
 let smallestBytes = Infinity;
+let fewestBufferBytes = Infinity;
 let collectGarbage: (() => void) | undefined;
 
 /**
@@ -18,7 +19,18 @@ let collectGarbage: (() => void) | undefined;
 export function limitGarbage(): void {
   const usedBytes = getHeapStatistics().used_heap_size;
   smallestBytes = Math.min(smallestBytes, usedBytes);
-  if (usedBytes - smallestBytes < Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)) return;
+  if (usedBytes - smallestBytes >= Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)) collect();
+}
+
+/** Like `limitGarbage`, but also collects if there are many buffers. They can be in use, so do not call it often. */
+export function limitGarbageAndBuffers(): void {
+  const bufferBytes = getHeapStatistics().external_memory;
+  fewestBufferBytes = Math.min(fewestBufferBytes, bufferBytes);
+  if (bufferBytes - fewestBufferBytes >= MIN_GARBAGE_BYTES) collect();
+  else limitGarbage();
+}
+
+function collect(): void {
   (collectGarbage ??= exposeCollector())();
   smallestBytes = getHeapStatistics().used_heap_size;
 }

@@ -97,19 +97,19 @@ export function openVerifier(program: ThreadProgram): Verifier {
     options: ThreadOptions & VerificationExtent,
   ): Promise<ResultOf<J>> =>
     (await runInThread(program, { job, params: paramsOf(path, options) }, options)) as ResultOf<J>;
+  const look = async <J extends keyof Jobs>(
+    job: J,
+    params: Parameters<Jobs[J]>[0],
+    signal: AbortSignal,
+  ): Promise<ResultOf<J>> =>
+    (await runInThread(program, { job, params, isUrgent: true }, { signal })) as ResultOf<J>;
   return {
     verifyKeyspace: (path, options) => run('verify-keyspace', path, options),
-    readFacts: (path, signal) => run('read-facts', path, { signal }),
-    readFactsAndMembers: (path, signal) => run('read-facts-and-members', path, { signal }),
+    readFacts: (path, signal) => look('read-facts', { path }, signal),
+    readFactsAndMembers: (path, signal) => look('read-facts-and-members', { path }, signal),
     findEncryptionNeeds: (path, signal) => run('find-encryption-needs', path, { signal }),
-    countChangedKeys: async (path, changes, signal) =>
-      (await runInThread(
-        program,
-        { job: 'count-changed-keys', params: { path, ...changes } },
-        { signal },
-      )) as ChangedKeys,
-    checkLogin: async (path, login, signal) =>
-      (await runInThread(program, { job: 'check-login', params: { path, login } }, { signal })) as LoginCheck,
+    countChangedKeys: (path, changes, signal) => look('count-changed-keys', { path, ...changes }, signal),
+    checkLogin: (path, login, signal) => look('check-login', { path, login }, signal),
     verifyFile: async (path, { signal, onBytes, withStatus = false }) => {
       const failed = new AbortController();
       const both = AbortSignal.any([signal, failed.signal]);

@@ -17,7 +17,7 @@ export interface CopyOptions {
   /** Compute the SHA-256. After a reflink, the new file is read once for it. Default: false. */
   readonly hash?: boolean;
   /** Copies in a thread of this program, as fast as the disk allows. That delays the writes of an etcd on the same disk. */
-  readonly fullSpeedIn?: ThreadProgram;
+  readonly fullSpeedIn?: ThreadProgram | undefined;
 }
 
 export interface FileCopy {
@@ -121,7 +121,7 @@ async function copyInThread(
   options: CopyOptions,
 ): Promise<string | undefined> {
   const params: ThreadCopy = { from, to, sizeBytes, hash: options.hash === true };
-  const sha256 = await runInThread(program, { job: 'copy-file', params, keepsPriority: true }, options);
+  const sha256 = await runInThread(program, { job: 'copy-file', params, isUrgent: true }, options);
   await target.sync();
   options.onBytes?.(sizeBytes);
   return sha256 as string | undefined;

@@ -2,6 +2,8 @@ import { setTimeout as timeout } from 'node:timers/promises';
 import { Worker, type MessagePort } from 'node:worker_threads';
 import { AgentError, messageOf } from '../agent-error.ts';
 import { countBlockedThread } from '../directory-access.ts';
+import { limitGarbageAndBuffers } from '../limit-garbage.ts';
+import { keepIdleThread, takeIdleThread } from './idle-threads.ts';
 import { unpackError, type PackedError } from './packed-error.ts';
 import type { OnBytes } from '../hash-file.ts';
 
@@ -20,6 +22,8 @@ export interface ThreadJob {
   readonly params: unknown;
   /** Keeps the priority of the process. Default: a lower priority, so that etcd does not wait for the job. */
   readonly keepsPriority?: boolean;
+  /** For a job that an operator waits for, and that needs little memory. Keeps the priority, and the thread for the next job. */
+  readonly isUrgent?: boolean;
 }
 
 export type ThreadMessage =
@@ -41,32 +45,49 @@ const HEAP_LIMITS = { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 2 }
 const END_TIMEOUT_MS = 5000;
 
 /**
- * Runs one job in a new thread, so that it does not block the event loop. The thread has ended when the promise settles,
- * unless it hangs in a file system call.
+ * Runs one job in a thread, so that it does not block the event loop. The thread has ended when the promise settles, unless
+ * it hangs in a file system call, or an urgent job has succeeded.
  *
  * @returns The result of the job, as a structured clone.
  * @throws The error of the job: an `AgentError` keeps its code, details and causes. `THREAD_DIED` if the thread ended without
  *   a result. Rejects with the reason of an aborted signal.
  */
 export async function runInThread(
-  { code, execArgv }: ThreadProgram,
+  program: ThreadProgram,
   threadJob: ThreadJob,
   options: ThreadOptions,
 ): Promise<unknown> {
   options.signal.throwIfAborted();
+  const worker = startJob(program, threadJob, [...(options.ports ?? [])]);
+  let isKept = false;
+  try {
+    const result = await resultOf(worker, threadJob.job, options);
+    isKept = threadJob.isUrgent === true && keepIdleThread(program, worker);
+    return result;
+  } finally {
+    if (!isKept) await terminate(worker);
+  }
+}
+
+function startJob(program: ThreadProgram, threadJob: ThreadJob, transferList: MessagePort[]): Worker {
+  const idle = takeIdleThread(program);
+  if (idle !== undefined) {
+    idle.postMessage(threadJob, transferList);
+    return idle;
+  }
+  // The peak of the agent's memory is its own garbage plus a thread.
+  limitGarbageAndBuffers();
+  const { code, execArgv } = program;
   const worker = new Worker(code, {
     name: threadJob.job,
     eval: typeof code === 'string',
     workerData: threadJob,
-    transferList: [...(options.ports ?? [])],
+    transferList,
     resourceLimits: HEAP_LIMITS,
     ...(execArgv === undefined ? {} : { execArgv: [...execArgv] }),
   });
-  try {
-    return await resultOf(worker, threadJob.job, options);
-  } finally {
-    await terminate(worker);
-  }
+  // Between two jobs, an error only ends the thread.
+  return worker.on('error', () => undefined);
 }
 
 async function terminate(worker: Worker): Promise<void> {
@@ -83,33 +104,34 @@ async function terminate(worker: Worker): Promise<void> {
 }
 
 async function resultOf(worker: Worker, job: string, { signal, onBytes }: ThreadOptions): Promise<unknown> {
-  let abort: (() => void) | undefined;
+  let stopListening: (() => void) | undefined;
   try {
     return await new Promise<unknown>((resolve, reject) => {
-      abort = () => {
+      const onAbort = (): void => {
         // The reason can be any value.
         // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors
         reject(signal.reason);
       };
-      signal.addEventListener('abort', abort, { once: true });
-      worker.on('message', (message: ThreadMessage) => {
+      const onMessage = (message: ThreadMessage): void => {
         if (message.type === 'bytes') onBytes?.(message.bytes);
         else if (message.type === 'result') resolve(message.result);
         else reject(unpackError(message.error));
-      });
-      worker.once('error', (cause: unknown) => {
+      };
+      const onError = (cause: unknown): void => {
         reject(new AgentError('THREAD_DIED', `${job}: ${messageOf(cause)}`, { cause }));
-      });
-      worker.once('exit', (exitCode) => {
-        reject(
-          new AgentError(
-            'THREAD_DIED',
-            `the thread for ${job} ended without a result, exit status ${exitCode}`,
-          ),
-        );
-      });
+      };
+      const onExit = (exitCode: number): void => {
+        const message = `the thread for ${job} ended without a result, exit status ${exitCode}`;
+        reject(new AgentError('THREAD_DIED', message));
+      };
+      signal.addEventListener('abort', onAbort, { once: true });
+      worker.on('message', onMessage).on('error', onError).on('exit', onExit);
+      stopListening = () => {
+        signal.removeEventListener('abort', onAbort);
+        worker.off('message', onMessage).off('error', onError).off('exit', onExit);
+      };
     });
   } finally {
-    if (abort !== undefined) signal.removeEventListener('abort', abort);
+    stopListening?.();
   }
 }

@@ -7,8 +7,11 @@ export type BuildMember = (member: MemberToBuild, signal: AbortSignal) => Promis
 
 /** An abort ends the thread at any point. The same call can then complete the work. */
 export function memberBuilder(program: ThreadProgram): BuildMember {
-  return async (member, signal) =>
-    (await runInThread(program, { job: 'build-member', params: member }, { signal })) as BuiltMember;
+  return async (member, signal) => {
+    // The requests of a replay can be many.
+    const job = { job: 'build-member', params: member, isUrgent: member.requests === undefined };
+    return (await runInThread(program, job, { signal })) as BuiltMember;
+  };
 }
 
 /** Runs `keepMembership` in a worker thread. */
@@ -16,7 +19,7 @@ export type KeepMembership = (membership: MembershipToKeep, signal: AbortSignal)
 
 export function membershipKeeper(program: ThreadProgram): KeepMembership {
   return async (membership, signal) => {
-    await runInThread(program, { job: 'keep-membership', params: membership }, { signal });
+    await runInThread(program, { job: 'keep-membership', params: membership, isUrgent: true }, { signal });
   };
 }
 
@@ -26,6 +29,6 @@ export async function readDowngradeOf(
   path: string,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  return (await runInThread(program, { job: 'read-downgrade', params: { path } }, { signal })) as
-    string | undefined;
+  const job = { job: 'read-downgrade', params: { path }, isUrgent: true };
+  return (await runInThread(program, job, { signal })) as string | undefined;
 }

@@ -44,8 +44,8 @@ export async function findApiServersOf(
   path: string,
   signal: AbortSignal,
 ): Promise<string[] | undefined> {
-  return (await runInThread(program, { job: 'find-api-servers', params: { path } }, { signal })) as
-    string[] | undefined;
+  const job = { job: 'find-api-servers', params: { path }, isUrgent: true };
+  return (await runInThread(program, job, { signal })) as string[] | undefined;
 }
 
 /** The jobs that run in worker threads. */

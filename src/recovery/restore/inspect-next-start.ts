@@ -59,12 +59,12 @@ async function inspectSnapshot(
 ): Promise<Pick<NextStartFacts, 'downgradeTo' | 'apiServers'>> {
   if (snapshotId === undefined) return {};
   const path = catalog.pathOf(snapshotId);
-  const [downgradeTo, apiServers] = await Promise.all([
-    readDowngradeOf(threadProgram, path, signal).catch(() => undefined),
+  // One after the other, so that one thread does both.
+  const downgradeTo = await readDowngradeOf(threadProgram, path, signal).catch(() => undefined);
+  const apiServers =
     findsKubernetes && !stopsControlPlane
-      ? findApiServersOf(threadProgram, path, signal).catch(() => undefined)
-      : undefined,
-  ]);
+      ? await findApiServersOf(threadProgram, path, signal).catch(() => undefined)
+      : undefined;
   return {
     ...(downgradeTo === undefined ? {} : { downgradeTo }),
     ...(apiServers === undefined ? {} : { apiServers }),

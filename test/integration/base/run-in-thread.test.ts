@@ -1,9 +1,12 @@
+import { once } from 'node:events';
 import { getPriority } from 'node:os';
 import { readdir } from 'node:fs/promises';
+import type { Worker } from 'node:worker_threads';
 import { expect, test } from 'vitest';
 import type { AgentError } from '../../../src/base/agent-error.ts';
 import { runInThread, type ThreadOptions } from '../../../src/base/threads/run-in-thread.ts';
 import { threadFromSource } from '../../support/thread-programs.ts';
+import { until } from '../../support/until.ts';
 
 const PROGRAM = threadFromSource(new URL('./thread-jobs.ts', import.meta.url));
 const NEVER = new AbortController().signal;
@@ -98,6 +101,43 @@ test('a thread that leaves without an answer is an error', async () => {
     message: 'the thread for leave ended without a result, exit status 7',
   });
 });
+
+/** With a program of its own, so that no thread waits at first. */
+function jobsOfNewProgram() {
+  const program = { ...PROGRAM };
+  return (job: string, isUrgent = true) =>
+    runInThread(program, { job, params: {}, isUrgent }, { signal: NEVER });
+}
+
+test('urgent jobs share a thread and keep their priority, until a routine job ends it', async () => {
+  const runJob = jobsOfNewProgram();
+  const first = await runJob('identify');
+  expect(await runJob('niceness')).toBe(getPriority());
+  expect(await runJob('identify', false)).toBe(first);
+  expect(await runJob('identify')).not.toBe(first);
+  expect(await runJob('niceness', false)).toBe(10);
+  expect(await runJob('niceness')).toBe(getPriority());
+});
+
+test('two urgent jobs at once get two threads, and a failed one leaves none', async () => {
+  const runJob = jobsOfNewProgram();
+  const both = await Promise.all([runJob('identify'), runJob('identify')]);
+  expect(new Set(both).size).toBe(2);
+  await expect(runJob('refuse')).rejects.toThrow('the disk failed');
+  expect(both).not.toContain(await runJob('identify'));
+});
+
+test.each(['identify', 'endSoon'])(
+  'after the job %s, a waiting thread ends, and the next job gets a new one',
+  async (job) => {
+    const runJob = jobsOfNewProgram();
+    const started = once(process, 'worker') as Promise<[Worker]>;
+    await runJob(job);
+    const [worker] = await started;
+    await until('the end of the thread', () => Promise.resolve(worker.threadId < 0));
+    expect(await runJob('identify')).toBeGreaterThan(0);
+  },
+);
 
 test('rejects an unknown job', async () => {
   await expect(run('fly')).rejects.toThrow('unknown job fly');

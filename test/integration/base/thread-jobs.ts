@@ -1,10 +1,17 @@
 import { getPriority } from 'node:os';
+import { threadId } from 'node:worker_threads';
 import { AgentError } from '../../../src/base/agent-error.ts';
 import type { OnBytes } from '../../../src/base/hash-file.ts';
 import { serveThreadJob } from '../../../src/base/threads/serve-thread-job.ts';
 
 serveThreadJob({
   double: ({ number }: { number: number }) => number * 2,
+  identify: () => threadId,
+  endSoon: () => {
+    setImmediate(() => {
+      throw new Error('after the result');
+    });
+  },
   niceness: () => getPriority(),
   count: (_params: never, onBytes: OnBytes) => {
     for (let bytes = 0; bytes <= 64 << 20; bytes += 1 << 20) onBytes(bytes);
