@@ -96,7 +96,6 @@ export function testRestoreFactory(
         const request = {
           conditions: { limits: smallestLimits(await askLimits(call, decided, signal)), alarms },
           id: snapshot.id,
-          isVerified: true,
           allowNewerSnapshot: allowNewerSnapshot === true,
         };
         await testRestores.runForRestore(request, signal, ({ bytes, totalBytes }) => {

@@ -36,7 +36,14 @@ export async function reachPointOfPlan(
 ): Promise<Reached | undefined> {
   const { hosts, latest } = await surveyBeforePlan(planner, input, signal);
   const isDefault = input.point === undefined;
-  const task = { parts, points, identities: [], without: input.without, onProgress, signal };
+  const task = {
+    parts,
+    points: { ...points, isForRestore: true },
+    identities: [],
+    without: input.without,
+    onProgress,
+    signal,
+  };
   try {
     const reached = await reachPoint(task, { wanted, hosts, mayBeForeign: !isDefault || input.allowForeign });
     return isDefault ? { ...reached, point: { ...reached.point, isDefault } } : reached;

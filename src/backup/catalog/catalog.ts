@@ -313,11 +313,13 @@ export class Catalog {
   ): Promise<SnapshotManifest> {
     const requireSpace = (bytes: number): Promise<unknown> => this.requireSpace(bytes);
     const context = { snapshots: this.#snapshots, ...this.#settings, requireSpace };
-    return await changeIn(
+    const manifest = await changeIn(
       this.directory,
       (watched) => importFile(context, { path, signal: watched, ...options }),
       { signal },
     );
+    await this.verifiedFiles.addPublished(manifest);
+    return manifest;
   }
 
   /**
@@ -376,7 +378,9 @@ export class Catalog {
     }
     const verified = await verifyDownload(this.#settings, manifest, path, signal);
     if (stored !== undefined) await this.#remove(id);
-    return await this.#snapshots.publishMoved(verified, path);
+    await this.#snapshots.publishMoved(verified, path);
+    await this.verifiedFiles.addPublished(verified);
+    return verified;
   }
 
   /**

@@ -77,6 +77,7 @@ export async function makePointSnapshot(
       random: randomBytes(3),
     });
     await draft.publish(manifest, await includedFilesOf(context, base, manifest));
+    await catalog.verifiedFiles.addPublished(manifest);
     log.info({ id: manifest.id, madeFrom: written.madeFrom }, 'made the snapshot of a point in time');
     return manifest;
   } finally {

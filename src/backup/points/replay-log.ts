@@ -78,14 +78,20 @@ interface BaseToCopy {
  * @throws {AgentError} `SNAPSHOT_HASH_MISMATCH`, and the errors of `copyFileDurably`.
  */
 export async function copyBase(
-  { catalog }: Pick<PointContext, 'catalog'>,
+  { catalog, threadProgram, isForRestore }: Pick<PointContext, 'catalog' | 'threadProgram' | 'isForRestore'>,
   { base, to, onProgress }: BaseToCopy,
   signal: AbortSignal,
 ): Promise<void> {
   const onBytes = (bytes: number): void => {
     onProgress({ phase: `copying ${base.id}`, bytes, totalBytes: base.sizeBytes });
   };
-  const { sha256 } = await copyFileDurably(catalog.pathOf(base.id), to, { signal, hash: true, onBytes });
+  const copying = {
+    signal,
+    hash: true,
+    onBytes,
+    fullSpeedIn: isForRestore === true ? threadProgram : undefined,
+  };
+  const { sha256 } = await copyFileDurably(catalog.pathOf(base.id), to, copying);
   if (sha256 === base.sha256) return;
   await rm(to);
   const problem = `SHA-256 is ${sha256 ?? ''}, expected ${base.sha256}`;

@@ -1,16 +1,14 @@
 import { rm } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
-import { copyFileDurably, type FileCopy } from '../../base/files/copy-file.ts';
+import { copyFileDurably, type CopyOptions, type FileCopy } from '../../base/files/copy-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { readMetaPages, sameMeta } from '../../etcd/bbolt/meta-pages.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { BackupContext } from './backup-context.ts';
 import type { CopiedDatabase } from './copied-database.ts';
 
-interface CopyDatabaseOptions {
-  readonly signal: AbortSignal;
-  readonly onBytes: OnBytes;
+interface CopyDatabaseOptions extends PlainCopyOptions {
   /** Why a running member sent no snapshot stream. Missing if it was not asked. */
   readonly streamError?: ErrorCode | undefined;
 }
@@ -25,10 +23,10 @@ interface CopyDatabaseOptions {
 export async function copyDatabase(
   { settings, isMemberRunning }: Pick<BackupContext, 'settings' | 'isMemberRunning'>,
   to: string,
-  { signal, onBytes, streamError }: CopyDatabaseOptions,
+  { streamError, ...options }: CopyDatabaseOptions,
 ): Promise<CopiedDatabase> {
   const wasRunning = await isMemberRunning();
-  const copy = await copyUnchanged({ from: databaseOf(settings.dataDir), to }, { signal, onBytes });
+  const copy = await copyUnchanged({ from: databaseOf(settings.dataDir), to }, options);
   const reflinked = copy.method === 'reflink';
   if (wasRunning) {
     if (streamError === undefined) return { method: 'plain-copy', reflinked };
@@ -39,7 +37,7 @@ export async function copyDatabase(
   return { method: 'plain-copy', reflinked, note: 'The member was started during the copy.' };
 }
 
-interface PlainCopyOptions {
+interface PlainCopyOptions extends Pick<CopyOptions, 'fullSpeedIn'> {
   readonly signal: AbortSignal;
   readonly onBytes: OnBytes;
 }
@@ -60,11 +58,11 @@ const MAX_ATTEMPTS = 4;
  */
 export async function copyUnchanged(
   { from, to }: { readonly from: string; readonly to: string },
-  { signal, onBytes }: PlainCopyOptions,
+  options: PlainCopyOptions,
 ): Promise<FileCopy> {
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
     const before = await readMetaPages(from);
-    const copy = await copyFileDurably(from, to, { signal, onBytes });
+    const copy = await copyFileDurably(from, to, options);
     const [copied, after] = [await readMetaPages(to), await readMetaPages(from)];
     if (sameMeta(before, copied) && sameMeta(before, after)) return copy;
     await rm(to, { force: true });

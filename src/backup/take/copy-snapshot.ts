@@ -44,6 +44,7 @@ export async function copySnapshot(
       copyDatabase(context, draft.path, {
         signal,
         streamError,
+        fullSpeedIn: trigger === 'restore' ? context.threadProgram : undefined,
         onBytes: (bytes) => {
           onProgress({ phase: 'copying', bytes, totalBytes });
         },

@@ -81,8 +81,12 @@ export async function publishJudged(
 ): Promise<SnapshotManifest> {
   const { judge } = context;
   const included = await filesToInclude(context, manifest);
-  if (judge !== undefined) return await judge.publish(manifest, (judged) => draft.publish(judged, included));
-  await draft.publish(manifest, included);
+  const publish = async (judged: SnapshotManifest): Promise<void> => {
+    await draft.publish(judged, included);
+    await context.catalog.verifiedFiles.addPublished(judged);
+  };
+  if (judge !== undefined) return await judge.publish(manifest, publish);
+  await publish(manifest);
   return manifest;
 }
 

@@ -7,7 +7,7 @@ import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import type { ReplayedLog } from '../../formats/host-facts.ts';
 import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 
-interface Source extends Pick<BackupContext, 'verifier' | 'applyLog' | 'catalog'> {
+interface Source extends Pick<BackupContext, 'verifier' | 'applyLog' | 'catalog' | 'threadProgram'> {
   readonly files: MemberPaths;
 }
 
@@ -22,7 +22,7 @@ const MAX_DATABASE_BYTES = 256 * 1024 ** 2;
  * @throws {AgentError} The errors of `copyUnchanged` and `ApplyLog`.
  */
 export async function replayLog(
-  { files, verifier, applyLog, catalog }: Source,
+  { files, verifier, applyLog, catalog, threadProgram }: Source,
   signal: AbortSignal,
 ): Promise<ReplayedLog> {
   signal.throwIfAborted();
@@ -32,7 +32,8 @@ export async function replayLog(
   const root = scratchRoot(catalog.directory);
   await using scratch = await openScratch(root, size + WAL_BYTES);
   const database = join(scratch.path, 'db');
-  await copyUnchanged({ from: memberDatabase, to: database }, { signal, onBytes: () => undefined });
+  const copying = { signal, onBytes: () => undefined, fullSpeedIn: threadProgram };
+  await copyUnchanged({ from: memberDatabase, to: database }, copying);
   const { consistentIndex: afterIndex = 0 } = await verifier.readFacts(database, signal);
   const log = { directory: files.wal, afterIndex };
   const toApply = { database, memberDatabase, log, scratchRoot: root, etcdVersion: undefined };

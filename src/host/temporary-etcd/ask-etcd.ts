@@ -27,7 +27,7 @@ export interface Served {
 
 /** Long enough to count the keys of a large keyspace. */
 const REQUEST_TIMEOUT_MS = 60_000;
-const RETRY_MS = 100;
+const RETRY_MS = 25;
 const STARTING_CODES: readonly ErrorCode[] = ['ETCD_UNREACHABLE', 'ETCD_TIMEOUT'];
 
 /** Result if etcd has authentication enabled and does not accept the credentials. */

@@ -42,8 +42,8 @@ export function etcdFlags(
     `--quota-backend-bytes=${quotaBytes > MAX_QUOTA_BYTES ? -1 : quotaBytes}`,
     ...(maxRequestBytes === undefined ? [] : [`--max-request-bytes=${maxRequestBytes}`]),
     ...(maxTxnOps === undefined ? [] : [`--max-txn-ops=${maxTxnOps}`]),
-    '--heartbeat-interval=50',
-    '--election-timeout=500',
+    '--heartbeat-interval=10',
+    '--election-timeout=50',
   ];
 }
 
@@ -54,6 +54,7 @@ export function replayFlags(version: string, bcryptCost: number | undefined): st
   return [
     // See `driveEtcd`.
     '--snapshot-count=1',
+    '--heartbeat-interval=50',
     // etcd's default. It also decides the shortest time to live that a new lease gets.
     '--election-timeout=1000',
     // Each ended lease and each change of a user would wait for the disk. The agent syncs the result.

@@ -26,14 +26,14 @@ const TRIAL_TIMEOUT_MS = 10_000;
 export async function lowPriority(searchPath: string, signal: AbortSignal): Promise<string[]> {
   const clean = [ENV, '-i', `PATH=${searchPath}`];
   const found = await programsIn(searchPath, Object.keys(LAUNCHERS));
-  const launchers: string[] = [];
-  for (const [name, args] of Object.entries(LAUNCHERS)) {
-    const path = found.find((program) => basename(program) === name);
-    if (path !== undefined && (await works([...clean, path, ...args, ENV], signal)))
-      launchers.push(path, ...args);
-  }
+  const launchers = await Promise.all(
+    Object.entries(LAUNCHERS).map(async ([name, args]) => {
+      const path = found.find((program) => basename(program) === name);
+      return path !== undefined && (await works([...clean, path, ...args, ENV], signal)) ? [path, ...args] : [];
+    }),
+  );
   // Without stack traces, the reason of a panic stays in the last lines of the log.
-  return [...clean, 'GOTRACEBACK=none', ...launchers];
+  return [...clean, 'GOTRACEBACK=none', ...launchers.flat()];
 }
 
 async function works([program = '', ...args]: readonly string[], signal: AbortSignal): Promise<boolean> {

@@ -45,7 +45,7 @@ export async function replayEntries(
   signal: AbortSignal,
 ): Promise<Replayed> {
   const { database, target } = replay;
-  const job = { job: 'read-base', params: { path: database } };
+  const job = { job: 'read-base', params: { path: database }, isUrgent: true };
   const base = (await runInThread(context.threadProgram, job, { signal })) as Base;
   let state: Replayed = { index: base.consistentIndex ?? 0, term: base.term ?? 0, revision: base.revision };
   await using runs = new RunReader(replay.runs, state.index, target);
@@ -54,6 +54,11 @@ export async function replayEntries(
   const maxBytes = replay.roundBytes ?? Math.min(max, Math.max(min, base.sizeBytes * shareOfDatabase));
   let programs: EtcdPrograms | undefined;
   while (distanceTo(target, state) > 0 && (await runs.peek()) !== undefined) {
+    const skipped = replay.onRound === undefined ? await skipEmptyRun(runs, state) : undefined;
+    if (skipped !== undefined) {
+      state = skipped;
+      continue;
+    }
     programs ??= await findPrograms(context.launch, replay.etcdVersion, signal);
     const afterRevision = state.revision;
     state = await applyRound(
@@ -72,6 +77,22 @@ export async function replayEntries(
 }
 
 type Base = ReturnType<(typeof REPLAY_JOBS)['read-base']>;
+
+/**
+ * Takes the next run if it is from the end of a member's log and has no request, as after an election. etcd would load the
+ * whole database for nothing.
+ *
+ * @returns The state after the run, if it was taken.
+ */
+async function skipEmptyRun(runs: RunReader, before: Replayed): Promise<Replayed | undefined> {
+  const { entries = [], mayBeUncommitted = false, atMs = before.atMs } = (await runs.peek()) ?? {};
+  const last = entries.at(-1);
+  if (last === undefined || !mayBeUncommitted || entries.some(({ request }) => request !== undefined))
+    return undefined;
+  runs.take();
+  const { revision, committedRevision = revision } = before;
+  return { index: last.index, term: last.term, revision, atMs, committedRevision };
+}
 
 interface Replaying {
   readonly context: ReplayContext;

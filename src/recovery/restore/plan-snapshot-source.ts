@@ -83,7 +83,8 @@ export function planSnapshotSource(options: SourceOptions): SnapshotSource {
       };
       if (found?.path === stagingPath()) await verifyReceived(options, signal, progress);
       // Otherwise a damaged file would look like a snapshot that etcd cannot serve.
-      else if (isTestedHere(options)) await verifyInCatalog(options, signal, progress);
+      else if (isTestedHere(options) && (await catalog.verifiedFiles.findRecent(snapshot)) === undefined)
+        await verifyInCatalog(options, signal, progress);
       verified = found;
     },
     findDamage: async (signal) => {

@@ -45,6 +45,7 @@ interface Boot extends Conditions {
   readonly programs: EtcdPrograms;
   readonly manifest: SnapshotManifest;
   readonly scratch: string;
+  readonly isForRestore: boolean;
   readonly onProgress: OnTestRestoreProgress;
 }
 
@@ -73,7 +74,7 @@ export async function bootSnapshot(
 }
 
 async function restore(
-  { context, manifest, onProgress }: Boot,
+  { context, manifest, isForRestore, onProgress }: Boot,
   dataDir: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -81,6 +82,7 @@ async function restore(
   await mkdir(snapDir, { recursive: true, mode: 0o700 });
   await copyFileDurably(context.catalog.pathOf(manifest.id), databaseOf(dataDir), {
     signal,
+    fullSpeedIn: isForRestore ? context.points.threadProgram : undefined,
     onBytes: (bytes) => {
       onProgress({ phase: 'restoring into a scratch directory', bytes, totalBytes: manifest.sizeBytes });
     },

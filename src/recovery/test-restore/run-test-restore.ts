@@ -18,8 +18,8 @@ import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 export interface TestRestoreRequest {
   /** An ID, or `latest` for the newest verified snapshot. */
   readonly id: string;
-  /** The file was verified just before. Otherwise it is verified first. */
-  readonly isVerified?: boolean;
+  /** A restore waits for the test. It has verified the file and the login, and needs the disk more than the member does. */
+  readonly isForRestore?: boolean;
   readonly allowNewerSnapshot?: boolean;
   /** Default: the limits of the member on this host, and no alarms. */
   readonly conditions?: Conditions;
@@ -59,8 +59,8 @@ export async function runTestRestore(
   const { id } = await catalog.get(request.id);
   using _lock = catalog.use(id);
   const manifest = await verifyFirst(context, { ...request, id }, signal, onProgress);
-  const allowNewer = request.allowNewerSnapshot === true;
-  const programs = await findProgramsFor(manifest, context, allowNewer, signal);
+  const { allowNewerSnapshot = false, isForRestore = false } = request;
+  const programs = await findProgramsFor(manifest, context, allowNewerSnapshot, signal);
   const expected = await expectedOf(context, manifest, signal);
   const conditions = request.conditions ?? {
     limits: await context.limits(signal),
@@ -69,7 +69,7 @@ export async function runTestRestore(
   log.info({ id, etcd: programs.etcd, limits: conditions.limits }, 'test restore started');
   const booted = await bootAndCompare(
     context,
-    { manifest, programs, expected, onProgress, ...conditions },
+    { manifest, programs, expected, isForRestore, onProgress, ...conditions },
     signal,
   );
   const verified = await catalog.recordVerification(id, {
@@ -77,7 +77,7 @@ export async function runTestRestore(
     by: `test restore on etcd ${programs.etcd.version}: ${COMPARED[booted.readFrom]}`,
   });
   log.info({ id, durationMs: Math.max(0, clock.now() - startedMs) }, 'test restore passed');
-  const loginProblem = await checkLogin(context, id, signal);
+  const loginProblem = isForRestore ? {} : await checkLogin(context, id, signal);
   const logProof = await checkLog(context, { ...request, tested: verified, onProgress }, signal);
   return {
     manifest: verified,
@@ -125,12 +125,12 @@ async function checkLog(
 /** Finds a damaged file before the restore, because etcd reports it less clearly. */
 async function verifyFirst(
   { catalog }: TestRestoreContext,
-  { id, isVerified = false }: TestRestoreRequest,
+  { id, isForRestore = false }: TestRestoreRequest,
   signal: AbortSignal,
   onProgress: OnTestRestoreProgress,
 ): Promise<SnapshotManifest> {
   const manifest = await catalog.get(id);
-  if (isVerified) return manifest;
+  if (isForRestore) return manifest;
   return await catalog.verify(id, signal, (bytes) => {
     onProgress({ phase: `verifying ${id}`, bytes, totalBytes: manifest.sizeBytes });
   });
@@ -153,6 +153,7 @@ interface Trial extends Conditions {
   readonly manifest: SnapshotManifest;
   readonly programs: EtcdPrograms;
   readonly expected: Expected;
+  readonly isForRestore: boolean;
   readonly onProgress: OnTestRestoreProgress;
 }
 
@@ -169,6 +170,8 @@ async function bootAndCompare(
     if (refusal === undefined) return outcome;
     outcome = { refusal };
   }
+  // The verification can be an hour old. Damage on this disk must not condemn the copies on other hosts.
+  if (boot.isForRestore) await context.catalog.readFile(id, signal, () => Promise.resolve());
   const { version } = boot.programs.etcd;
   if (isUntested(version)) {
     const cause = outcome.refusal;

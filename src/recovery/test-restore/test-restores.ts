@@ -52,7 +52,7 @@ export class TestRestores {
     signal: AbortSignal,
     onProgress: OnTestRestoreProgress = ignore,
   ): Promise<TestRestoreReport> {
-    return await this.#start({ request, signal, onProgress }, false);
+    return await this.#start({ request, signal, onProgress });
   }
 
   /**
@@ -66,7 +66,7 @@ export class TestRestores {
     onProgress: OnTestRestoreProgress = ignore,
   ): Promise<TestRestoreReport> {
     await this.cancelForRestore('a cluster restore needs a test restore');
-    return await this.#start({ request, signal, onProgress }, true);
+    return await this.#start({ request: { ...request, isForRestore: true }, signal, onProgress });
   }
 
   /**
@@ -88,10 +88,7 @@ export class TestRestores {
     await running?.ended;
   }
 
-  async #start(
-    { request, signal, onProgress }: TestRestoreCall,
-    forRestore: boolean,
-  ): Promise<TestRestoreReport> {
+  async #start({ request, signal, onProgress }: TestRestoreCall): Promise<TestRestoreReport> {
     if (this.#running !== undefined)
       throw new AgentError('TEST_RESTORE_RUNNING', 'another test restore is running on this host');
     if (this.#closed) throw new AgentError('CANCELLED', 'the agent stops');
@@ -100,7 +97,7 @@ export class TestRestores {
     const report = runTestRestore(this.#context, request, either, onProgress).finally(() => {
       this.#running = undefined;
     });
-    this.#running = { forRestore, abort, ended: report.catch(() => undefined) };
+    this.#running = { forRestore: request.isForRestore === true, abort, ended: report.catch(() => undefined) };
     return await report;
   }
 }

@@ -24,7 +24,7 @@ interface Directory {
 }
 
 /**
- * Remembers which stored files this agent has verified, so that a restore need not hash them again. Only in memory: anyone
+ * Remembers which stored files this agent has verified, so that a restore need not verify them again. Only in memory: anyone
  * who can replace a snapshot could also forge a record next to it.
  */
 export class VerifiedFiles {
@@ -46,6 +46,11 @@ export class VerifiedFiles {
     return () => {
       if (identity !== undefined) this.#verifications.set(id, { identity, sha256, atMs });
     };
+  }
+
+  /** Call this for a new snapshot, whose SHA-256 and structure were verified just before it was published. */
+  async addPublished(snapshot: Snapshot): Promise<void> {
+    (await this.begin(snapshot))();
   }
 
   /** Returns the verification that found this SHA-256 within the last hour, if the file has not changed since. */

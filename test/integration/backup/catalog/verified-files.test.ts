@@ -21,8 +21,6 @@ async function verifiedSnapshot() {
   const { catalog, scratch } = place;
   await unpackFixture('copied', join(scratch, 'file.db'));
   const manifest = await catalog.importFile(join(scratch, 'file.db'), {}, signal);
-  expect(await isRecent(catalog, manifest)).toBe(false);
-  await catalog.verify(manifest.id, signal);
   expect(await isRecent(catalog, manifest)).toBe(true);
   return { ...place, time, manifest, path: catalog.pathOf(manifest.id) };
 }
@@ -35,6 +33,13 @@ test.each([
   await using place = await verifiedSnapshot();
   place.time.nowMs += minutes * MINUTE_MS;
   expect(await isRecent(place.catalog, place.manifest)).toBe(counts);
+});
+
+test('a new verification counts for another hour', async () => {
+  await using place = await verifiedSnapshot();
+  place.time.nowMs += 90 * MINUTE_MS;
+  await place.catalog.verify(place.manifest.id, signal);
+  expect(await isRecent(place.catalog, place.manifest)).toBe(true);
 });
 
 test('a verification does not count for another hash', async () => {

@@ -3,6 +3,7 @@ import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { makePointSnapshot } from '../../../../src/backup/points/make-point-snapshot.ts';
 import { replayLog } from '../../../../src/backup/points/replay-log.ts';
 import { AgentError } from '../../../../src/base/agent-error.ts';
+import { compactionRequest } from '../../../../src/etcd/wal/encode-request.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import type { ReplayRun } from '../../../../src/host/temporary-etcd/replay-types.ts';
 import { startRestored } from '../../../support/etcd/restore-snapshot.ts';
@@ -69,6 +70,7 @@ test('an entry of the log becomes a verified snapshot, once', async () => {
   expect(Date.parse(point.takenAt)).toBe(piece.lastMs);
   const [made, real] = [await factsOf(point), await factsOf(last)];
   expect([made.membership, made.facts.auth]).toEqual([real.membership, real.facts.auth]);
+  expect(await its.context.catalog.verifiedFiles.findRecent(point)).toBeDefined();
   expect((await its.context.catalog.verify(point.id, NEVER)).grade).toBe('hashed');
   expect((await make()).id).toBe(point.id);
   expect(await its.leftovers()).toEqual([]);
@@ -102,6 +104,28 @@ test('rounds give the same data, and the end of a member log is not taken for co
   expect((await testVerifier.verifyKeyspace(replayed.database, { signal: NEVER })).hashKv).toEqual(
     last.hashKv,
   );
+});
+
+test('the end of a member log needs no etcd, unless it has a request', async () => {
+  const context = { ...its.context, launch: { searchPath: '' }, isForRestore: true };
+  const index = (last.consistentIndex ?? 0) + 1;
+  async function* runs(request: Buffer | undefined): AsyncGenerator<ReplayRun> {
+    const entries = [undefined, request].map((each, n) => ({ index: index + n, term: 9, request: each }));
+    yield await Promise.resolve({ entries, mayBeUncommitted: true });
+  }
+  const { revision } = last;
+
+  await using replayed = await replayLog(
+    context,
+    { base: last, runs: runs(undefined), target: 'end' },
+    NEVER,
+  );
+  expect(replayed).toMatchObject({ index: index + 1, term: 9, revision, committedRevision: revision });
+  const { facts, hashKv } = await testVerifier.verifyKeyspace(replayed.database, { signal: NEVER });
+  expect([facts?.consistentIndex, hashKv]).toEqual([index + 1, last.hashKv]);
+
+  const withRequest = { base: last, runs: runs(compactionRequest(revision)), target: 'end' } as const;
+  await expect(replayLog(context, withRequest, NEVER)).rejects.toThrow('no program for etcd');
 });
 
 test('the hook after a round sees all changes of the round', async () => {

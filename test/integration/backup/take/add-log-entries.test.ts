@@ -67,6 +67,7 @@ test(
     expect(manifest).toMatchObject({ method: 'offline-copy', walEntriesNewer: 0 });
     expect(manifest.logEnd).toMatchObject(await endOfLog(member));
     expect(manifest.note).toBeUndefined();
+    expect(await its.catalog.verifiedFiles.findRecent(manifest)).toBeDefined();
     const path = its.catalog.pathOf(manifest.id);
     const { facts, membership } = await testVerifier.readFactsAndMembers(path, NEVER);
     expect(membership).toEqual(old.membership);

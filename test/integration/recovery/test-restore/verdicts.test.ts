@@ -1,4 +1,4 @@
-import { chmod, readdir, truncate, writeFile } from 'node:fs/promises';
+import { chmod, readdir, readFile, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
@@ -58,7 +58,7 @@ test.each([
     const { id } = one.manifest;
     await doctor(one.catalog, { ...one.manifest, ...wrong });
     // As in a restore, whose own step has just compared the bytes.
-    const run = testRestore(testRestoreContext(one.catalog), { id, isVerified: true });
+    const run = testRestore(testRestoreContext(one.catalog), { id, isForRestore: true });
     await expect(run).rejects.toMatchObject({
       code: 'SNAPSHOT_DAMAGED',
       message: expect.stringContaining(words) as string,
@@ -119,6 +119,23 @@ test.each([
   expect(await readdir(join(one.catalog.directory, 'temporary-etcd'))).toEqual([]);
 });
 
+test('in a restore, damage since the last verification fails only the copy on this host', async () => {
+  await using one = await oneSnapshot();
+  const { id } = one.manifest;
+  const path = one.catalog.pathOf(id);
+  const bytes = await readFile(path);
+  await doctor(one.catalog, { ...one.manifest, keyCount: 114 });
+  // In the trailer, so that etcd runs, and only the hash of the file shows the damage.
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
+  await writeFile(path, bytes);
+
+  const run = testRestore(testRestoreContext(one.catalog), { id, isForRestore: true });
+
+  await expect(run).rejects.toMatchObject({ code: 'SNAPSHOT_HASH_MISMATCH' });
+  const { grade, verifications } = await one.catalog.get(id);
+  expect([grade, verifications.at(-1)?.ofContent]).toEqual(['failed', undefined]);
+});
+
 test('without room, without an etcd, or on an older etcd nothing is tried, and nothing is said of the snapshot', async () => {
   await using one = await oneSnapshot();
   const { id, sizeBytes } = one.manifest;
@@ -126,7 +143,7 @@ test('without room, without an etcd, or on an older etcd nothing is tried, and n
     words: string,
     context = testRestoreContext(one.catalog),
   ): Promise<void> => {
-    await expect(testRestore(context, { id, isVerified: true })).rejects.toMatchObject({
+    await expect(testRestore(context, { id, isForRestore: true })).rejects.toMatchObject({
       code: 'TEST_RESTORE_UNAVAILABLE',
       message: expect.stringContaining(words) as string,
     });

@@ -118,7 +118,7 @@ test('a restore that runs a test restore ends the test restore that is under way
   );
   const first = testRestores.run({ id: one.id }, NEVER).catch((error: unknown) => error);
   await untilThere(pipe);
-  const testRestore = testRestores.runForRestore({ id: one.id, isVerified: true }, NEVER);
+  const testRestore = testRestores.runForRestore({ id: one.id }, NEVER);
   expect(await first).toMatchObject({ code: 'CANCELLED' });
   await testRestores.cancelForRestore('another restore began');
   expect((await testRestore).manifest.grade).toBe('booted');
