@@ -7,6 +7,7 @@ import { draftKeep, type DiskFacts } from './draft-keep.ts';
 import { draftTestRestore } from './draft-test-restore.ts';
 import { draftTls, type ServerCertificate } from './draft-tls.ts';
 import type { FoundEtcd } from './find-etcd.ts';
+import { instanceOf } from './unit-instance.ts';
 import { limitsOf } from './next-settings.ts';
 
 /** The input of a draft besides the etcd itself. */
@@ -92,11 +93,6 @@ function pathsFor(unit: string | undefined): { stateDir?: string; controlSocket?
     stateDir: `/var/lib/etcd-lifeboat-${instance}`,
     controlSocket: `/run/etcd-lifeboat-${instance}/control.sock`,
   };
-}
-
-/** Returns `a` for `etcd@a.service`. */
-export function instanceOf(unit: string | undefined): string | undefined {
-  return /^[^@]+@(.+)\.service$/.exec(unit ?? '')?.[1];
 }
 
 /** A member of etcd on another host. */

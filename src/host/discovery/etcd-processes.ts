@@ -32,10 +32,16 @@ export interface EtcdProcess {
 
 /** Returns the process IDs of all programs with the name `etcd`, except gateways and proxies. */
 export async function listEtcds(): Promise<number[]> {
-  return await listPrograms(
-    ([program = '', first = '']) =>
-      basename(program) === 'etcd' && !['gateway', 'grpc-proxy'].includes(first),
-  );
+  return await listPrograms(isEtcdCommand);
+}
+
+/** Whether `listEtcds` would return this process. */
+export async function isEtcdProcess(pid: number): Promise<boolean> {
+  return isEtcdCommand(await commandLineOf(pid));
+}
+
+function isEtcdCommand([program = '', first = '']: readonly string[]): boolean {
+  return basename(program) === 'etcd' && !['gateway', 'grpc-proxy'].includes(first);
 }
 
 /** Returns the IDs of the processes with such a command line, in ascending order. */

@@ -9,7 +9,7 @@ import { sessionOf } from '../procfs/process-identity.ts';
 import { hasProcess, type EtcdState, type Supervisor } from '../supervisor/supervisor.ts';
 import { findStartProblem, type NextStart, type PresentEtcd } from './check-next-start.ts';
 import { compareSettings, urlsText, type ConfiguredEtcd, type RunningFacts } from './compare-settings.ts';
-import { listEtcds, readEtcdProcess } from './etcd-processes.ts';
+import { isEtcdProcess, listEtcds, readEtcdProcess } from './etcd-processes.ts';
 import { runningEtcd, type DiscoveryOptions, type FoundEtcd } from './find-etcd.ts';
 import { withConfiguredPaths } from './same-paths.ts';
 import { withConfiguredUrls } from './same-urls.ts';
@@ -59,7 +59,7 @@ export async function findDifferences(
     const facts = clusterFacts(check.configured, member, { memberId, usesDataDir: undefined });
     return other ?? (await startProblem(check, facts, signal));
   }
-  const pid = await pidOfEtcd(state, writers ?? []);
+  const pid = await pidOfEtcd(state, () => Promise.resolve(writers));
   const foreign = pid === undefined ? undefined : await foreignUnit(state, pid);
   if (foreign !== undefined) return foreign;
   const facts = await runningFacts(check, { ...seen, pid }, signal);
@@ -182,7 +182,7 @@ export async function findControlledEtcd(
   state: EtcdState,
   signal: AbortSignal,
 ): Promise<FoundEtcd | undefined> {
-  const pid = await pidOfEtcd(state, (await writersIn(memberDirOf(check.configured.dataDir))) ?? []);
+  const pid = await pidOfEtcd(state, () => writersIn(memberDirOf(check.configured.dataDir)));
   return pid === undefined ? undefined : await readProcess(check, pid, signal);
 }
 
@@ -190,14 +190,17 @@ export async function findControlledEtcd(
  * Returns the etcd that the supervisor controls. Its own process can be a script that runs etcd.
  * Without an etcd in the same session, returns the process that uses the configured data.
  */
-async function pidOfEtcd({ pid }: EtcdState, writers: readonly FileUser[]): Promise<number | undefined> {
-  const users = writers.flatMap((writer) => (writer.pid > 0 ? [writer.pid] : []));
+async function pidOfEtcd(
+  { pid }: EtcdState,
+  findWriters: () => Promise<Seen['writers']>,
+): Promise<number | undefined> {
+  // The usual case needs no look at the other processes of the host.
+  if (pid !== undefined && (await isEtcdProcess(pid))) return pid;
+  const users = ((await findWriters()) ?? []).flatMap((writer) => (writer.pid > 0 ? [writer.pid] : []));
   if (pid === undefined) return users[0];
-  const etcds = await listEtcds();
-  if (etcds.includes(pid)) return pid;
   const session = await sessionOf(pid);
   const controlled: number[] = [];
-  for (const etcd of etcds) {
+  for (const etcd of await listEtcds()) {
     if ((await sessionOf(etcd)) === session) controlled.push(etcd);
   }
   return controlled.find((etcd) => users.includes(etcd)) ?? controlled[0] ?? users[0];

@@ -1,8 +1,10 @@
 import type { Stats } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
-import { dirname, isAbsolute } from 'node:path';
+import { basename, dirname, isAbsolute } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
+import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
 import { runCommand, type CommandOptions, type CommandResult } from '../../base/run-command.ts';
+import { readScript } from './passes-arguments.ts';
 
 /** Groups below this ID are created with the system, and only administrators are in them (Debian policy, 9.2.2). */
 const FIRST_ORDINARY_GROUP = 100;
@@ -20,7 +22,35 @@ export async function runProgram(
   options: CommandOptions,
 ): Promise<CommandResult> {
   const as = isAbsolute(program) ? await userWhoCanChange(program) : undefined;
-  return await runCommand(program, args, { ...options, ...(as === undefined ? {} : { as }) });
+  const key = args.at(-1) === '--version' ? await keyOfAnswer(program, args) : undefined;
+  const known = key === undefined ? undefined : versionAnswers.get(key);
+  if (known !== undefined) return known;
+  const result = await runCommand(program, args, { ...options, ...(as === undefined ? {} : { as }) });
+  if (key === undefined || result.exitStatus !== 0) return result;
+  if (versionAnswers.size >= MAX_ANSWERS) versionAnswers.clear();
+  versionAnswers.set(key, result);
+  return result;
+}
+
+/** Each status and each check of a restore asks etcd twice, and a start of etcd takes longer than the rest of them. */
+const versionAnswers = new Map<string, CommandResult>();
+const MAX_ANSWERS = 16;
+
+/**
+ * Returns a text that changes with the file of etcd and with the arguments. Returns `undefined` for a script or a launcher,
+ * such as that of snap, because its answer depends on other files.
+ */
+async function keyOfAnswer(program: string, args: readonly string[]): Promise<string | undefined> {
+  if (!isAbsolute(program)) return undefined;
+  try {
+    const path = await realpath(program);
+    if (basename(path) !== 'etcd' || (await readScript(path)) !== undefined) return undefined;
+    const stats = await stat(path, { bigint: true });
+    return JSON.stringify([fileFingerprint(stats), String(stats.ctimeNs), args]);
+  } catch {
+    // The command fails with a better message.
+    return undefined;
+  }
 }
 
 /** Returns `undefined` if only root and this user can change the program. */

@@ -48,7 +48,7 @@ export async function listFilesBelow(directories: readonly string[]): Promise<Fi
         if (!isBelow(target, [...roots])) waiting.push(target);
         roots.add(target);
       } else if (stats !== undefined) {
-        names.add(basename(await realPathOf(inner)));
+        names.add(entry.isFile() ? entry.name : basename(await realPathOf(inner)));
         identities.add(fileIdentity(stats));
       }
     }

@@ -86,8 +86,11 @@ async function statOf(pid: number): Promise<ProcessStat | undefined> {
   }
 }
 
+let bootId: string | undefined;
+
 async function currentBootId(): Promise<string> {
-  return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
+  bootId ??= (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
+  return bootId;
 }
 
 /** Returns the IDs of all processes in /proc, including this one. */

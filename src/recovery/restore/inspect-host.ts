@@ -74,12 +74,13 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
   const { answers, status, member } = reading;
   const willRun = await etcdToRun(host, member?.version, signal);
   const { remark, ...identity } = await clusterOf(inspection, member, signal);
-  const [found, skipsFsync, remarks, data, tooNew] = await Promise.all([
+  const [found, skipsFsync, remarks, data, tooNew, problems] = await Promise.all([
     foundState({ supervisor, dataDir: host.dataDir, answers, clock }, signal),
     inspection.skipsFsync(signal),
     findRemarks({ ...host, etcd: inspection.etcd, version: member?.version }, signal),
     readData(inspection, { status, members: member?.members }, signal),
     findTooNew(catalog),
+    problemsOf(inspection, { answers, ...member, quorum: quorumOfMember(member) }, signal),
   ]);
   return {
     agent: host.agent,
@@ -95,7 +96,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     ...etcdFacts(willRun),
     ...space,
     ...snapshots,
-    problems: await problemsOf(inspection, { answers, ...member, quorum: quorumOfMember(member) }, signal),
+    problems,
     remarks: [...remarks, remark, tooNew].filter((each) => each !== undefined),
     ...(await bootFacts(host, signal)),
     ...(activeOperation === undefined ? {} : { activeOperation }),

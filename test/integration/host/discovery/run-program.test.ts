@@ -1,4 +1,4 @@
-import { chmod, chown, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { chmod, chown, copyFile, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { etcdVersion } from '../../../../src/host/discovery/etcd-version.ts';
@@ -23,6 +23,24 @@ async function programDirectory() {
 test('the installed etcd runs', async () => {
   const search = { etcdPath: etcdBinary('etcd'), searchPath: '' };
   expect(await etcdVersion(search, OPTIONS.signal)).toMatch(/^3\./);
+});
+
+test('the version of a program is remembered, until its file or the arguments change', async () => {
+  await using at = await programDirectory();
+  const ask = (...flags: string[]) => runProgram(at.program, [...flags, '--version'], OPTIONS);
+  expect(await ask()).not.toBe(await ask());
+
+  await copyFile(etcdBinary('etcd'), at.program);
+  const first = await ask();
+  expect(first.stdout).toContain('etcd Version');
+  expect(await ask()).toBe(first);
+  expect((await ask('--no-such-flag')).stderr).toContain('flag provided but not defined');
+
+  await chmod(at.directory, 0o777);
+  await expect(ask()).rejects.toMatchObject({ code: 'PROGRAM_WRITABLE' });
+  await chmod(at.directory, 0o755);
+  await copyFile('/bin/true', at.program);
+  expect((await ask()).stdout).not.toContain('etcd Version');
 });
 
 test('a program that other users can change does not run', async () => {
