@@ -15,8 +15,13 @@ export function disableIncrementalMarking(): void {
  *
  * V8 doubles the young generation when many objects survive, up to three times 16 MiB, and does not return the memory. V8
  * reads the flag for the maximum size only at process start. It reads this flag at each growth, so the flag also works
- * after the start (Node 20 to 26).
+ * after the start (Node 20 to 26). Each new thread resets it (V8: Heap::ConfigureHeap).
  */
 export function keepYoungGenerationSmall(): void {
+  stopGrowth();
+  process.on('worker', (worker) => worker.once('online', stopGrowth));
+}
+
+function stopGrowth(): void {
   setFlagsFromString('--semi-space-growth-factor=1');
 }

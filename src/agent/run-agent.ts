@@ -4,7 +4,7 @@ import { sleepUnlessAborted } from '../base/time-limit.ts';
 import { takeEnvironment } from '../host/config/environment.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { startAgent, type Agent } from './agent.ts';
-import { keepYoungGenerationSmall, disableIncrementalMarking } from './garbage-collection.ts';
+import { disableIncrementalMarking } from './garbage-collection.ts';
 import { ConfigInForce } from './reload/config-in-force.ts';
 
 interface RunAgentOptions {
@@ -34,7 +34,6 @@ const RELOAD_PAUSE_MS = 3000;
  */
 export async function runAgent({ onReload, ...options }: RunAgentOptions): Promise<number> {
   disableIncrementalMarking();
-  keepYoungGenerationSmall();
   const requests = new ReloadRequests(options.signal);
   const surroundings = { ...options, environment: takeEnvironment(), reload: requests.add };
   onReload(requests.add);

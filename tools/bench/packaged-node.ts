@@ -1,7 +1,17 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { fetchNodeRuntime } from '../../packaging/fetch-node-runtime.ts';
+import { shellWord } from '../../src/base/shell-word.ts';
+import { runNodeText } from '../../src/host/install/install-layout.ts';
 
-/** Unpacks the Node of the packages for this machine below `directory`. Returns the path of the program. */
+/**
+ * Unpacks the Node of the packages for this machine below `directory`.
+ *
+ * @returns The path of a script that runs it with the settings of the packages.
+ */
 export async function packagedNode(directory: string): Promise<string> {
   const { program } = await fetchNodeRuntime(process.arch === 'arm64' ? 'arm64' : 'x64', directory);
-  return program;
+  const script = join(directory, 'packaged-node');
+  await writeFile(script, `#!/bin/sh\n${runNodeText(shellWord(program), '"$@"')}`, { mode: 0o755 });
+  return script;
 }

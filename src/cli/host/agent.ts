@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { keepYoungGenerationSmall } from '../../agent/garbage-collection.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 
@@ -37,6 +38,8 @@ async function loadAndRun(
   signal: AbortSignal,
   onReload: (reload: () => void) => void,
 ): Promise<number> {
+  // Loading the agent would already double it.
+  keepYoungGenerationSmall();
   const { runAgent } = await import('../../agent/run-agent.ts');
   const { threadProgram, remoteProgram } = surroundings;
   return await runAgent({ configFile, threadProgram, remoteProgram, signal, onReload });

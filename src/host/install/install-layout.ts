@@ -76,6 +76,21 @@ function systemFile(name: string, text: string, input: InstallInput): InstallFil
 const NODE_FLAGS = ['--max-semi-space-size=2'];
 
 /**
+ * Without a fixed threshold, glibc keeps large buffers after they are freed, separately for each
+ * thread (mallopt(3)). After some restores, that was 35 MiB.
+ */
+const MALLOC_SETTING = 'MALLOC_MMAP_THRESHOLD_=262144';
+
+/** Returns the end of a shell script that runs Node as the packages do. The caller quotes the words. */
+export function runNodeText(node: string, args: string): string {
+  return `# NODE_OPTIONS is meant for other Node programs on this host.
+unset NODE_OPTIONS
+export ${MALLOC_SETTING}
+exec ${node} ${NODE_FLAGS.join(' ')} ${args}
+`;
+}
+
+/**
  * Returns the `lifeboat` shell script of an installed package.
  *
  * @param libraryDirectory - The absolute path of the directory with `node` and `lifeboat.mjs`.
@@ -101,8 +116,5 @@ function scriptText(findLibrary: readonly string[], systemNode?: string): string
   return `#!/bin/sh
 # Runs etcd-lifeboat with ${systemNode === undefined ? 'its bundled Node' : 'the Node of the system'}.
 ${findLibrary.join('\n')}
-# NODE_OPTIONS is meant for other Node programs on this host.
-unset NODE_OPTIONS
-exec ${systemNode === undefined ? '"$library/node"' : quoted(systemNode)} ${NODE_FLAGS.join(' ')} "$library/lifeboat.mjs" "$@"
-`;
+${runNodeText(systemNode === undefined ? '"$library/node"' : quoted(systemNode), '"$library/lifeboat.mjs" "$@"')}`;
 }

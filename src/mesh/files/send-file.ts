@@ -8,8 +8,8 @@ interface SendOptions {
   readonly stallMs: number;
 }
 
-/** With buffers of 1 MiB, a transfer took a tenth longer. */
-const BUFFER_BYTES = 4 << 20;
+/** With 1 MiB, a transfer took a tenth longer. With 4 MiB, sending to two hosts took the agent over its 180 MiB. */
+const BUFFER_BYTES = 2 << 20;
 
 /**
  * Sends a file from `firstByte` as the body of a response. The head must be written. Memory use is

@@ -24,16 +24,39 @@ async function kindsOfCollections(): Promise<number[]> {
     observer.disconnect();
     console.log(JSON.stringify([...kinds]));
   `;
+  return JSON.parse(await outputOf(program)) as number[];
+}
+
+async function outputOf(program: string): Promise<string> {
   const { stdout } = await execa(
     process.execPath,
     ['--import', './test/support/from-source.mjs', '--input-type=module', '-e', program],
     { cwd: join(import.meta.dirname, '..', '..', '..') },
   );
-  return JSON.parse(stdout) as number[];
+  return stdout;
 }
 
 test('a process that lets many buffers go by marks its garbage, and never in steps', async () => {
   const kinds = await kindsOfCollections();
   expect(kinds).toContain(constants.NODE_PERFORMANCE_GC_MAJOR);
   expect(kinds).not.toContain(constants.NODE_PERFORMANCE_GC_INCREMENTAL);
+});
+
+test('the young generation stays small after a thread has run', async () => {
+  const program = `
+    const { once } = await import('node:events');
+    const { getHeapSpaceStatistics } = await import('node:v8');
+    const { Worker } = await import('node:worker_threads');
+    const { keepYoungGenerationSmall } = await import('./src/agent/garbage-collection.ts');
+    const youngBytes = () => getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size;
+    keepYoungGenerationSmall();
+    await once(new Worker('', { eval: true, execArgv: [] }), 'exit');
+    const kept = [];
+    const sizes = [200_000, 3_000_000].map((count) => {
+      while (kept.length < count) kept.push({ position: kept.length });
+      return youngBytes();
+    });
+    console.log(sizes[1] / sizes[0]);
+  `;
+  expect(Number(await outputOf(program))).toBeLessThanOrEqual(1);
 });
