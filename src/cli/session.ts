@@ -44,6 +44,8 @@ export interface Surroundings {
 }
 
 export interface GlobalOptions {
+  /** Only some commands have it. */
+  readonly verbose?: boolean;
   readonly socket?: string;
   readonly config?: string;
   readonly output: 'text' | 'json';
@@ -75,6 +77,10 @@ export class Session {
 
   get isJson(): boolean {
     return this.#options.output === 'json';
+  }
+
+  get isVerbose(): boolean {
+    return this.#options.verbose === true;
   }
 
   /** Reports whether the command can prompt the operator. */

@@ -16,10 +16,10 @@ export function addDoctorCommand(program: Command, run: RunInSession): void {
     .description('Check that snapshots and restores will work on this host')
     .option('--all', 'check every host of the cluster')
     .option('--verbose', 'also list the checks that are ok')
-    .action((options: { readonly all?: boolean; readonly verbose?: boolean }, command: Command) =>
+    .action((options: { readonly all?: boolean }, command: Command) =>
       run(command, async (session) => {
         const report = await runChecks(session, options.all === true);
-        session.print(report, options.verbose === true ? verboseDoctorText : doctorText);
+        session.print(report, session.isVerbose ? verboseDoctorText : doctorText);
         return report.status === 'fail' ? 1 : 0;
       }),
     );

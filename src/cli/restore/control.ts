@@ -8,7 +8,7 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange, type Consequences } from '../terminal/confirm.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
-import { followOperation } from './follow-operation.ts';
+import { followOperation, withVerbose } from './follow-operation.ts';
 import { operationText } from './operation-text.ts';
 
 interface ControlOptions {
@@ -36,8 +36,7 @@ export function addOperationCommands(restore: Command, run: RunInSession): void 
       }),
     );
   const add = (name: string, description: string, execute: ControlCommand): Command =>
-    restore
-      .command(name)
+    withVerbose(restore.command(name))
       .description(description)
       .argument('[operation]', 'ID of the restore (default: the latest)')
       .action((operation: string | undefined, options: ControlOptions, command: Command) =>

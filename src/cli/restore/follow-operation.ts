@@ -1,3 +1,4 @@
+import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
@@ -20,6 +21,11 @@ type FollowMethod =
   'restore.run' | 'restore.watch' | 'restore.request' | 'restore.takeover' | 'restore.resume';
 
 const CONNECTION_ERRORS: readonly string[] = ['AGENT_UNREACHABLE', 'CANCELLED'];
+
+/** Adds the option of the commands that call `followOperation`. */
+export function withVerbose(command: Command): Command {
+  return command.option('--verbose', 'print each step of each host');
+}
 
 /**
  * Shows the progress of an operation until it ends. A signal ends only this command: the agents continue.
@@ -92,7 +98,7 @@ interface Interrupted {
 
 function displayFor(session: Session): OperationDisplay {
   const { terminal, clock } = session.surroundings;
-  if (!session.isJson) return openOperationDisplay(terminal.stderr, clock);
+  if (!session.isJson) return openOperationDisplay(terminal.stderr, clock, session);
   return {
     show: (view) => {
       session.printJson(view);

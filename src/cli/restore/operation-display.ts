@@ -3,11 +3,13 @@ import type { OperationView } from '../../formats/operation-view.ts';
 import { paintFor } from '../terminal/colour.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
 import { printableLines } from '../terminal/printable.ts';
-import { formatAmount } from '../terminal/progress-line.ts';
 import { messageLines } from '../terminal/table.ts';
 import type { OutputStream } from '../terminal/terminal.ts';
 import { formatClockTime } from '../terminal/times.ts';
+import { ChangeLines } from './change-lines.ts';
+import { LastingStates } from './lasting-states.ts';
 import { operationBlock } from './operation-block.ts';
+import { PhaseLines } from './phase-lines.ts';
 
 /** Shows the progress of an operation until `clear` is called. */
 export interface OperationDisplay {
@@ -15,19 +17,51 @@ export interface OperationDisplay {
   clear(): void;
 }
 
-const BYTES_INTERVAL_MS = 5_000;
+/** The agent sends only changes, and a problem that lasts is none. */
+const REFRESH_MS = 1000;
 
-/** Opens a block that is redrawn in place on a terminal, and one line for each change elsewhere. */
-export function openOperationDisplay(stream: OutputStream, clock: Clock): OperationDisplay {
-  return stream.isTTY === true ? openBlock(stream, clock) : openChangeLines(stream, clock);
+/**
+ * Opens a block that is redrawn in place on a terminal, and one line for each phase elsewhere.
+ *
+ * @param options - `isVerbose`: one line for each change, also on a terminal.
+ */
+export function openOperationDisplay(
+  stream: OutputStream,
+  clock: Clock,
+  { isVerbose }: { readonly isVerbose: boolean },
+): OperationDisplay {
+  if (isVerbose) return openLines(stream, clock, new ChangeLines());
+  return refreshed(
+    stream.isTTY === true ? openBlock(stream, clock) : openLines(stream, clock, new PhaseLines()),
+  );
+}
+
+function refreshed(display: OperationDisplay): OperationDisplay {
+  let timer: NodeJS.Timeout | undefined;
+  const show = (view: OperationView): void => {
+    display.show(view);
+    clearTimeout(timer);
+    timer = setTimeout(show, REFRESH_MS, view).unref();
+  };
+  return {
+    show,
+    clear: () => {
+      clearTimeout(timer);
+      display.clear();
+    },
+  };
 }
 
 function openBlock(stream: OutputStream, clock: Clock): OperationDisplay {
   const block = new LiveBlock(stream);
   const paint = paintFor(stream);
+  const states = new LastingStates();
   return {
     show: (view) => {
-      block.show(operationBlock(view, clock.now(), paint));
+      const nowMs = clock.now();
+      const lasting = states.update(view, nowMs).map(({ text }) => text);
+      const gate = view.gate.filter((finding) => lasting.includes(finding));
+      block.show(operationBlock({ ...view, gate }, nowMs, paint));
     },
     clear: () => {
       block.clear();
@@ -35,66 +69,13 @@ function openBlock(stream: OutputStream, clock: Clock): OperationDisplay {
   };
 }
 
-/** Growing byte counts are not a change. They are printed at most every five seconds for each host. */
-function openChangeLines(stream: OutputStream, clock: Clock): OperationDisplay {
-  const printedAtMs = new Map<string, number>();
-  let before: OperationView | undefined;
+function openLines(stream: OutputStream, clock: Clock, lines: ChangeLines | PhaseLines): OperationDisplay {
   return {
     show: (view) => {
       const nowMs = clock.now();
-      const lines = changesOf(before, view);
-      for (const host of view.hosts) {
-        const line = hostLine(host);
-        const isPrinted = lines.includes(line);
-        const isDue =
-          host.bytes !== undefined && nowMs - (printedAtMs.get(host.agent) ?? 0) >= BYTES_INTERVAL_MS;
-        if (!isPrinted && isDue) lines.push(line);
-        if (isPrinted || isDue) printedAtMs.set(host.agent, nowMs);
-      }
-      before = view;
-      for (const line of lines)
+      for (const line of lines.next(view, nowMs))
         stream.write(printableLines(messageLines(`${formatClockTime(nowMs)} ${line}`)));
     },
     clear: () => undefined,
   };
-}
-
-type HostView = OperationView['hosts'][number];
-
-/** A host that has not reported yet. */
-const NO_REPORT = { reachable: true } as const;
-
-/** Returns one line for each difference between two views of an operation, without the time. */
-export function changesOf(before: OperationView | undefined, after: OperationView): string[] {
-  const lines: string[] = [];
-  if (before?.phase !== after.phase) lines.push(`operation ${after.phase}`);
-  for (const host of after.hosts) {
-    const previous = before?.hosts.find((other) => other.agent === host.agent) ?? {
-      ...NO_REPORT,
-      agent: host.agent,
-    };
-    if (hostText(previous) !== hostText(host)) lines.push(hostLine(host));
-  }
-  for (const finding of after.gate) {
-    if (before?.gate.includes(finding) !== true) lines.push(`gate ${finding}`);
-  }
-  return lines;
-}
-
-/** `h2 preparing fetch-snapshot 120 MiB / 1.0 GiB` */
-function hostLine(host: HostView): string {
-  const amount = host.bytes === undefined ? [] : [formatAmount(host.bytes, host.totalBytes)];
-  return [hostText(host), ...amount].join(' ');
-}
-
-/** Describes a host without its byte counts. */
-function hostText(host: HostView): string {
-  const { agent, phase, reachable, step, failure } = host;
-  return [
-    agent,
-    ...(reachable ? [] : ['UNREACHABLE']),
-    ...(phase === undefined ? [] : [phase]),
-    ...(step === undefined ? [] : [step]),
-    ...(failure === undefined ? [] : [`${failure.code}: ${failure.message}`]),
-  ].join(' ');
 }

@@ -15,7 +15,7 @@ import { isInteractive } from '../terminal/terminal.ts';
 import { formatTime } from '../terminal/times.ts';
 import { addCleanCommand } from './clean.ts';
 import { addOperationCommands } from './control.ts';
-import { followOperation } from './follow-operation.ts';
+import { followOperation, withVerbose } from './follow-operation.ts';
 import { shortLostKeysText } from './lost-keys-text.ts';
 import { givenPlanFlags, planRequestOf, type PlanOptions } from './plan-request.ts';
 import { planNextStep, planText, type ShownPlan } from './plan-text.ts';
@@ -42,14 +42,13 @@ export function addRestoreCommands(program: Command, run: RunInSession): void {
         return 0;
       }),
     );
-  addPlanOptions(restore.command('run'))
+  withVerbose(addPlanOptions(restore.command('run')))
     .description('Restore the cluster; Ctrl-C does not stop the restore')
-    .option('--confirm <hash>', 'run the plan with this hash without a prompt; no other option is allowed')
+    .option('--confirm <hash>', 'run the plan with this hash without a prompt; allows no option of a plan')
     .action((options: RunOptions, command: Command) =>
       run(command, (session) => runRestore(session, options)),
     );
-  restore
-    .command('undo')
+  withVerbose(restore.command('undo'))
     .description('Undo a finished restore: return to the old data')
     .argument('<operation>', 'ID of the restore')
     .option('--without <host...>', 'leave out these dead hosts')

@@ -197,10 +197,14 @@ test('follows a restore as lines on stderr, or as one JSON document for each cha
   });
   const run = ['restore', 'run', '--confirm', PLAN_HASH, '--socket', agent.socketPath];
   const text = await typed(run);
+  const verbose = await typed([...run, '--verbose']);
   const json = await typed([...run, '-o', 'json']);
 
   expect(asked[0]).toEqual({ planHash: PLAN_HASH, requestedBy: 'operator@h1' });
   expect(text.stderr.replaceAll(/^\d\d:\d\d:\d\dZ /gm, '')).toBe(
+    'preparing: each host prepares its data; no etcd is stopped yet\nstopping: stopping etcd on all hosts\nfinished\n',
+  );
+  expect(verbose.stderr.replaceAll(/^\d\d:\d\d:\d\dZ /gm, '')).toBe(
     'operation preparing\nh1 preparing\nh2 preparing\nh3 preparing\noperation stopping\noperation finished\nh1 finished\nh2 finished\nh3 finished\n',
   );
   expect(text.stdout).toContain(`${OPERATION}  finished`);

@@ -1,12 +1,8 @@
-import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
 import { statusText } from '../../../src/cli/host/status.ts';
-import { openOperationDisplay, changesOf } from '../../../src/cli/restore/operation-display.ts';
 import { operationText } from '../../../src/cli/restore/operation-text.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
 import { finishedView, OPERATION, sampleStatus, sampleView } from '../../support/control-samples.ts';
-import { readWritten } from '../../support/etcd/read-written.ts';
 
 const NOW = Date.parse('2026-11-23T15:02:00Z');
 
@@ -77,65 +73,6 @@ test('shows the next step for the cause of an aborted restore', () => {
   expect(textOf('RESTORE_LOGIN_REJECTED', 'aborted')).toMatch(/hint +A restored cluster has the users/);
   expect(textOf('RESTORE_ABORTED', 'aborted')).not.toContain('hint');
   expect(textOf('RESTORE_LOGIN_REJECTED', 'stuck')).not.toContain('hint');
-});
-
-test('prints one line for each change, but not for byte counts', () => {
-  const first = sampleView();
-  const moved = sampleView({
-    phase: 'stopping',
-    gate: ['waits for h3'],
-    hosts: [
-      { agent: 'h1', phase: 'preparing', reachable: true, bytes: 5 },
-      { agent: 'h2', phase: 'prepared', reachable: true },
-      { agent: 'h3', phase: 'preparing', reachable: false },
-    ],
-  });
-
-  expect(changesOf(undefined, first)).toEqual([
-    'operation preparing',
-    'h1 preparing',
-    'h2 preparing',
-    'h3 preparing',
-  ]);
-  expect(changesOf(first, moved)).toEqual([
-    'operation stopping',
-    'h2 prepared',
-    'h3 UNREACHABLE preparing',
-    'gate waits for h3',
-  ]);
-  expect(changesOf(moved, moved)).toEqual([]);
-});
-
-test('without a terminal, prints byte counts with a change or every five seconds', () => {
-  const stream = new PassThrough();
-  let nowMs = Date.parse('2026-11-23T12:00:00Z');
-  const clock: Clock = { now: () => nowMs, sleep: () => Promise.resolve() };
-  const display = openOperationDisplay(stream, clock);
-  for (let second = 0; second < 7; second += 1) {
-    const bytes = second * 2 ** 20;
-    display.show(
-      sampleView({
-        hosts: [
-          {
-            agent: 'h2',
-            phase: 'preparing',
-            step: 'fetch-snapshot',
-            reachable: true,
-            bytes,
-            totalBytes: 2 ** 30,
-          },
-        ],
-      }),
-    );
-    nowMs += 1_000;
-  }
-
-  expect(readWritten(stream).split('\n')).toEqual([
-    '12:00:00Z operation preparing',
-    '12:00:00Z h2 preparing fetch-snapshot 0 B / 1.0 GiB',
-    '12:00:05Z h2 preparing fetch-snapshot 5.0 MiB / 1.0 GiB',
-    '',
-  ]);
 });
 
 test('status starts with the state and the quorum of etcd', () => {
