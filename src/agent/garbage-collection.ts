@@ -19,7 +19,9 @@ export function disableIncrementalMarking(): void {
  */
 export function keepYoungGenerationSmall(): void {
   stopGrowth();
-  process.on('worker', (worker) => worker.once('online', stopGrowth));
+  process.on('worker', (worker) => {
+    worker.once('online', stopGrowth);
+  });
 }
 
 function stopGrowth(): void {

@@ -40,15 +40,12 @@ export async function copySnapshot(
   await makeRoom(context, totalBytes, trigger);
   const draft = await catalog.createDraft();
   try {
+    const onBytes = (bytes: number): void => {
+      onProgress({ phase: 'copying', bytes, totalBytes });
+    };
+    const fullSpeedIn = trigger === 'restore' ? context.threadProgram : undefined;
     const copy = (): Promise<CopiedDatabase> =>
-      copyDatabase(context, draft.path, {
-        signal,
-        streamError,
-        fullSpeedIn: trigger === 'restore' ? context.threadProgram : undefined,
-        onBytes: (bytes) => {
-          onProgress({ phase: 'copying', bytes, totalBytes });
-        },
-      });
+      copyDatabase(context, draft.path, { signal, streamError, fullSpeedIn, onBytes });
     const { note: copyNote, ...copied } = await copy();
     // Before the verification, which can take long while a running member continues to write.
     const wal = await readWalBeside(settings, signal);

@@ -54,7 +54,7 @@ export async function replayEntries(
   const maxBytes = replay.roundBytes ?? Math.min(max, Math.max(min, base.sizeBytes * shareOfDatabase));
   let programs: EtcdPrograms | undefined;
   while (distanceTo(target, state) > 0 && (await runs.peek()) !== undefined) {
-    const skipped = replay.onRound === undefined ? await skipEmptyRun(runs, state) : undefined;
+    const skipped = await skipEmptyRun({ replay, runs }, state);
     if (skipped !== undefined) {
       state = skipped;
       continue;
@@ -84,11 +84,16 @@ type Base = ReturnType<(typeof REPLAY_JOBS)['read-base']>;
  *
  * @returns The state after the run, if it was taken.
  */
-async function skipEmptyRun(runs: RunReader, before: Replayed): Promise<Replayed | undefined> {
-  const { entries = [], mayBeUncommitted = false, atMs = before.atMs } = (await runs.peek()) ?? {};
+async function skipEmptyRun(
+  { replay, runs }: Pick<Replaying, 'replay' | 'runs'>,
+  before: Replayed,
+): Promise<Replayed | undefined> {
+  if (replay.onRound !== undefined) return undefined;
+  const run = await runs.peek();
+  if (run?.mayBeUncommitted !== true) return undefined;
+  const { entries, atMs = before.atMs } = run;
   const last = entries.at(-1);
-  if (last === undefined || !mayBeUncommitted || entries.some(({ request }) => request !== undefined))
-    return undefined;
+  if (last === undefined || entries.some(({ request }) => request !== undefined)) return undefined;
   runs.take();
   const { revision, committedRevision = revision } = before;
   return { index: last.index, term: last.term, revision, atMs, committedRevision };

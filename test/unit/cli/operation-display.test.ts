@@ -84,7 +84,9 @@ test.each([false, true])(
   async (isTTY) => {
     const stream = Object.assign(new PassThrough(), { isTTY, columns: 200 });
     let written = '';
-    stream.on('data', (chunk: Buffer) => (written += chunk.toString()));
+    stream.on('data', (chunk: Buffer) => {
+      written += chunk.toString();
+    });
     let nowMs = 0;
     const clock: Clock = { now: () => nowMs, sleep: () => Promise.resolve() };
     const display = openOperationDisplay(stream, clock, { isVerbose: false });
