@@ -1,7 +1,6 @@
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile, type KeptState, type PageFile } from '../../etcd/bbolt/page-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
-import { findEncryptionNeeds } from '../../etcd/kubernetes/encryption-needs.ts';
 import { countChangedKeys, type ChangesToCount } from '../../etcd/mvcc/changed-keys.ts';
 import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import { readMembership } from '../../etcd/mvcc/membership.ts';
@@ -34,15 +33,19 @@ export const VERIFICATION_JOBS = {
   'count-changed-keys': ({ path, ...changes }: FileToRead & ChangesToCount) =>
     readLiveFile(path, (file) => countChangedKeys(file, changes)),
   'find-encryption-needs': async ({ path }: FileToRead) => {
-    using file = openPageFile(path);
+    // Its schemas would add a third to the start of each thread.
+    const { findEncryptionNeeds } = await import('../../etcd/kubernetes/encryption-needs.ts');
     // The caller cancels by ending the thread.
-    return await findEncryptionNeeds(file, new AbortController().signal);
+    return await withPageFile(path, (file) => findEncryptionNeeds(file, new AbortController().signal));
   },
-  'check-login': async ({ path, login }: FileToRead & LoginToCheck) => {
-    using file = openPageFile(path);
-    return await checkLogin(file, login);
-  },
+  'check-login': ({ path, login }: FileToRead & LoginToCheck) =>
+    withPageFile(path, (file) => checkLogin(file, login)),
 } as const satisfies Record<string, RunJob>;
+
+async function withPageFile<T>(path: string, read: (file: PageFile) => Promise<T>): Promise<T> {
+  using file = openPageFile(path);
+  return await read(file);
+}
 
 function unchanged<T>(read: (file: PageFile) => T): (file: PageFile) => T {
   return (file) => {
