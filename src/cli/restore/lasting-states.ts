@@ -1,8 +1,11 @@
 import type { OperationView } from '../../formats/operation-view.ts';
+import { participantPhase } from '../../formats/restore-journal.ts';
 import { formatAmount } from '../terminal/progress-line.ts';
 
 /** A member that starts refuses requests for a few seconds, and that is no problem. */
 const LASTING_MS = 5000;
+
+type HostView = OperationView['hosts'][number];
 
 /** Something that an operation waits for. */
 interface LastingState {
@@ -35,26 +38,33 @@ export class LastingStates {
 
   /** Call this with each view, and again while it does not change. */
   update(view: OperationView, nowMs: number): LastingState[] {
-    const all = [...view.hosts.flatMap(statesOfHost), ...view.gate.map(stateOfGate)];
+    const all = [...view.hosts.flatMap((host) => statesOfHost(host, view)), ...view.gate.map(stateOfGate)];
     this.#sinceMs = new Map(all.map(({ key }) => [key, Math.min(this.#sinceMs.get(key) ?? nowMs, nowMs)]));
     return all.filter(({ key }) => nowMs - (this.#sinceMs.get(key) ?? nowMs) >= LASTING_MS);
   }
 }
 
-function statesOfHost({
-  agent,
-  reachable,
-  step,
-  bytes,
-  totalBytes,
-}: OperationView['hosts'][number]): LastingState[] {
+function statesOfHost(host: HostView, view: OperationView): LastingState[] {
+  const { agent, reachable, step, bytes, totalBytes } = host;
   if (!reachable)
     return [
       { key: `unreachable ${agent}`, text: `${agent}: the agent is unreachable`, unreachableAgent: agent },
     ];
-  if (step === undefined) return [];
+  // An agent that hangs counts as reachable until a request to it has timed out.
+  if (step === undefined)
+    return isBehind(host, view)
+      ? [{ key: `behind ${agent} ${view.phase}`, text: `waiting for ${agent}` }]
+      : [];
+  const doing = STEP_TEXTS.get(step) ?? (step.startsWith('waiting') ? step : `at the step ${step}`);
   const amount = bytes === undefined ? '' : `, ${formatAmount(bytes, totalBytes)}`;
-  return [{ key: `step ${agent} ${step}`, text: `${agent}: ${STEP_TEXTS.get(step) ?? step}${amount}` }];
+  return [{ key: `step ${agent} ${step}`, text: `${agent}: still ${doing}${amount}` }];
+}
+
+/** Only the coordinator knows the phases of the other hosts. */
+function isBehind(host: HostView, { role, hosts, without = [] }: OperationView): boolean {
+  const rankOf = ({ phase }: HostView): number => (phase ? participantPhase.options.indexOf(phase) : -1);
+  if (role !== 'coordinator' || without.includes(host.agent)) return false;
+  return hosts.some((other) => rankOf(other) > rankOf(host));
 }
 
 /** A finding about one member begins with the name of its host. */

@@ -49,9 +49,9 @@ test('names a long step in plain words, and repeats it only with news', () => {
 
   expect(linesOf(40, (second) => ({ hosts: hostsAt(second) }))).toEqual([
     PREPARING,
-    '5 h1: running the test restore',
-    '5 h2: receiving the snapshot, 5.0 MiB / 1.0 GiB',
-    '35 h2: receiving the snapshot, 35.0 MiB / 1.0 GiB',
+    '5 h1: still running the test restore',
+    '5 h2: still receiving the snapshot, 5.0 MiB / 1.0 GiB',
+    '35 h2: still receiving the snapshot, 35.0 MiB / 1.0 GiB',
   ]);
 });
 
@@ -65,6 +65,30 @@ test('prints each time that a host stays away, and each return', () => {
     '15 h3: the agent is unreachable',
     '17 h3: the agent is reachable again',
   ]);
+});
+
+test('names a host that the others wait for, before it counts as unreachable', () => {
+  const hosts: OperationView['hosts'] = [
+    { agent: 'h1', reachable: true, phase: 'started' },
+    { agent: 'h2', reachable: true, phase: 'committing', step: 'install-member' },
+    { agent: 'h3', reachable: true, phase: 'confirmed' },
+  ];
+
+  expect(linesOf(7, () => ({ phase: 'committing', hosts })).slice(1)).toEqual([
+    '5 h2: still at the step install-member',
+    '5 waiting for h3',
+  ]);
+});
+
+test('a host that does not coordinate speaks only for itself', () => {
+  const hosts: OperationView['hosts'] = [
+    { agent: 'h1', reachable: true },
+    { agent: 'h2', reachable: true, phase: 'prepared' },
+  ];
+
+  expect(
+    linesOf(9, (second) => ({ role: 'participant', phase: second < 8 ? 'prepared' : 'stopping', hosts })),
+  ).toEqual(['0 prepared on this host; only h1 shows all hosts', '8 stopping on this host']);
 });
 
 test('prints a failed step at once, and only once', () => {
