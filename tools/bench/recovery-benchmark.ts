@@ -23,7 +23,9 @@ const ETCD_FLAGS = [
 const OPERATOR_ARRIVES_MS = 6000;
 /** What `status --all` may take longer than a Node that does nothing. */
 const STATUS_LIMIT_MS = 700;
-const STATUS_RUNS_PER_ROUND = 3;
+const STATUS_RUNS_PER_ROUND = 2;
+/** Longer than an agent keeps the thread of an earlier command. */
+const STATUS_PAUSE_MS = 3500;
 
 const SOURCES = {
   snapshot: [],
@@ -83,13 +85,16 @@ export async function benchmarkRecovery(run: RecoveryRun): Promise<readonly Benc
 
 /** Each loss takes a write that no snapshot has, so that the plan must count it. */
 async function recoverTwice(lab: LabCluster): Promise<Record<Source, Recovered>> {
-  const write = (): Promise<string> => lab.ctl(lab.host(0), 'put', 'time', String(Date.now()));
-  await write();
+  await write(lab);
   await lab.json(lab.host(0), 'snapshot', 'save');
-  await write();
+  await write(lab);
   const snapshot = await loseAndRecover(lab, 'snapshot');
-  await write();
+  await write(lab);
   return { snapshot, survivor: await loseAndRecover(lab, 'survivor') };
+}
+
+async function write(lab: LabCluster): Promise<void> {
+  await lab.ctl(lab.host(0), 'put', 'time', String(Date.now()));
 }
 
 async function loseAndRecover(lab: LabCluster, source: Source): Promise<Recovered> {
@@ -148,7 +153,12 @@ async function compareStatus(lab: LabCluster, node: string, run: RecoveryRun): P
   const results = await measurePairs(
     run.rounds * STATUS_RUNS_PER_ROUND,
     {
-      ours: () => timed(() => lab.cli(lab.host(0), 'status', '--all')),
+      ours: async () => {
+        // Otherwise the agents would reuse what they have read from their databases.
+        await write(lab);
+        await sleep(STATUS_PAUSE_MS);
+        return await timed(() => lab.cli(lab.host(0), 'status', '--all'));
+      },
       theirs: () => timed(() => execa(node, ['-e', '0'])),
     },
     () => undefined,
