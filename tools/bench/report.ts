@@ -23,7 +23,7 @@ const HEAD = [
   '',
 ] as const;
 
-/** A table in Markdown, so that it can be pasted into docs/benchmarks.md as it is. */
+/** A table in Markdown, with the figures for docs/benchmarks.md. */
 export function formatTable(results: readonly BenchmarkResult[]): string {
   const rows = results.map(rowOf);
   const widths = HEAD.map((title, column) =>
