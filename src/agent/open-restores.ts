@@ -99,7 +99,13 @@ function planningMethods(
     connection: etcdOptions(config),
     stopsControlPlane: supervisor.controlPlane !== undefined,
   };
-  const source = { files: memberPathsOf(config.etcd), verifier: verifications.urgent, applyLog, catalog, threadProgram };
+  const source = {
+    files: memberPathsOf(config.etcd),
+    verifier: verifications.urgent,
+    applyLog,
+    catalog,
+    threadProgram,
+  };
   const replays = new OneAtATime();
   const controlPlane = 'controlPlane' in config.supervisor ? config.supervisor.controlPlane : undefined;
   return {

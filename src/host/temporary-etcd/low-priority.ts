@@ -29,7 +29,9 @@ export async function lowPriority(searchPath: string, signal: AbortSignal): Prom
   const launchers = await Promise.all(
     Object.entries(LAUNCHERS).map(async ([name, args]) => {
       const path = found.find((program) => basename(program) === name);
-      return path !== undefined && (await works([...clean, path, ...args, ENV], signal)) ? [path, ...args] : [];
+      return path !== undefined && (await works([...clean, path, ...args, ENV], signal))
+        ? [path, ...args]
+        : [];
     }),
   );
   // Without stack traces, the reason of a panic stays in the last lines of the log.

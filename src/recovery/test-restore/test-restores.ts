@@ -97,7 +97,11 @@ export class TestRestores {
     const report = runTestRestore(this.#context, request, either, onProgress).finally(() => {
       this.#running = undefined;
     });
-    this.#running = { forRestore: request.isForRestore === true, abort, ended: report.catch(() => undefined) };
+    this.#running = {
+      forRestore: request.isForRestore === true,
+      abort,
+      ended: report.catch(() => undefined),
+    };
     return await report;
   }
 }
