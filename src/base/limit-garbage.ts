@@ -22,7 +22,10 @@ export function limitGarbage(): void {
   if (usedBytes - smallestBytes >= Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)) collect();
 }
 
-/** Like `limitGarbage`, but also collects if there are many buffers. They can be in use, so do not call it often. */
+/**
+ * Like `limitGarbage`, but also collects if there are many buffers. They can be in use, so do not
+ * call it often.
+ */
 export function limitGarbageAndBuffers(): void {
   const bufferBytes = getHeapStatistics().external_memory;
   fewestBufferBytes = Math.min(fewestBufferBytes, bufferBytes);

@@ -49,9 +49,10 @@ interface Recovered {
 }
 
 /**
- * Measures all that an operator waits for after two of three members are lost: from the start of `restore plan` to the end
- * of `restore run`, with default settings. Compares it with etcd's procedure as a script, which starts from a snapshot on
- * the first host and checks only the hash of the file.
+ * Measures all that an operator waits for after two of three members are lost: from the start of
+ * `restore plan` to the end of `restore run`, with default settings. Compares it with etcd's
+ * procedure as a script, which starts from a snapshot on the first host and checks only the hash of
+ * the file.
  */
 export async function benchmarkRecovery(run: RecoveryRun): Promise<readonly BenchmarkResult[]> {
   const { name, objects, limits, rounds, directory, say } = run;

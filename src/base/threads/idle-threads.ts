@@ -24,8 +24,8 @@ export function takeIdleThread(program: object): Worker | undefined {
 }
 
 /**
- * Lets a thread wait a moment for the next job, because a start takes far longer than reading a few pages. It does not keep
- * the process alive.
+ * Lets a thread wait a moment for the next job, because a start takes far longer than reading a few
+ * pages. It does not keep the process alive.
  *
  * @returns False if another thread already waits. The caller must then end this one.
  */

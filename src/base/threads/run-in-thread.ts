@@ -22,7 +22,10 @@ export interface ThreadJob {
   readonly params: unknown;
   /** Keeps the priority of the process. Default: a lower priority, so that etcd does not wait for the job. */
   readonly keepsPriority?: boolean;
-  /** For a job that an operator waits for, and that needs little memory. Keeps the priority, and the thread for the next job. */
+  /**
+   * For a job that an operator waits for, and that needs little memory. Keeps the priority, and the
+   * thread for the next job.
+   */
   readonly isUrgent?: boolean;
 }
 
@@ -45,12 +48,12 @@ const HEAP_LIMITS = { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 2 }
 const END_TIMEOUT_MS = 5000;
 
 /**
- * Runs one job in a thread, so that it does not block the event loop. The thread has ended when the promise settles, unless
- * it hangs in a file system call, or an urgent job has succeeded.
+ * Runs one job in a thread, so that it does not block the event loop. The thread has ended when the
+ * promise settles, unless it hangs in a file system call, or an urgent job has succeeded.
  *
  * @returns The result of the job, as a structured clone.
- * @throws The error of the job: an `AgentError` keeps its code, details and causes. `THREAD_DIED` if the thread ended without
- *   a result. Rejects with the reason of an aborted signal.
+ * @throws The error of the job: an `AgentError` keeps its code, details and causes. `THREAD_DIED`
+ *   if the thread ended without a result. Rejects with the reason of an aborted signal.
  */
 export async function runInThread(
   program: ThreadProgram,

@@ -4,7 +4,10 @@ import { packError } from './packed-error.ts';
 import type { OnBytes } from '../hash-file.ts';
 import type { ThreadJob, ThreadMessage } from './run-in-thread.ts';
 
-/** Runs a job with the parameters from `runInThread`. Can block, because the thread has one job at a time. */
+/**
+ * Runs a job with the parameters from `runInThread`. Can block, because the thread has one job at a
+ * time.
+ */
 export type RunJob = (params: never, onBytes: OnBytes) => unknown;
 
 type Jobs = Readonly<Record<string, RunJob>>;
@@ -15,9 +18,11 @@ const NICENESS = 10;
 const REPORT_INTERVAL_BYTES = 8 << 20;
 
 /**
- * Runs the job of a thread that `runInThread` started, and sends the result. After an urgent job, waits for another one.
+ * Runs the job of a thread that `runInThread` started, and sends the result. After an urgent job,
+ * waits for another one.
  *
- * @param loadOthers - Loads more jobs. Called only if the job is not in `jobs`, because their packages load slowly.
+ * @param loadOthers - Loads more jobs. Called only if the job is not in `jobs`, because their
+ *   packages load slowly.
  */
 export function serveThreadJob(jobs: Jobs, loadOthers?: () => Promise<Jobs>): void {
   const serve = (job: ThreadJob): void => {

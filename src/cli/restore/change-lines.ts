@@ -3,7 +3,10 @@ import { formatAmount } from '../terminal/progress-line.ts';
 
 const BYTES_INTERVAL_MS = 5_000;
 
-/** Decides the lines of `--verbose`: one for each change. Growing byte counts get one every five seconds. Pure. */
+/**
+ * Decides the lines of `--verbose`: one for each change. Growing byte counts get one every five
+ * seconds. Pure.
+ */
 export class ChangeLines {
   readonly #printedAtMs = new Map<string, number>();
   #before: OperationView | undefined;

@@ -18,7 +18,10 @@ const PHASE_TEXTS: Readonly<Partial<Record<OperationView['phase'], string>>> = {
 /** Between two lines about the same thing, such as a growing number of bytes. */
 const REPEAT_MS = 30_000;
 
-/** Decides what a reader without a terminal gets: each phase, each failure, and what takes long. Pure. */
+/**
+ * Decides what a reader without a terminal gets: each phase, each failure, and what takes long.
+ * Pure.
+ */
 export class PhaseLines {
   readonly #lasting = new LastingStates();
   readonly #failures = new Set<string>();
@@ -26,7 +29,10 @@ export class PhaseLines {
   #unreachable: readonly string[] = [];
   #phase: OperationView['phase'] | undefined;
 
-  /** Returns the new lines, without the time. Call this with each view, and again while it does not change. */
+  /**
+   * Returns the new lines, without the time. Call this with each view, and again while it does not
+   * change.
+   */
   next(view: OperationView, nowMs: number): string[] {
     const lines = [...this.#returnedHosts(view), ...this.#newFailures(view), ...this.#newPhase(view)];
     return view.endedAt === undefined ? [...lines, ...this.#waiting(view, nowMs)] : lines;

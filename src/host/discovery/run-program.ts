@@ -32,13 +32,16 @@ export async function runProgram(
   return result;
 }
 
-/** Each status and each check of a restore asks etcd twice, and a start of etcd takes longer than the rest of them. */
+/**
+ * Each status and each check of a restore asks etcd twice, and a start of etcd takes longer than
+ * the rest of them.
+ */
 const versionAnswers = new Map<string, CommandResult>();
 const MAX_ANSWERS = 16;
 
 /**
- * Returns a text that changes with the file of etcd and with the arguments. Returns `undefined` for a script or a launcher,
- * such as that of snap, because its answer depends on other files.
+ * Returns a text that changes with the file of etcd and with the arguments. Returns `undefined` for
+ * a script or a launcher, such as that of snap, because its answer depends on other files.
  */
 async function keyOfAnswer(program: string, args: readonly string[]): Promise<string | undefined> {
   if (!isAbsolute(program)) return undefined;

@@ -81,7 +81,9 @@ const NODE_FLAGS = ['--max-semi-space-size=2'];
  */
 const MALLOC_SETTING = 'MALLOC_MMAP_THRESHOLD_=262144';
 
-/** Returns the end of a shell script that runs Node as the packages do. The caller quotes the words. */
+/**
+ * Returns the end of a shell script that runs Node as the packages do. The caller quotes the words.
+ */
 export function runNodeText(node: string, args: string): string {
   return `# NODE_OPTIONS is meant for other Node programs on this host.
 unset NODE_OPTIONS
@@ -113,8 +115,9 @@ export function relativeWrapperText(): string {
 }
 
 function scriptText(findLibrary: readonly string[], systemNode?: string): string {
+  const node = systemNode === undefined ? '"$library/node"' : quoted(systemNode);
   return `#!/bin/sh
 # Runs etcd-lifeboat with ${systemNode === undefined ? 'its bundled Node' : 'the Node of the system'}.
 ${findLibrary.join('\n')}
-${runNodeText(systemNode === undefined ? '"$library/node"' : quoted(systemNode), '"$library/lifeboat.mjs" "$@"')}`;
+${runNodeText(node, '"$library/lifeboat.mjs" "$@"')}`;
 }

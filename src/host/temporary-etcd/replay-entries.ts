@@ -79,8 +79,8 @@ export async function replayEntries(
 type Base = ReturnType<(typeof REPLAY_JOBS)['read-base']>;
 
 /**
- * Takes the next run if it is from the end of a member's log and has no request, as after an election. etcd would load the
- * whole database for nothing.
+ * Takes the next run if it is from the end of a member's log and has no request, as after an
+ * election. etcd would load the whole database for nothing.
  *
  * @returns The state after the run, if it was taken.
  */

@@ -8,7 +8,10 @@ interface SendOptions {
   readonly stallMs: number;
 }
 
-/** With 1 MiB, a transfer took a tenth longer. With 4 MiB, sending to two hosts took the agent over its 180 MiB. */
+/**
+ * With 1 MiB, a transfer took a tenth longer. With 4 MiB, sending to two hosts took the agent over
+ * its 180 MiB.
+ */
 const BUFFER_BYTES = 2 << 20;
 
 /**

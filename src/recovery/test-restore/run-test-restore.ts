@@ -18,7 +18,10 @@ import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 export interface TestRestoreRequest {
   /** An ID, or `latest` for the newest verified snapshot. */
   readonly id: string;
-  /** A restore waits for the test. It has verified the file and the login, and needs the disk more than the member does. */
+  /**
+   * A restore waits for the test. It has verified the file and the login, and needs the disk more
+   * than the member does.
+   */
   readonly isForRestore?: boolean;
   readonly allowNewerSnapshot?: boolean;
   /** Default: the limits of the member on this host, and no alarms. */
@@ -170,7 +173,8 @@ async function bootAndCompare(
     if (refusal === undefined) return outcome;
     outcome = { refusal };
   }
-  // The verification can be an hour old. Damage on this disk must not condemn the copies on other hosts.
+  // The verification can be an hour old. Damage on this disk must not condemn the copies on other
+  // hosts.
   if (boot.isForRestore) await context.catalog.readFile(id, signal, () => Promise.resolve());
   const { version } = boot.programs.etcd;
   if (isUntested(version)) {

@@ -24,8 +24,8 @@ interface Directory {
 }
 
 /**
- * Remembers which stored files this agent has verified, so that a restore need not verify them again. Only in memory: anyone
- * who can replace a snapshot could also forge a record next to it.
+ * Remembers which stored files this agent has verified, so that a restore need not verify them
+ * again. Only in memory: anyone who can replace a snapshot could also forge a record next to it.
  */
 export class VerifiedFiles {
   readonly #directory: Directory;
@@ -48,7 +48,10 @@ export class VerifiedFiles {
     };
   }
 
-  /** Call this for a new snapshot, whose SHA-256 and structure were verified just before it was published. */
+  /**
+   * Call this for a new snapshot, whose SHA-256 and structure were verified just before it was
+   * published.
+   */
   async addPublished(snapshot: Snapshot): Promise<void> {
     (await this.begin(snapshot))();
   }

@@ -29,7 +29,10 @@ export interface SnapshotSource {
   fetch(signal: AbortSignal, onBytes: OnStepBytes): Promise<void>;
   /** Prevents the deletion of the snapshot until the result is disposed. */
   use(): Disposable;
-  /** Verifies a received file, and a stored one before the test restore, unless the agent has just done it. */
+  /**
+   * Verifies a received file, and a stored one before the test restore, unless the agent has just
+   * done it.
+   */
   verify(signal: AbortSignal, onBytes: OnStepBytes): Promise<void>;
   /**
    * Creates the file `path` from the snapshot. Moves a received file, which `verify` accepted. Copies a snapshot that this
