@@ -38,7 +38,7 @@ async function loadAndRun(
   signal: AbortSignal,
   onReload: (reload: () => void) => void,
 ): Promise<number> {
-  // Loading the agent would already double it.
+  // Before the import, which would double the young generation.
   keepYoungGenerationSmall();
   const { runAgent } = await import('../../agent/run-agent.ts');
   const { threadProgram, remoteProgram } = surroundings;

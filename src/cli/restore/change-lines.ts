@@ -5,7 +5,7 @@ const BYTES_INTERVAL_MS = 5_000;
 
 /**
  * Decides the lines of `--verbose`: one for each change. Growing byte counts get one every five
- * seconds. Pure.
+ * seconds. Writes nothing.
  */
 export class ChangeLines {
   readonly #printedAtMs = new Map<string, number>();

@@ -32,7 +32,7 @@ const STEP_TEXTS = new Map(
   }),
 );
 
-/** Finds what an operation has waited for so long that the operator should know. Pure. */
+/** Finds what an operation has waited for so long that the operator should know. */
 export class LastingStates {
   #sinceMs = new Map<string, number>();
 

@@ -17,7 +17,7 @@ export interface OperationDisplay {
   clear(): void;
 }
 
-/** The agent sends only changes, and a problem that lasts is none. */
+/** The agent sends only changes. So a timer must notice that a problem has lasted. */
 const REFRESH_MS = 1000;
 
 /**

@@ -1,7 +1,7 @@
 import type { OperationView } from '../../formats/operation-view.ts';
 import { LastingStates } from './lasting-states.ts';
 
-/** The result follows the last phases, and says more. */
+/** The final phases need no text, because the result is printed after them. */
 const PHASE_TEXTS: Readonly<Partial<Record<OperationView['phase'], string>>> = {
   'taking-over': 'asking the hosts what they have decided',
   preparing: 'each host prepares its data; no etcd is stopped yet',
@@ -20,7 +20,7 @@ const REPEAT_MS = 30_000;
 
 /**
  * Decides what a reader without a terminal gets: each phase, each failure, and what takes long.
- * Pure.
+ * Writes nothing.
  */
 export class PhaseLines {
   readonly #lasting = new LastingStates();
@@ -48,7 +48,7 @@ export class PhaseLines {
     return [text === undefined ? phase : `${phase}: ${text}`];
   }
 
-  /** A failed step does not pass by itself. */
+  /** A failure is printed at once, because waiting does not end it. */
   #newFailures({ hosts }: OperationView): string[] {
     const lines = hosts
       .flatMap(({ agent, failure }) => (failure ? [`${agent}: ${failure.code}: ${failure.message}`] : []))

@@ -33,8 +33,8 @@ export async function runProgram(
 }
 
 /**
- * Each status and each check of a restore asks etcd twice, and a start of etcd takes longer than
- * the rest of them.
+ * The answers to `etcd --version`. Without them, each status and each check of a restore would
+ * start etcd twice.
  */
 const versionAnswers = new Map<string, CommandResult>();
 const MAX_ANSWERS = 16;

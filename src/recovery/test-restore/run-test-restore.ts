@@ -173,8 +173,8 @@ async function bootAndCompare(
     if (refusal === undefined) return outcome;
     outcome = { refusal };
   }
-  // The verification can be an hour old. Damage on this disk must not condemn the copies on other
-  // hosts.
+  // The verification can be an hour old. If only this file is damaged, the copies on other hosts
+  // must stay usable.
   if (boot.isForRestore) await context.catalog.readFile(id, signal, () => Promise.resolve());
   const { version } = boot.programs.etcd;
   if (isUntested(version)) {
