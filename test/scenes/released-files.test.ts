@@ -6,10 +6,12 @@ import { parse } from 'yaml';
 import { parseAuditEvent } from '../../src/formats/audit-record.ts';
 import { canonicalSha256 } from '../../src/formats/canonical-json.ts';
 import type { ControlResult } from '../../src/formats/control.ts';
+import { isPointSnapshot } from '../../src/formats/point-snapshot.ts';
 import { operationPlan } from '../../src/formats/restore-plan.ts';
 import { createIdentity } from '../../src/host/identity/create-identity.ts';
 import { formerAgentsIn } from '../../src/host/identity/recovery-file.ts';
 import { RECORDED_ROOT, recordedFilesOf, recordedReleases } from '../../tools/release/recorded-releases.ts';
+import { COUNTER, INCLUDED, LAST_REVISION, POINT_REVISION } from '../../tools/release/use-log.ts';
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import { freePorts } from '../support/free-port.ts';
 import { LabCluster, type LabHost } from '../support/lab-cluster.ts';
@@ -21,6 +23,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 const RELEASES = recordedReleases();
 const WITH_OFFSITE = RELEASES.filter(({ commands }) => commands.includes('snapshot push'));
+const WITH_LOG = RELEASES.filter(({ commands }) => commands.includes('changes'));
 
 interface Upgraded extends AsyncDisposable {
   readonly lab: LabCluster;
@@ -30,10 +33,15 @@ interface Upgraded extends AsyncDisposable {
   readonly recorded: ReadonlyMap<string, Buffer>;
 }
 
-/** Starts today's agent on the files of a release. Its etcd has lost its data, and its peers are gone. */
-async function upgrade(commit: string, name: 'cluster' | 'keys'): Promise<Upgraded> {
+/**
+ * Starts today's agent on the files of a release. Its etcd has lost its data, and its peers are gone.
+ *
+ * @param lost - A directory below `name` that is gone, too.
+ */
+async function upgrade(commit: string, name: 'cluster' | 'keys' | 'log', lost?: string): Promise<Upgraded> {
   const scratch = await temporaryDirectory(MOUNTED);
   await execa('tar', ['--extract', '--no-same-owner', '--file', recordedFilesOf(commit), '-C', scratch.path]);
+  if (lost !== undefined) await rm(join(scratch.path, name, lost), { recursive: true });
   const directory = join(scratch.path, name, 'h1');
   const configFile = join(directory, 'lifeboat.yaml');
   await writeFile(configFile, await forThisMachine(await readFile(configFile, 'utf8'), scratch.path));
@@ -208,5 +216,38 @@ describe.each(WITH_OFFSITE)('the off-site copies of $commit', ({ commit }) => {
       join(root, 'age.key'),
     );
     expect(checked).toMatchObject({ valid: true, copy: { storedBy: 'h1' } });
+  });
+});
+
+describe.each(WITH_LOG)('the log and the included files of $commit', ({ commit }) => {
+  async function expectRevision({ lab, host }: Upgraded, id: string, revision: number): Promise<void> {
+    const { stdout } = await lab.cli(host, '--config', host.configFile, 'snapshot', 'get', id, COUNTER);
+    expect(stdout).toBe(`value ${revision}`);
+  }
+
+  test.each([
+    ['the host', 'store'],
+    ['the store', 'h1/state/snapshots'],
+  ])('%s alone gives revisions that no snapshot has, and the file', async (_source, lost) => {
+    await using upgraded = await upgrade(commit, 'log', lost);
+    const { lab, host, root } = upgraded;
+    const key = ['--identity-file', join(root, 'age.key')];
+    for (const revision of [LAST_REVISION - 1, LAST_REVISION]) {
+      const words = ['snapshot', 'fetch', '--revision', String(revision), ...key];
+      const { manifest, point } = await lab.json<ControlResult<'snapshot.point'>>(host, ...words);
+      expect(point).toMatchObject({ revision, madeFrom: expect.stringContaining('the log') as string });
+      await expectRevision(upgraded, manifest.id, revision);
+    }
+    const target = join(root, 'restored');
+    await lab.json(host, '--config', host.configFile, 'snapshot', 'restore-files', 'latest', '--to', target);
+    expect(await readFile(join(target, RECORDED_ROOT, 'log', INCLUDED.name), 'utf8')).toBe(INCLUDED.text);
+  });
+
+  test('a stored point is still a point, and has its revision', async () => {
+    await using upgraded = await upgrade(commit, 'log');
+    const { snapshots } = await upgraded.lab.ask(upgraded.host, 'snapshot.list', {});
+    const points = snapshots.filter(isPointSnapshot);
+    expect(points).toMatchObject([{ revision: POINT_REVISION }]);
+    await expectRevision(upgraded, points[0]?.id ?? '', POINT_REVISION);
   });
 });

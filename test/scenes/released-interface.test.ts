@@ -9,6 +9,7 @@ import { FORMER_CODES } from '../../src/formats/former-names.ts';
 import { listDocumented, listSharedFormats } from '../../tools/release/list-interface.ts';
 import { recordedReleases } from '../../tools/release/recorded-releases.ts';
 import { namesIn, sectionsFor, useCluster, type Used } from '../../tools/release/use-cluster.ts';
+import { logSettings, useLog } from '../../tools/release/use-log.ts';
 import { openScene } from '../cluster/restore-scene.ts';
 import { MOUNTED } from '../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -48,22 +49,34 @@ function missingIn(today: readonly string[] = [], released: readonly string[]): 
 
 let outputs: Used['outputs'];
 
-// With the oldest names, so that they are typed, too.
 beforeAll(async () => {
+  const encryptTo = [await identityToRecipient(await generateX25519Identity())];
+  outputs = { ...(await outputsOfCluster(encryptTo)), ...(await outputsOfLog(encryptTo)) };
+}, 240_000);
+
+async function outputsOfLog(encryptTo: string[]): Promise<Used['outputs']> {
+  await using scratch = await temporaryDirectory(MOUNTED);
+  const path = join(scratch.path, 'store');
+  const snapshots = { ...(await logSettings(scratch.path)), offsite: { directory: { path }, encryptTo } };
+  await using scene = await openScene({ hosts: 1, overrides: () => ({ snapshots }) });
+  return await useLog(scene.lab, path);
+}
+
+/** With the oldest names, so that they are typed, too. */
+async function outputsOfCluster(encryptTo: string[]): Promise<Used['outputs']> {
   const names = { ...namesIn(RELEASES[0]?.commands ?? []), hasOffsite: true };
   await using store = await temporaryDirectory(MOUNTED);
-  const encryptTo = [await identityToRecipient(await generateX25519Identity())];
   const { snapshots, ...sections } = sectionsFor(names);
   const offsite = { directory: { path: store.path }, encryptTo };
   await using scene = await openScene({
     hosts: 3,
     overrides: () => ({ ...sections, snapshots: { ...snapshots, offsite } }),
   });
-  ({ outputs } = await useCluster(scene.lab, names));
-}, 240_000);
+  return (await useCluster(scene.lab, names)).outputs;
+}
 
-test('both builds of 0.1.0 are recorded', () => {
-  expect(RELEASES.slice(0, 2).map(({ commit }) => commit)).toEqual(['d7b1167', 'dcf06fc']);
+test('both builds of 0.1.0, and 0.2.0, are recorded', () => {
+  expect(RELEASES.slice(0, 3).map(({ commit }) => commit)).toEqual(['d7b1167', 'dcf06fc', '9e1c9d9']);
 });
 
 test('an unknown command or option is noticed', async () => {
@@ -93,14 +106,17 @@ describe.each(RELEASES)('what $commit offered still exists', (release) => {
   });
 });
 
-test('messages and off-site files keep the shape that the previous release reads', async () => {
-  const { shared: previous } = RELEASES.at(-1) ?? {};
-  const today = await listSharedFormats(ROOT);
-  if (previous === undefined || today === undefined) throw new Error('the shared formats are unknown');
-  const added = missingIn(previous.fields, today.fields);
-  const isRefused = (field: string): boolean => previous.closed.includes(field.replace(/\.[^.]*$/, ''));
+test.each(RELEASES.slice(1))(
+  'messages and off-site files keep the shape that $commit reads',
+  async (release) => {
+    const previous = release.shared;
+    const today = await listSharedFormats(ROOT);
+    if (previous === undefined || today === undefined) throw new Error('the shared formats are unknown');
+    const added = missingIn(previous.fields, today.fields);
+    const isRefused = (field: string): boolean => previous.closed.includes(field.replace(/\.[^.]*$/, ''));
 
-  expect(missingIn(today.fields, previous.fields)).toEqual([]);
-  expect(added.filter(isRefused)).toEqual([]);
-  expect(today.protocol).toBeGreaterThanOrEqual(previous.protocol + Math.min(added.length, 1));
-});
+    expect(missingIn(today.fields, previous.fields)).toEqual([]);
+    expect(added.filter(isRefused)).toEqual([]);
+    expect(today.protocol).toBeGreaterThanOrEqual(previous.protocol + Math.min(added.length, 1));
+  },
+);

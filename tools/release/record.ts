@@ -12,6 +12,7 @@ import { buildRelease, importFrom, programIn } from './build-release.ts';
 import { listCommands, listDocumented, listSharedFormats } from './list-interface.ts';
 import { RECORDED_ROOT, recordedFilesOf, RELEASES, type ReleaseInterface } from './recorded-releases.ts';
 import { namesIn, sectionsFor, untilLinked, useCluster, type Names, type Used } from './use-cluster.ts';
+import { logSettings, useLog } from './use-log.ts';
 
 // `npm run release:record -- COMMIT` builds that commit, uses it on real etcd, and keeps what it wrote and
 // offered in test/releases/. The npm script runs it in namespaces: the files get a neutral host name, and no other etcd is visible.
@@ -21,8 +22,19 @@ interface Release {
   readonly names: Names;
 }
 
-/** `cluster/` is a cluster with a shared secret. `keys/` is a single host with its own key. */
-const KEPT = ['cluster/h1', 'cluster/mesh-secret', 'cluster/store', 'keys/h1', 'keys/store', 'age.key'];
+/**
+ * `cluster/` is a cluster with a shared secret. `keys/` is a single host with its own key. `log/` is
+ * a single host with the log and an included file.
+ */
+const KEPT = [
+  'cluster/h1',
+  'cluster/mesh-secret',
+  'cluster/store',
+  'keys/h1',
+  'keys/store',
+  'log',
+  'age.key',
+];
 const NOT_KEPT = ['h1/etcd', '*.log', '*.sock', 'lock'];
 
 async function offsiteSection(directory: string): Promise<Record<string, unknown>> {
@@ -129,6 +141,18 @@ async function recordKeys(release: Release): Promise<void> {
   await writeFile(join(host.directory, 'recovery.yaml'), text, { mode: 0o600 });
 }
 
+async function recordLog(release: Release): Promise<Used['outputs']> {
+  if (!release.names.hasLog) return {};
+  const directory = join(RECORDED_ROOT, 'log');
+  await mkdir(directory);
+  const snapshots = { ...(await logSettings(directory)), ...(await offsiteSection(directory)) };
+  const program = (): string => programIn(release.checkout);
+  await using lab = await startLab({ directory, hosts: 1, program, overrides: () => ({ snapshots }) });
+  const outputs = await useLog(lab, join(directory, 'store'));
+  await lab.stopAgent(lab.host(0), 'SIGTERM');
+  return outputs;
+}
+
 async function packFiles(archive: string): Promise<void> {
   const kept: string[] = [];
   for (const path of KEPT) if (await pathExists(join(RECORDED_ROOT, path))) kept.push(path);
@@ -154,7 +178,7 @@ async function record(revision: string): Promise<void> {
   await mkdir(RECORDED_ROOT, { mode: 0o700 });
   try {
     await writeFile(join(RECORDED_ROOT, 'age.key'), `${await generateX25519Identity()}\n`, { mode: 0o600 });
-    const outputs = await recordCluster(release);
+    const outputs = { ...(await recordCluster(release)), ...(await recordLog(release)) };
     await recordKeys(release);
     const shared = await listSharedFormats(checkout);
     const listed = { commit, committedAt, commands, ...(await listDocumented(checkout)), outputs };

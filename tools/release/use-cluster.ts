@@ -11,6 +11,8 @@ export interface Names {
   readonly testRestoreSection: string;
   /** Whether the release has off-site copies, `snapshot prune` and `status --all`. */
   readonly hasOffsite: boolean;
+  /** Whether the release has the log and included files. */
+  readonly hasLog: boolean;
 }
 
 export interface Used {
@@ -33,8 +35,10 @@ const BY_CHANCE = new Set([
     'dataAt',
     'offsiteDataAt',
     'expiredAt',
+    'seconds',
   ],
   'etcd_lifeboat_newest_offsite_copy_timestamp_seconds',
+  'etcd_lifeboat_writes_at_risk_seconds',
 ]);
 
 function isStable(path: string): boolean {
@@ -43,18 +47,21 @@ function isStable(path: string): boolean {
 
 export function namesIn(commands: readonly string[]): Names {
   const hasOffsite = commands.includes('snapshot push');
+  const hasLog = commands.includes('changes');
   return commands.includes('drill run')
     ? {
         testRestore: ['drill', 'run'],
         restoreKeys: ['snapshot', 'put-back'],
         testRestoreSection: 'drill',
         hasOffsite,
+        hasLog,
       }
     : {
         testRestore: ['snapshot', 'test-restore'],
         restoreKeys: ['snapshot', 'restore-keys'],
         testRestoreSection: 'testRestore',
         hasOffsite,
+        hasLog,
       };
 }
 
@@ -64,18 +71,27 @@ export function sectionsFor({ testRestoreSection }: Names): Record<string, Recor
   return { snapshots: scheduled, [testRestoreSection]: scheduled, supervisor: { onAgentStop: 'leave' } };
 }
 
-/** Types on the first host what a user does in a week. Ends with a finished restore, and a plan to undo it. */
-export async function useCluster(lab: LabCluster, names: Names): Promise<Used> {
+/** Returns a function that runs a command on the first host, and adds its JSON fields to `outputs`. */
+export function recordingOutputs(
+  lab: LabCluster,
+  outputs: Used['outputs'],
+): <T>(name: string, ...words: string[]) => Promise<T> {
   const host = lab.host(0);
-  const outputs: Used['outputs'] = {};
-  const json = async <T>(name: string, ...words: string[]): Promise<T> => {
+  return async <T>(name: string, ...words: string[]): Promise<T> => {
     const { stdout, stderr } = await lab.cli(host, '--config', host.configFile, '-o', 'json', ...words);
     // doctor prints its result and fails if a check fails, so the exit status says too little.
     const result = JSON.parse(stdout.trim().split('\n').at(-1) ?? '') as object;
     if ('error' in result) throw new Error(`lifeboat ${words.join(' ')} failed: ${stdout}${stderr}`);
-    outputs[name] = sortedSet(fieldsOf(result));
+    outputs[name] = sortedSet(fieldsOf(result)).filter(isStable);
     return result as T;
   };
+}
+
+/** Types on the first host what a user does in a week. Ends with a finished restore, and a plan to undo it. */
+export async function useCluster(lab: LabCluster, names: Names): Promise<Used> {
+  const host = lab.host(0);
+  const outputs: Used['outputs'] = {};
+  const json = recordingOutputs(lab, outputs);
   await untilLinked(lab);
   for (const key of ['one', 'two', 'three']) await lab.ctl(host, 'put', key, `value of ${key}`);
   const { id } = (await json<{ manifest: { id: string } }>('save', 'snapshot', 'save')).manifest;
@@ -112,8 +128,7 @@ export async function useCluster(lab: LabCluster, names: Names): Promise<Used> {
   const metrics = await (await fetch(`${host.monitoringUrl}/metrics`)).text();
   outputs['metrics'] = sortedSet(
     [...metrics.matchAll(/^# TYPE (etcd_lifeboat\w+)/gm)].map(([, name = '']) => name),
-  );
-  for (const [name, found] of Object.entries(outputs)) outputs[name] = found.filter(isStable);
+  ).filter(isStable);
   return { outputs, snapshot: id, operation: run.operation };
 }
 

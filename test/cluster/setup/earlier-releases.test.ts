@@ -9,6 +9,7 @@ import { buildRelease, programIn } from '../../../tools/release/build-release.ts
 import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { identityOf } from '../../support/lab-identity.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { lifeboat } from '../../support/lifeboat-command.ts';
@@ -32,12 +33,13 @@ import {
 
 const RELEASES = recordedReleases();
 const FIRST = RELEASES[0]?.commit ?? '';
-const PREVIOUS = RELEASES.at(-1)?.commit ?? '';
+/** The releases whose agents work with those of today. The gate tests the newest one. */
+const PEERS = RELEASES.slice(RUNS_ALL ? 1 : -1).map(({ commit }) => commit);
 const KEEP_ETCD = { supervisor: { onAgentStop: 'leave' } };
 
 const programs = new Map<string, string>();
 beforeAll(async () => {
-  for (const commit of [FIRST, PREVIOUS]) programs.set(commit, programIn(await buildRelease(commit)));
+  for (const commit of [FIRST, ...PEERS]) programs.set(commit, programIn(await buildRelease(commit)));
 }, 600_000);
 
 /** The hosts run an earlier release until `upgrade`. */
@@ -58,61 +60,64 @@ async function restart({ lab }: Scene, host: LabHost): Promise<void> {
   await lab.startAgent(host);
 }
 
-test(`agents of ${PREVIOUS} and of this release restore together, with either as the coordinator`, async () => {
-  await using store = await temporaryDirectory(MOUNTED);
-  const { recipients, identities } = await makeRecipients();
-  const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: [recipients.classic] };
-  const include = join(store.path, 'ca.key');
-  await writeFile(include, 'a key');
-  const { program, upgrade } = hostsWith(PREVIOUS, ['h1']);
-  await using scene = await openScene({
-    hosts: 3,
-    program,
-    overrides: ({ name }) => ({ ...KEEP_ETCD, snapshots: { offsite, ...(name === 'h1' && { include }) } }),
-  });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await untilLinked(lab);
-  const { hosts } = await lab.json<ClusterStatus>(h1, 'status', '--all');
-  expect(new Set(hosts.map(({ release }) => release)).size).toBe(2);
+test.each(PEERS)(
+  'agents of %s and of this release restore together, with either as the coordinator',
+  async (commit) => {
+    await using store = await temporaryDirectory(MOUNTED);
+    const { recipients, identities } = await makeRecipients();
+    const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: [recipients.classic] };
+    const include = join(store.path, 'ca.key');
+    await writeFile(include, 'a key');
+    const { program, upgrade } = hostsWith(commit, ['h1']);
+    await using scene = await openScene({
+      hosts: 3,
+      program,
+      overrides: ({ name }) => ({ ...KEEP_ETCD, snapshots: { offsite, ...(name === 'h1' && { include }) } }),
+    });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    await untilLinked(lab);
+    const { hosts } = await lab.json<ClusterStatus>(h1, 'status', '--all');
+    expect(new Set(hosts.map(({ release }) => release)).size).toBe(2);
 
-  // Each coordinator restores a snapshot of the other release.
-  let operation = '';
-  for (const [coordinator, holder] of [
-    [h1, h2],
-    [h2, h1],
-  ] as const) {
-    await putKeys(h1, 100, `${coordinator.name}-`);
-    const held = await contentsOf(scene, h1);
-    const { id } = await save(scene, holder);
-    await lab.json(holder, 'snapshot', 'push', id);
-    await lab.json(holder, 'snapshot', 'pin', id, '--offsite', '--reason', 'mixed');
-    const { copies } = await lab.ask(coordinator, 'snapshot.list-offsite', {});
-    expect(copies.find((copy) => copy.id === id)).toMatchObject({ pinReason: 'mixed' });
-    expect(copies.flatMap(({ signatureProblem }) => signatureProblem ?? [])).toEqual([]);
-    // Only the copy of h1 has included files.
-    const fetched = await lab.ask(h3, 'snapshot.fetch', { id, identities: [identities.classic] });
-    expect(fetched.manifest.id).toBe(id);
-    await lab.ctl(h1, 'put', 'after', 'the snapshot');
-    const made = await plan(scene, coordinator, '--discard-current', '--snapshot', id);
-    expect(await run(scene, coordinator, made)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
-    await expectPhaseEverywhere(scene, made, 'finished');
-    await expectContentsEverywhere(scene, held);
-    ({ operation } = made.decided);
-  }
+    // Each coordinator restores a snapshot of the other release.
+    let operation = '';
+    for (const [coordinator, holder] of [
+      [h1, h2],
+      [h2, h1],
+    ] as const) {
+      await putKeys(h1, 100, `${coordinator.name}-`);
+      const held = await contentsOf(scene, h1);
+      const { id } = await save(scene, holder);
+      await lab.json(holder, 'snapshot', 'push', id);
+      await lab.json(holder, 'snapshot', 'pin', id, '--offsite', '--reason', 'mixed');
+      const { copies } = await lab.ask(coordinator, 'snapshot.list-offsite', {});
+      expect(copies.find((copy) => copy.id === id)).toMatchObject({ pinReason: 'mixed' });
+      expect(copies.flatMap(({ signatureProblem }) => signatureProblem ?? [])).toEqual([]);
+      // Only the copy of h1 has included files.
+      const fetched = await lab.ask(h3, 'snapshot.fetch', { id, identities: [identities.classic] });
+      expect(fetched.manifest.id).toBe(id);
+      await lab.ctl(h1, 'put', 'after', 'the snapshot');
+      const made = await plan(scene, coordinator, '--discard-current', '--snapshot', id);
+      expect(await run(scene, coordinator, made)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
+      await expectPhaseEverywhere(scene, made, 'finished');
+      await expectContentsEverywhere(scene, held);
+      ({ operation } = made.decided);
+    }
 
-  for (const host of [h2, h3]) await upgrade(scene, host);
-  expect((await run(scene, h3, await planUndo(scene, h3, operation))).view.phase).toBe('finished');
-  expect(await lab.ctl(h1, 'get', 'after', '--print-value-only')).toBe('the snapshot');
-});
+    for (const host of [h2, h3]) await upgrade(scene, host);
+    expect((await run(scene, h3, await planUndo(scene, h3, operation))).view.phase).toBe('finished');
+    expect(await lab.ctl(h1, 'get', 'after', '--print-value-only')).toBe('the snapshot');
+  },
+);
 
-test(`agents of ${PREVIOUS} and of this release copy each other's snapshots`, async () => {
-  const { program } = hostsWith(PREVIOUS, ['h1']);
+test.each(PEERS)("agents of %s and of this release copy each other's snapshots", async (commit) => {
+  const { program } = hostsWith(commit, ['h1']);
   await using scene = await openScene({
     hosts: 2,
     program,
     overrides: () => ({ ...KEEP_ETCD, snapshots: { copies: 1 } }),
-    // The earlier release knows neither the key nor the files.
+    // dcf06fc knows neither the key nor the files.
     configure: (config, { name, configFile }) =>
       name === 'h1' ? { ...config, snapshots: { ...config['snapshots'], include: [configFile] } } : config,
   });
@@ -130,9 +135,9 @@ test(`agents of ${PREVIOUS} and of this release copy each other's snapshots`, as
   }
 });
 
-test(`a host joins an agent of ${PREVIOUS}, and can repeat that with any token`, async () => {
+test.each(PEERS)('a host joins an agent of %s, and can repeat that with any token', async (commit) => {
   await using scene = await openScene({
-    ...{ hosts: 2, started: 0, program: hostsWith(PREVIOUS, ['h2']).program },
+    ...{ hosts: 2, started: 0, program: hostsWith(commit, ['h2']).program },
     configure: ({ mesh = {}, ...config }) => ({ ...config, mesh: { listen: mesh['listen'] } }),
   });
   const { lab } = scene;
