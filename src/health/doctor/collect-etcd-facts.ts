@@ -3,8 +3,6 @@ import type { EtcdMember } from '../../etcd/client/cluster.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { etcdVersion } from '../../host/discovery/etcd-version.ts';
 import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
-import { keepEtcdProgram } from '../../host/discovery/kept-program.ts';
-import { etcdOfManifest } from '../../host/discovery/pod-etcd.ts';
 import { withConfiguredUrls } from '../../host/discovery/same-urls.ts';
 import { processesUsing, type FileUser } from '../../host/procfs/open-files.ts';
 import { hasProcess, type EtcdState } from '../../host/supervisor/supervisor.ts';
@@ -111,13 +109,12 @@ async function programOf(
   { config, searchPath }: DoctorContext,
   signal: AbortSignal,
 ): Promise<EtcdFacts['program']> {
-  const { binary, dataDir } = config.etcd;
-  const { manifest } = configuredKind(config).etcdTarget;
-  const isCopy = binary === undefined && manifest !== undefined;
+  const { binary } = config.etcd;
+  const { keepProgram } = configuredKind(config);
+  const isCopy = binary === undefined && keepProgram !== undefined;
   try {
     if (!isCopy) return { version: await etcdVersion({ etcdPath: binary, searchPath }, signal) };
-    const { image } = (await etcdOfManifest(manifest)).staticPod;
-    const { version } = await keepEtcdProgram({ stateDir: config.agent.stateDir, dataDir, image }, signal);
+    const { version } = await keepProgram(signal);
     return { version, isCopy };
   } catch (error) {
     return { version: undefined, problem: messageOf(error), isCopy };

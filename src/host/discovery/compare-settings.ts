@@ -82,7 +82,7 @@ function dataDirDifference(
   if (usesDataDir === true) return undefined;
   const found = difference('dataDir', dataDir, settings.dataDir ?? dataDir);
   if (found !== undefined || usesDataDir === undefined) return found;
-  return `etcd.dataDir is ${dataDir}, but etcd has no file below ${dataDir}/member open`;
+  return `etcd.dataDir is ${dataDir}, but etcd has no file below ${dataDir}/member open. If etcd runs in a container, set the path on the host`;
 }
 
 function walDirDifference(

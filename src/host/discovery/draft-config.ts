@@ -52,12 +52,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
   if (endpoint === undefined) {
     open.push({ key: 'etcd.endpoint', why: 'set a client URL of the local member; none was found.' });
   }
-  if (settings.dataDir === undefined) {
-    open.push({
-      key: 'etcd.dataDir',
-      why: 'set the data directory of etcd. Its path is relative, and the working directory of etcd is unknown.',
-    });
-  }
+  if (settings.dataDir === undefined) open.push({ key: 'etcd.dataDir', why: askForDataDir(etcd) });
   const { client, include } = seen.node ?? NO_NODE;
   const tls = draftTls(settings, endpoint, { certificate: seen.certificate, client }, open);
   const otherNames = otherMembers(etcd, seen.members).map((member) => member.name);
@@ -81,6 +76,12 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
     testRestore: draftTestRestore(etcd, otherNames, seen.disk),
     open,
   };
+}
+
+function askForDataDir({ contained }: FoundEtcd): string {
+  return contained
+    ? 'set the path of the data directory on this host. None was found: it must be on a volume of the container.'
+    : 'set the data directory of etcd. Its path is relative, and the working directory of etcd is unknown.';
 }
 
 /**

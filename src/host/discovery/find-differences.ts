@@ -59,10 +59,11 @@ export async function findDifferences(
     const facts = clusterFacts(check.configured, member, { memberId, usesDataDir: undefined });
     return other ?? (await startProblem(check, facts, signal));
   }
-  const pid = await pidOfEtcd(state, () => Promise.resolve(writers));
+  const proven = writers?.filter(({ isElsewhere }) => isElsewhere !== true);
+  const pid = await pidOfEtcd(state, () => Promise.resolve(proven));
   const foreign = pid === undefined ? undefined : await foreignUnit(state, pid);
   if (foreign !== undefined) return foreign;
-  const facts = await runningFacts(check, { ...seen, pid }, signal);
+  const facts = await runningFacts(check, { ...seen, writers: proven, pid }, signal);
   const found = compareSettings(check.configured, facts);
   if (found.length > 0) {
     const etcd = pid === undefined ? 'the running etcd' : `the running etcd (process ${pid})`;

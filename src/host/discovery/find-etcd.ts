@@ -4,7 +4,8 @@ import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { realPathOf } from '../procfs/files-below.ts';
-import { commandLineOf } from '../procfs/open-files.ts';
+import { commandLineOf, openPathsOf } from '../procfs/open-files.ts';
+import { etcdOfContainer, hasOwnPaths } from './container-etcd.ts';
 import { isOfDistribution, refuseDistribution } from './distributions.ts';
 import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
 import { settingsOf } from './etcd-settings.ts';
@@ -57,7 +58,7 @@ export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): P
 }
 
 async function onlyEtcd(options: DiscoveryOptions): Promise<FoundEtcd> {
-  const [manifest, pids] = [await findEtcdManifest(), await listEtcds()];
+  const [manifest, pids] = [await findEtcdManifest(), (await listEtcds()).filter(mayBeMember)];
   const onHost = await withoutContainers(pids);
   if (manifest !== undefined) return await onlyEtcdOfPod(manifest, onHost, options);
   const [only, ...others] = pids;
@@ -69,6 +70,11 @@ async function onlyEtcd(options: DiscoveryOptions): Promise<FoundEtcd> {
   // While the kubelet is down, a pod outlasts its manifest.
   const why = (await explainMissingManifest()) ?? 'no manifest was found. Name it with `--manifest`';
   throw new AgentError('ETCD_NOT_FOUND', `process ${only} is the etcd of a static pod, but ${why}`);
+}
+
+/** Any program can call itself etcd. A member has its database open. Unreadable files count as one. */
+function mayBeMember(pid: number): boolean {
+  return openPathsOf(pid)?.some((path) => path.endsWith('/db')) ?? true;
 }
 
 /** Returns the processes that can be an etcd of this host itself. */
@@ -119,30 +125,28 @@ export async function runningEtcd(pid: number, options: DiscoveryOptions): Promi
   const unit = await unitOfProcess(seen, options, unknown);
   if (unit !== undefined) found.push(`process ${pid} belongs to ${unit.name}`);
   const launch = await launchOf(seen, unit?.launch, unknown);
-  const pod = seen.contained ? await podOfProcess(pid) : undefined;
-  if (pod?.isStatic === true) {
-    const onHost = await etcdOnHost(launch, pod, `the pod of process ${pid}`);
-    const ofProcess = { pid, unit: undefined, program: undefined, owner: await ownerOf(seen), found };
-    return { ...onHost, ...ofProcess, unknown: [...unknown, ...onHost.unknown] };
-  }
+  const etcd = { pid, unit: unit?.name, owner: await ownerOf(seen), found };
   if (seen.contained) {
-    unknown.push(
-      `process ${pid} runs in a container: its paths are paths in the container, and the agent cannot start it`,
-    );
+    const inside = await containedEtcd(pid, launch);
+    // On the host, the path of the container's program can be any other file.
+    return { ...etcd, ...inside, program: undefined, unknown: [...unknown, ...inside.unknown] };
   }
-  const { contained } = seen;
-  const [program, owner] = [programOf(seen, unknown), await ownerOf(seen)];
-  const etcd = { pid, unit: unit?.name, program, owner, contained, launch };
-  if (pod === undefined) return await complete(etcd, { found, unknown }, options);
-  // The file of `--config-file` is one of the pod.
-  return {
-    ...etcd,
-    found,
-    unknown,
-    isOrdinaryPod: true,
-    configFile: undefined,
-    settings: settingsOf(launch),
-  };
+  const program = programOf(seen, unknown);
+  const plain = await complete({ ...etcd, program, contained: false, launch }, { found, unknown }, options);
+  // A container can share the root directory of the host, and differ only in its mounts.
+  if (!(await hasOwnPaths(pid, [plain.settings.dataDir, plain.settings.walDir]))) return plain;
+  const inside = await etcdOfContainer(pid, launch);
+  const ownProgram = (await hasOwnPaths(pid, [program])) ? undefined : program;
+  return { ...etcd, ...inside, program: ownProgram, unknown: [...unknown, ...inside.unknown] };
+}
+
+async function containedEtcd(
+  pid: number,
+  launch: EtcdLaunch,
+): Promise<Omit<FoundEtcd, 'pid' | 'unit' | 'owner' | 'program' | 'found'>> {
+  const pod = await podOfProcess(pid);
+  if (pod?.isStatic === true) return await etcdOnHost(launch, pod, `the pod of process ${pid}`);
+  return { ...(await etcdOfContainer(pid, launch)), ...(pod === undefined ? {} : { isOrdinaryPod: true }) };
 }
 
 /** Returns the running etcd of a static pod, or else the one that its manifest describes. */
@@ -150,7 +154,8 @@ async function etcdOfPod(manifest: string, options: DiscoveryOptions): Promise<F
   const written = await etcdOfManifest(manifest);
   if (isOfDistribution([manifest, ...written.launch.argv])) await refuseDistribution();
   for (const pid of await listEtcds()) {
-    // Other pods on this host can run an etcd, too.
+    // Any user and any pod can start a process with the name and the flags of this etcd.
+    if ((await podOfProcess(pid))?.isStatic !== true) continue;
     const running = await runningEtcd(pid, options).catch(() => undefined);
     options.signal.throwIfAborted();
     if (running === undefined || !(await hasSameData(running, written))) continue;

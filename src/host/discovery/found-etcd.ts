@@ -12,7 +12,10 @@ export interface FoundEtcd {
   readonly program: string | undefined;
   /** The names of user and group: `user:group`. */
   readonly owner: string | undefined;
-  /** Its paths and ports are those of a container. False for a static pod whose files and network are those of the host. */
+  /**
+   * Its ports, and its paths outside of volumes, are those of a container. False for a static pod
+   * whose files and network are those of the host.
+   */
   readonly contained: boolean;
   /** It runs in a pod that the API server manages. */
   readonly isOrdinaryPod?: boolean;

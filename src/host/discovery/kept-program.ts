@@ -15,8 +15,9 @@ import { withProgramOfImage } from './image-program.ts';
 /** The etcd of a pod, whose program is not installed on the host. */
 export interface ProgramOfPod {
   readonly stateDir: string;
-  /** The process that writes there is the running etcd. */
   readonly dataDir: string;
+  /** Lists the processes of the configured pod. The one that writes to `dataDir` is the running etcd. */
+  readonly listPids: () => Promise<readonly number[]>;
   /** The image that the next start runs. */
   readonly image: string;
 }
@@ -73,10 +74,17 @@ export function versionOfImage(image: string): string | undefined {
   return /:v?(\d+\.\d+\.\d+)[^:/]*$/.exec(image.replace(/@.*/, ''))?.[1];
 }
 
-async function copyOfRunning({ stateDir, dataDir }: ProgramOfPod, signal: AbortSignal): Promise<KeptProgram> {
-  const [users, etcds] = [await processesUsing([memberDirOf(dataDir)]), await listEtcds()];
-  const pid = users.find((user) => user.writing && etcds.includes(user.pid))?.pid;
-  if (pid === undefined) throw new Error('etcd does not run');
+async function copyOfRunning(
+  { stateDir, dataDir, listPids }: ProgramOfPod,
+  signal: AbortSignal,
+): Promise<KeptProgram> {
+  const [users, named, ofPod] = [
+    await processesUsing([memberDirOf(dataDir)]),
+    await listEtcds(),
+    await listPids(),
+  ];
+  const pid = users.find((user) => user.writing && named.includes(user.pid) && ofPod.includes(user.pid))?.pid;
+  if (pid === undefined) throw new Error('etcd does not run in its pod');
   const uid = (await readEtcdProcess(pid))?.uid;
   // The agent runs the copy with its own rights.
   if (uid !== 0 && uid !== process.geteuid?.()) throw new Error(`process ${pid} belongs to another user`);

@@ -5,6 +5,7 @@ import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.t
 import { parseKubernetesFile } from '../config/etcd-config-file.ts';
 import { listPrograms, readEtcdProcess, sharesProcessIds, type EtcdProcess } from './etcd-processes.ts';
 import { readLongFlags } from './launch.ts';
+import { podOfProcess } from './pod-process.ts';
 
 /** The settings of the kubelet on this host. */
 export interface KubeletSettings {
@@ -66,12 +67,12 @@ async function readKubeletSettings(
   };
 }
 
-/** A kubelet in a container, as kind runs it, does not belong to this host. */
+/** A kubelet in a container, as kind runs it, does not belong to this host. Nor does one in a pod. */
 async function findProcess(): Promise<EtcdProcess | undefined> {
   for (const pid of await listPrograms(([program = '']) => basename(program) === 'kubelet')) {
     const seen = await readEtcdProcess(pid);
     const isTrusted = seen?.uid === 0 || seen?.uid === process.geteuid?.();
-    if (seen !== undefined && isTrusted && (await sharesProcessIds(pid))) return seen;
+    if (isTrusted && (await sharesProcessIds(pid)) && (await podOfProcess(pid)) === undefined) return seen;
   }
   return undefined;
 }

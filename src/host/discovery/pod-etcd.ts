@@ -5,7 +5,7 @@ import { parseEtcdConfigFile } from '../config/etcd-config-file.ts';
 import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { settingsOf } from './etcd-settings.ts';
 import type { FoundEtcd } from './found-etcd.ts';
-import { launchOnHost, type ToHost } from './launch-on-host.ts';
+import { launchOnHost, type LaunchOnHost, type ToHost } from './launch-on-host.ts';
 import { configFileOf, type EtcdLaunch } from './launch.ts';
 import { etcdContainerOf, hostPathOf, launchOfContainer, refersTo } from './pod-manifest.ts';
 import { readConfigFile } from './read-config-file.ts';
@@ -66,6 +66,19 @@ export async function etcdOnHost(
   { toHost, hostNetwork }: { readonly toHost: ToHost; readonly hostNetwork: boolean },
   subject: string,
 ): Promise<Pick<FoundEtcd, 'launch' | 'settings' | 'configFile' | 'contained' | 'unknown'>> {
+  const { unmapped, ...onHost } = await settingsOnHost(inside, toHost);
+  const unknown = [
+    ...unmapped.map((path) => `${subject} has ${path} on no hostPath volume`),
+    ...(hostNetwork ? [] : [`${subject} does not use the network of the host (hostNetwork)`]),
+  ];
+  return { ...onHost, contained: unknown.length > 0, unknown };
+}
+
+/** @throws {AgentError} `FILE_UNREADABLE` for the configuration file of etcd. */
+export async function settingsOnHost(
+  inside: EtcdLaunch,
+  toHost: ToHost,
+): Promise<LaunchOnHost & Pick<FoundEtcd, 'settings' | 'configFile'>> {
   const named = configFileOf(inside);
   const configFile = named === undefined ? undefined : toHost(resolve(inside.workingDirectory ?? '/', named));
   const file =
@@ -74,9 +87,5 @@ export async function etcdOnHost(
       : await readConfigFile(launchOnHost(inside, toHost).launch, parseEtcdConfigFile);
   const withFile = file === undefined ? inside : { ...inside, configFile: file.content };
   const { launch, unmapped } = launchOnHost(withFile, toHost);
-  const unknown = [
-    ...unmapped.map((path) => `${subject} has ${path} on no hostPath volume`),
-    ...(hostNetwork ? [] : [`${subject} does not use the network of the host (hostNetwork)`]),
-  ];
-  return { launch, settings: settingsOf(launch), configFile, contained: unknown.length > 0, unknown };
+  return { launch, settings: settingsOf(launch), configFile, unmapped };
 }

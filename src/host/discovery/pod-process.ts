@@ -1,6 +1,13 @@
-import { readFile, readlink } from 'node:fs/promises';
+import { readlink } from 'node:fs/promises';
 import { relative, resolve } from 'node:path/posix';
-import { isAbove, mountAbove, parseMountTable, type MountEntry } from '../procfs/mount-table.ts';
+import {
+  isAbove,
+  leadsElsewhere,
+  locationOf,
+  mountAbove,
+  mountsOf,
+  type MountEntry,
+} from '../procfs/mount-table.ts';
 import type { ToHost } from './launch-on-host.ts';
 
 /** The pod in which a process runs. */
@@ -33,16 +40,22 @@ export function podOfMounts(
   inside: readonly MountEntry[],
   outside: readonly MountEntry[],
 ): Omit<PodOfProcess, 'hostNetwork'> | undefined {
-  const toHost: ToHost = (path) => {
-    const mount = mountAbove(inside, path);
-    if (mount === undefined || mount.mountPoint === '/') return undefined;
-    return visibleAt(outside, mount.device, resolve(mount.root, relative(mount.mountPoint, path)));
-  };
-  const uid = inside
-    .map(({ mountPoint }) => FILE_OF_POD.exec(toHost(mountPoint) ?? '')?.[1])
-    .find((found) => found !== undefined);
+  const toHost = toHostByMounts(inside, outside);
+  const uids = inside.flatMap(({ mountPoint }) => FILE_OF_POD.exec(toHost(mountPoint) ?? '')?.[1] ?? []);
   // The API server gives a pod a UUID. For a static pod, the kubelet takes a hash of the manifest.
-  return uid === undefined ? undefined : { isStatic: !uid.includes('-'), toHost };
+  // A pod chooses the `subPath` of its volumes, so one path with a hash proves nothing.
+  return uids.length === 0 ? undefined : { isStatic: uids.every((uid) => !uid.includes('-')), toHost };
+}
+
+/** Maps the paths of a container by its mounts. A file of its image has no path on the host. */
+export function toHostByMounts(inside: readonly MountEntry[], outside: readonly MountEntry[]): ToHost {
+  return (path) => {
+    const location = locationOf(inside, path);
+    if (location === undefined) return undefined;
+    if (!leadsElsewhere(path, inside, outside)) return path;
+    const isOfImage = mountAbove(inside, path)?.mountPoint === '/';
+    return isOfImage ? undefined : visibleAt(outside, location.device, location.path);
+  };
 }
 
 /** Returns the path at which the host sees a file of a device. The kubelet's own mounts of a subPath do not count. */
@@ -52,8 +65,4 @@ function visibleAt(mounts: readonly MountEntry[], device: string, file: string):
     .sort((left, right) => left.root.length - right.root.length)
     .map(({ root, mountPoint }) => resolve(mountPoint, relative(root, file)))
     .find((path) => !path.includes('/volume-subpaths/') && mountAbove(mounts, path)?.device === device);
-}
-
-async function mountsOf(pid: number | 'self'): Promise<MountEntry[]> {
-  return parseMountTable(await readFile(`/proc/${pid}/mountinfo`, 'utf8'));
 }

@@ -4,11 +4,14 @@ import { basename, dirname, join } from 'node:path';
 import { systemCodeOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { locationOf, mountsOf, type FileLocation } from './mount-table.ts';
 
 /** The files in some directories and their subdirectories. */
 export interface FilesBelow {
   /** The real paths of the directories, and of directories that are linked inside them. */
   readonly roots: readonly string[];
+  /** Where the roots, and the mounts inside them, are on their file systems. */
+  readonly locations: readonly FileLocation[];
   readonly names: ReadonlySet<string>;
   /** `device:inode` of each file (see `fileIdentity`). */
   readonly identities: ReadonlySet<string>;
@@ -53,7 +56,13 @@ export async function listFilesBelow(directories: readonly string[]): Promise<Fi
       }
     }
   }
-  return { roots: [...roots], names, identities };
+  return { roots: [...roots], locations: await locationsOf([...roots]), names, identities };
+}
+
+async function locationsOf(roots: readonly string[]): Promise<FileLocation[]> {
+  const mounts = await mountsOf('self');
+  const inner = mounts.map(({ mountPoint }) => mountPoint).filter((path) => isBelow(path, roots));
+  return [...roots, ...inner].flatMap((path) => locationOf(mounts, path) ?? []);
 }
 
 /** Also reads the directory, because the kernel remembers paths on a file server that hangs. */

@@ -1,6 +1,6 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { lstat, readFile, readlink, stat } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { systemCodeOf, AgentError, messageOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import {
@@ -11,6 +11,7 @@ import {
   realPathOf,
   type FilesBelow,
 } from './files-below.ts';
+import { isLocatedIn, leadsElsewhere, locationOf, mountsOf, type MountEntry } from './mount-table.ts';
 import { effectiveUserOf, identifyProcess, processIds } from './process-identity.ts';
 
 /** A process that has a file open. */
@@ -22,13 +23,21 @@ export interface FileUser {
   readonly path: string;
   /** Whether any of the files is open for writing. Backups and pagers only read. */
   readonly writing: boolean;
+  /** Only its command line names the directory, and its mounts lead that path to another one. */
+  readonly isElsewhere?: boolean;
 }
+
+/** The kernel appends this to the path of an open file that has no name any more. */
+const DELETED = / \(deleted\)$/;
+const DELETED_OF_ETCD = /(\/db|\.wal) \(deleted\)$/;
 
 /**
  * Returns the other processes that have a file in the directories open, one entry for each process.
  *
- * Files are compared by path and by inode. So the result includes an etcd in a container, which has
- * other paths, and a second etcd that waits for the database lock, which /proc/locks does not show.
+ * In another mount namespace, an equal path proves nothing. There a file counts by its device and
+ * inode, or by its location on that device, which a deleted file still has. So the result includes
+ * our etcd in a container, but no other etcd with the same paths. It also includes a second etcd
+ * that waits for the database lock, which /proc/locks does not show.
  *
  * The open files of another user's process may be unreadable. Such a process counts when it holds a
  * lock on one of the files. A process of root or of the data's owner also counts when its command
@@ -51,13 +60,13 @@ export async function processesUsing(paths: readonly string[]): Promise<FileUser
 }
 
 /**
- * Returns the paths of all files that a process has open. `undefined` if this user cannot read them,
- * or if the process has exited.
+ * Returns the paths of all files that a process has open, also of deleted ones. `undefined` if this
+ * user cannot read them, or if the process has exited.
  */
 export function openPathsOf(pid: number): string[] | undefined {
   try {
     return readdirSync(`/proc/${pid}/fd`).flatMap(
-      (descriptor) => targetOf(`/proc/${pid}/fd/${descriptor}`) ?? [],
+      (descriptor) => targetOf(`/proc/${pid}/fd/${descriptor}`)?.replace(DELETED, '') ?? [],
     );
   } catch (error) {
     if (['EACCES', 'EPERM', 'ENOENT', 'ESRCH'].includes(systemCodeOf(error) ?? '')) return undefined;
@@ -86,8 +95,10 @@ async function findOpenFile(
   wanted: FilesBelow,
 ): Promise<Pick<FileUser, 'path' | 'writing'> | undefined> {
   let read: Pick<FileUser, 'path' | 'writing'> | undefined;
+  let view: MountView | undefined;
   for (const link of linksToCandidates(pid, wanted)) {
-    const open = await unlessGone(() => openFile(link, wanted));
+    const known = (view ??= await mountViewOf(pid));
+    const open = await unlessGone(() => openFile(link, wanted, known));
     if (open?.writing === true) return open;
     read ??= open;
   }
@@ -95,16 +106,17 @@ async function findOpenFile(
 }
 
 /**
- * Returns the file descriptors whose path is inside the directories, or whose file name also exists
- * there. Synchronous, because a host has thousands of these links and the kernel reads them from
- * memory.
+ * Returns the file descriptors whose path is inside the directories, whose file name also exists
+ * there, or whose file is a deleted one of an etcd. Synchronous, because a host has thousands of
+ * these links and the kernel reads them from memory.
  */
 function linksToCandidates(pid: number, wanted: FilesBelow): string[] {
   return readdirSync(`/proc/${pid}/fd`)
     .map((descriptor) => `/proc/${pid}/fd/${descriptor}`)
     .filter((link) => {
       const path = targetOf(link);
-      return path !== undefined && (isBelow(path, wanted.roots) || wanted.names.has(basename(path)));
+      if (path === undefined) return false;
+      return isBelow(path, wanted.roots) || wanted.names.has(basename(path)) || DELETED_OF_ETCD.test(path);
     });
 }
 
@@ -121,18 +133,41 @@ function targetOf(link: string): string | undefined {
   }
 }
 
+/** How a process sees the file systems. */
+type MountView = 'as this process' | { readonly root: string; readonly mounts: readonly MountEntry[] };
+
+async function mountViewOf(pid: number): Promise<MountView> {
+  if (readlinkSync(`/proc/${pid}/ns/mnt`) === readlinkSync('/proc/self/ns/mnt')) return 'as this process';
+  return { root: readlinkSync(`/proc/${pid}/root`), mounts: await mountsOf(pid) };
+}
+
 async function openFile(
   link: string,
   wanted: FilesBelow,
+  view: MountView,
 ): Promise<Pick<FileUser, 'path' | 'writing'> | undefined> {
   const path = await readlink(link);
   if (!path.startsWith('/')) return undefined;
-  if (!isBelow(path, wanted.roots)) {
+  if (!(await isInDirectories(wanted, { link, path }, view))) {
     if (!wanted.names.has(basename(path))) return undefined;
     if (!(await isAnyOf(wanted, { link, path }))) return undefined;
   }
   const { mode } = await lstat(link);
   return { path, writing: (mode & 0o200) !== 0 };
+}
+
+/** If the mount of the file is unknown, an equal path counts. */
+async function isInDirectories(
+  { roots, locations }: FilesBelow,
+  { link, path }: { readonly link: string; readonly path: string },
+  view: MountView,
+): Promise<boolean> {
+  if (view === 'as this process' || locations.length === 0) return isBelow(path, roots);
+  const mountId = /^mnt_id:\s*(\d+)$/m.exec(await readFile(link.replace('/fd/', '/fdinfo/'), 'utf8'))?.[1];
+  const ownMount = view.mounts.filter(({ id }) => id === mountId);
+  // After chroot(2), the path of a file begins with the new root, and the mount points do not.
+  const location = locationOf(ownMount, join('/', relative(view.root, path)));
+  return location === undefined ? isBelow(path, roots) : locations.some((own) => isLocatedIn(location, own));
 }
 
 async function isAnyOf(
@@ -158,7 +193,16 @@ async function unreadableEtcd(pid: number, wanted: FilesBelow): Promise<FileUser
   const name = (await readFile(`/proc/${pid}/comm`, 'utf8')).trim();
   const usesDirectory =
     dataDir === undefined ? name === 'etcd' : wanted.roots.includes(await realPathOf(dataDir));
-  return usesDirectory ? unreadableUser(pid, commandLine) : undefined;
+  if (!usesDirectory) return undefined;
+  const isElsewhere = dataDir !== undefined && (await isOtherDirectory(pid, dataDir, wanted));
+  return { ...unreadableUser(pid, commandLine), ...(isElsewhere ? { isElsewhere } : {}) };
+}
+
+async function isOtherDirectory(pid: number, path: string, { locations }: FilesBelow): Promise<boolean> {
+  const inside = await mountsOf(pid);
+  const location = locationOf(inside, path);
+  if (location === undefined || locations.some((own) => isLocatedIn(location, own))) return false;
+  return leadsElsewhere(path, inside, await mountsOf('self'));
 }
 
 /** Reports whether the user of a process is root or owns one of the directories. Unknown counts as yes. */

@@ -1,6 +1,7 @@
 import type { Config } from '../config/config-schema.ts';
 import type { NextStart } from '../discovery/check-next-start.ts';
 import type { EtcdTarget } from '../discovery/find-etcd.ts';
+import type { KeptProgram } from '../discovery/kept-program.ts';
 import type { EtcdLaunch } from '../discovery/launch.ts';
 import type { Supervisor, SupervisorContext } from '../supervisor/supervisor.ts';
 
@@ -50,6 +51,9 @@ export interface SupervisorKind {
 
   /** Returns the program that the next start runs. It can be a wrapper. `undefined` if it is unknown. */
   startProgram(signal: AbortSignal): Promise<string | undefined>;
+
+  /** See `keepEtcdProgram`. `undefined` if the agent keeps no copy of etcd's program. */
+  readonly keepProgram: ((signal: AbortSignal) => Promise<KeptProgram>) | undefined;
 
   /**
    * Whether a service manager starts etcd on the configured data directory. False if that is unknown.

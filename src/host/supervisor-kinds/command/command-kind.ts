@@ -26,6 +26,7 @@ export function commandKind(section: SectionOf<'command'>, host: HostSections): 
     reasonNotToOpen: async () => (await describeLeftoverPermit(host)) ?? (await describeHold(host)),
     nextStart: () => Promise.resolve(undefined),
     startProgram: () => Promise.resolve(undefined),
+    keepProgram: undefined,
     usesConfiguredData: () => Promise.resolve(false),
     launchForJoin: () =>
       Promise.reject(

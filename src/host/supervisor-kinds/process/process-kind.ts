@@ -33,6 +33,7 @@ export function processKind(section: SectionOf<'process'>, host: HostSections): 
       return { source: 'the agent', etcd };
     },
     startProgram: () => Promise.resolve(command[0]),
+    keepProgram: undefined,
     usesConfiguredData: () => Promise.resolve(false),
     launchForJoin: async () => {
       const launch = await launchOfCommand(command, host.agent.stateDir);

@@ -1,3 +1,7 @@
+import { basename, dirname, extname } from 'node:path';
+import { etcdContainerOf, type PodContainer, type PodManifest } from '../../discovery/pod-manifest.ts';
+import { listStaticPods } from '../../discovery/static-pods.ts';
+
 /** What the kubelet's directories show of a static pod. */
 export interface PodName {
   readonly namespace: string;
@@ -7,6 +11,24 @@ export interface PodName {
   readonly container: string;
   /** The names of the other static pods in this namespace. */
   readonly others: readonly string[];
+}
+
+/** A pod can outlive its manifest. Without a readable one, the names are those that kubeadm gives. */
+export async function nameOfPod(path: string): Promise<PodName> {
+  const pods = await listStaticPods(dirname(path));
+  const own = pods.find(({ manifest }) => manifest === path);
+  const { name = basename(path, extname(path)), namespace = 'kube-system' } = own ?? {};
+  return {
+    name,
+    namespace,
+    container: (own && mainContainerOf(own))?.name ?? name,
+    others: pods.filter((pod) => pod !== own && pod.namespace === namespace).map((pod) => pod.name),
+  };
+}
+
+/** Returns the container for which a pod exists. The others are sidecars. */
+function mainContainerOf(pod: PodManifest): PodContainer | undefined {
+  return etcdContainerOf(pod) ?? pod.containers.find(({ name }) => name === pod.name) ?? pod.containers[0];
 }
 
 /** The UID of a static pod is a hash of its manifest. The UIDs from an API server have hyphens. */
@@ -33,7 +55,8 @@ export function isLogDirectoryOf(pod: PodName, directory: string): boolean {
 export function containerIn(
   mountinfo: string,
 ): { readonly uid: string; readonly container: string } | undefined {
-  const [, uid, container] =
-    /^(?:\S+ ){3}\S*\/([^/\s]+)\/containers\/([^/\s]+)\/[0-9a-f]{8} /m.exec(mountinfo) ?? [];
+  const found = [...mountinfo.matchAll(/^(?:\S+ ){3}\S*\/([^/\s]+)\/containers\/([^/\s]+)\/[0-9a-f]{8} /gm)];
+  // An ordinary pod can imitate the path of a static one with a `subPath`, but it also has its own.
+  const [, uid, container] = found.find(([, one = '']) => !isStaticUid(one)) ?? found[0] ?? [];
   return uid === undefined || container === undefined ? undefined : { uid, container };
 }

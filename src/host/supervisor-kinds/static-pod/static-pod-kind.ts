@@ -4,16 +4,24 @@ import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { shellWord } from '../../../base/shell-word.ts';
 import type { NextStart } from '../../discovery/check-next-start.ts';
-import { keepEtcdProgram } from '../../discovery/kept-program.ts';
+import { keepEtcdProgram, type KeptProgram } from '../../discovery/kept-program.ts';
 import { etcdOfManifest, withProgram, type PodEtcd } from '../../discovery/pod-etcd.ts';
 import { findBootCommand } from '../../discovery/start-at-boot.ts';
 import { parkedPathOf } from '../../supervisor/parked-manifest.ts';
 import { commonOptions } from '../common-options.ts';
 import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import { Kubelet } from './kubelet.ts';
+import { nameOfPod } from './pod-names.ts';
+import { processesOfPods } from './pod-processes.ts';
 import { watchImage } from './watch-image.ts';
 
+interface PodHost extends HostSections {
+  readonly kubelet: Kubelet;
+}
+
 /** The kubelet runs etcd as a static pod. */
-export function staticPodKind(section: SectionOf<'static-pod'>, host: HostSections): SupervisorKind {
+export function staticPodKind(section: SectionOf<'static-pod'>, sections: HostSections): SupervisorKind {
+  const host: PodHost = { ...sections, kubelet: new Kubelet(section) };
   const { manifest, controlPlane, podLogDir, kubeletUnit } = section;
   const manifests = [manifest, ...controlPlane];
   return {
@@ -49,6 +57,7 @@ export function staticPodKind(section: SectionOf<'static-pod'>, host: HostSectio
       etcdOfManifest(manifest)
         .then((etcd) => programOf(etcd, host, signal))
         .catch(unknownUnlessAborted(signal)),
+    keepProgram: async (signal) => await keepProgram(await etcdOfManifest(manifest), host, signal),
     usesConfiguredData: () => Promise.resolve(false),
     launchForJoin: (signal) => launchOfPod(manifest, host, signal),
     bootUnit: async (signal) => ({
@@ -75,17 +84,24 @@ async function describeMove(manifests: readonly string[], holdFile: string): Pro
   return undefined;
 }
 
-async function programOf(
-  etcd: PodEtcd,
-  { agent, etcd: configured }: HostSections,
+async function programOf(etcd: PodEtcd, host: PodHost, signal: AbortSignal): Promise<string> {
+  return host.etcd.binary ?? (await keepProgram(etcd, host, signal)).path;
+}
+
+async function keepProgram(
+  { staticPod: { manifest, image } }: PodEtcd,
+  { agent: { stateDir }, etcd: { dataDir }, kubelet }: PodHost,
   signal: AbortSignal,
-): Promise<string> {
-  const pod = { stateDir: agent.stateDir, dataDir: configured.dataDir, image: etcd.staticPod.image };
-  return configured.binary ?? (await keepEtcdProgram(pod, signal)).path;
+): Promise<KeptProgram> {
+  const listPids = async (): Promise<number[]> => {
+    const name = await nameOfPod(manifest);
+    return (await processesOfPods(await kubelet.uidsOf(name), name.container)).map(({ pid }) => pid);
+  };
+  return await keepEtcdProgram({ stateDir, dataDir, image, listPids }, signal);
 }
 
 /** The settings can be compared also without a copy of the program. */
-async function nextStartOf(manifest: string, host: HostSections, signal: AbortSignal): Promise<NextStart> {
+async function nextStartOf(manifest: string, host: PodHost, signal: AbortSignal): Promise<NextStart> {
   const etcd = await etcdOfManifest(manifest).catch((cause: unknown) => {
     throw new AgentError('SUPERVISOR_FAILED', messageOf(cause), { cause });
   });
@@ -94,11 +110,7 @@ async function nextStartOf(manifest: string, host: HostSections, signal: AbortSi
 }
 
 /** The pod uses the files and the network of the host, so the copy of its program can stand in for it. */
-async function launchOfPod(
-  manifest: string,
-  host: HostSections,
-  signal: AbortSignal,
-): Promise<LaunchForJoin> {
+async function launchOfPod(manifest: string, host: PodHost, signal: AbortSignal): Promise<LaunchForJoin> {
   try {
     const etcd = await etcdOfManifest(manifest);
     if (etcd.unknown.length > 0) throw new Error(etcd.unknown.join('; '));

@@ -1,14 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { basename, dirname, extname } from 'node:path';
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { withClusterState, withStartMark } from '../../config/pod-manifest-edit.ts';
-import { etcdContainerOf, type PodContainer, type PodManifest } from '../../discovery/pod-manifest.ts';
-import { listStaticPods } from '../../discovery/static-pods.ts';
 import { sendSignal } from '../../procfs/process-identity.ts';
 import { ManifestFile } from '../../supervisor/parked-manifest.ts';
 import type { SupervisorContext } from '../../supervisor/supervisor.ts';
 import type { Kubelet } from './kubelet.ts';
-import type { PodName } from './pod-names.ts';
+import { nameOfPod, type PodName } from './pod-names.ts';
 import { processesOfPods, type PodProcess } from './pod-processes.ts';
 
 export type ClusterState = 'new' | 'existing';
@@ -22,11 +19,6 @@ const DROP_MS = 15_000;
 const DROP_AFTER_EXIT_MS = 4000;
 /** The kubelet reads the manifests at most this long before its start shows. */
 const KUBELET_START_MS = 3000;
-
-/** Returns the container for which a pod exists. The others are sidecars. */
-function mainContainerOf(pod: PodManifest): PodContainer | undefined {
-  return etcdContainerOf(pod) ?? pod.containers.find(({ name }) => name === pod.name) ?? pod.containers[0];
-}
 
 /** One static pod that the agent stops and starts: its manifest and its processes. */
 export class SupervisedPod {
@@ -47,18 +39,8 @@ export class SupervisedPod {
     this.#graceMs = graceMs;
   }
 
-  /** A pod can outlive its manifest. Without a readable one, the names are those that kubeadm gives. */
   async name(): Promise<PodName> {
-    const { path } = this.file;
-    const pods = await listStaticPods(dirname(path));
-    const own = pods.find(({ manifest }) => manifest === path);
-    const { name = basename(path, extname(path)), namespace = 'kube-system' } = own ?? {};
-    return {
-      name,
-      namespace,
-      container: (own && mainContainerOf(own))?.name ?? name,
-      others: pods.filter((pod) => pod !== own && pod.namespace === namespace).map((pod) => pod.name),
-    };
+    return await nameOfPod(this.file.path);
   }
 
   async processes(known?: PodName): Promise<PodProcess[]> {

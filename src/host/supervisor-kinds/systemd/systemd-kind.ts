@@ -51,6 +51,7 @@ export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): 
     reasonNotToOpen: () => describeLeftoverPermit(host),
     nextStart: async (signal) => ({ source: unit, etcd: await nextEtcdOfUnit(unit, discovery(signal)) }),
     startProgram: (signal) => programOfUnit(unit, systemctl, signal),
+    keepProgram: undefined,
     usesConfiguredData: (signal) => unitUsesData(unit, host.etcd.dataDir, discovery(signal)),
     launchForJoin: (signal) => launchOfUnit(unit, discovery(signal)),
     bootUnit: async (signal) => ({ unit, enableCommand: await findBootCommand(unit, systemctl, signal) }),

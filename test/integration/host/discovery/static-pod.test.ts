@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execa, execaSync } from 'execa';
@@ -20,7 +21,12 @@ test('the copy of a running etcd outlasts it, is made again if it is damaged, an
   await using state = await temporaryDirectory();
   await using etcd = await startEtcd();
   const version = /Version: (\S+)/.exec((await execa(etcdBinary('etcd'), ['--version'])).stdout)?.[1] ?? '';
-  const pod = { stateDir: state.path, dataDir: etcd.dataDir, image: `registry.invalid/etcd:${version}-0` };
+  const pod = {
+    stateDir: state.path,
+    dataDir: etcd.dataDir,
+    image: `registry.invalid/etcd:${version}-0`,
+    listPids: () => Promise.resolve([etcd.pid]),
+  };
   const directory = programsDirOf(state.path);
   await writeFiles(directory, { '3.0.1/etcd': '', '3.0.2/etcd': '', 'etcd-99999999-a.partial': '' });
   const [kept, same] = await Promise.all([keepEtcdProgram(pod, NEVER), keepEtcdProgram(pod, NEVER)]);
@@ -59,6 +65,9 @@ async function onOwnHost(directory: string, script: string): Promise<LifeboatRes
 }
 
 const KUBELET = 'named kubelet --config "$PWD/kubelet.yaml"\n';
+const ORDINARY_POD = 'pods/0b5e0c5e-3a8c-4f57-9d0e-5f0a8a4f1c11/etc-hosts';
+const ON_LOOPBACK =
+  '--listen-client-urls=http://127.0.0.1:2379 --advertise-client-urls=http://127.0.0.1:2379 --listen-peer-urls=http://127.0.0.1:2380 --initial-advertise-peer-urls=http://127.0.0.1:2380 --initial-cluster=default=http://127.0.0.1:2380';
 const FLAGS = [
   ...['--name=node1', '--data-dir=/var/lib/etcd', '--initial-cluster=node1=http://192.0.2.1:2380'],
   ...['--initial-advertise-peer-urls=http://192.0.2.1:2380', '--listen-peer-urls=http://127.0.0.1:2380'],
@@ -131,11 +140,7 @@ describe.skipIf(!mayUnshare)('on a host of its own (needs root)', () => {
       'named kubelet --pod-manifest-path="$PWD/agent/pod-manifests"',
       /SETUP_UNSUPPORTED.*RKE2 is not supported.*rke2 etcd-snapshot/s,
     ],
-    [
-      'an ordinary pod',
-      'contain pods/0b5e0c5e-3a8c-4f57-9d0e-5f0a8a4f1c11/etc-hosts',
-      /SETUP_UNSUPPORTED.*ordinary pod is not supported/s,
-    ],
+    ['an ordinary pod', `contain ${ORDINARY_POD}`, /SETUP_UNSUPPORTED.*ordinary pod is not supported/s],
     [
       'another container',
       'contain containers/1/hosts',
@@ -146,11 +151,38 @@ describe.skipIf(!mayUnshare)('on a host of its own (needs root)', () => {
     await writeFiles(scratch.path, {
       'agent/pod-manifests/etcd.yaml': podText(['etcd'], { '/': scratch.path }),
     });
-    const flags = start.startsWith('contain')
-      ? ' --listen-client-urls=http://127.0.0.1:2379 --advertise-client-urls=http://127.0.0.1:2379 --listen-peer-urls=http://127.0.0.1:2380 --initial-advertise-peer-urls=http://127.0.0.1:2380 --initial-cluster=default=http://127.0.0.1:2380'
-      : '';
+    const flags = start.startsWith('contain') ? ` ${ON_LOOPBACK}` : '';
     const { exitCode, stderr } = await onOwnHost(scratch.path, `${start}${flags}\nlifeboat init --dry-run`);
     expect({ exitCode, stderr }).toEqual({ exitCode: 3, stderr: expect.stringMatching(expected) as string });
+  });
+
+  test('the configuration for a container has the paths of the host, and not its program', async () => {
+    await using scratch = await temporaryDirectory();
+    const draftWith = async (dataDir: string) => {
+      const start = `rm -f etcd.log; contain containers/1/hosts --data-dir=${dataDir} ${ON_LOOPBACK}`;
+      const { stdout } = await onOwnHost(scratch.path, `named etcd\n${start}\nlifeboat config init -o json`);
+      const { yaml, open } = JSON.parse(stdout) as { yaml: string; open: { key: string }[] };
+      return { etcd: (parse(yaml) as { etcd: object }).etcd, open: open.map(({ key }) => key) };
+    };
+    const onVolume = await draftWith('/var/lib/etcd/one');
+    expect(onVolume).toMatchObject({
+      etcd: { dataDir: join(scratch.path, 'data/one') },
+      open: ['supervisor'],
+    });
+    expect(onVolume.etcd).not.toHaveProperty('binary');
+    expect((await draftWith('/in-the-image')).open).toContain('etcd.dataDir');
+  });
+
+  test('a process with the name and the data directory of the static pod gives no settings', async () => {
+    await using scratch = await temporaryDirectory();
+    const data = join(scratch.path, 'data');
+    await writeFiles(scratch.path, {
+      'kubelet.yaml': `staticPodPath: ${scratch.path}/pods\n`,
+      'pods/etcd.yaml': podText(['etcd', '--name=real', '--data-dir=/data'], { '/data': data }),
+    });
+    const script = `${KUBELET}ETCD_NAME=false ETCD_DATA_DIR=${data} named etcd\nlifeboat config init`;
+    const { stdout } = await onOwnHost(scratch.path, script);
+    expect(parse(stdout)).toMatchObject({ etcd: { memberName: 'real', dataDir: data } });
   });
 
   test('with CRI-O and without a copy of etcd, doctor says how to provide the program', async () => {
@@ -163,7 +195,10 @@ describe.skipIf(!mayUnshare)('on a host of its own (needs root)', () => {
 etcd: {memberName: default, peerUrls: ['http://localhost:2380'], dataDir: ${scratch.path}/data, endpoint: 'http://127.0.0.1:2379'}
 supervisor: {kind: static-pod, manifest: ${manifest}}\n`,
     });
-    const { stdout } = await onOwnHost(scratch.path, `${KUBELET}lifeboat doctor`);
+    // An ordinary pod is no source of the program, even if it writes to the configured data.
+    const pod = `contain ${ORDINARY_POD} --data-dir=/var/lib/etcd ${ON_LOOPBACK}`;
+    const { stdout } = await onOwnHost(scratch.path, `${KUBELET}${pod}\nlifeboat doctor`);
+    expect(existsSync(programsDirOf(join(scratch.path, 'state')))).toBe(false);
     expect(stdout).toMatch(
       /fail +etcd\.binary .*only from containerd.*crio\.sock.*etcd 3\.6\.4.*set `etcd\.binary`/,
     );

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
-import { mkdir, open, symlink, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, open, rm, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { execa } from 'execa';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { processesUsing } from '../../../../src/host/procfs/open-files.ts';
 import { runAsNobody } from '../../../support/host/run-as-nobody.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -122,6 +122,45 @@ test.skipIf(!ROOT)(
     expect((await processesUsing([dataDir])).map(({ pid }) => pid)).toEqual([contained.pid]);
   },
 );
+
+describe.skipIf(!ROOT)('in another mount namespace (needs root)', () => {
+  /** As in a container, the mount point is no directory of the host. */
+  const mounting = (from: string, to: string): string[] => {
+    const script = `set -e; mkdir -p ${from}/member; cd ${from}; mount -t tmpfs none ${dirname(to)}
+      mkdir ${to}; mount --no-canonicalize --bind . ${to}; exec "$@"`;
+    return ['unshare', '--mount', 'sh', '-c', script, 'sh'];
+  };
+
+  test.each(['member/db', 'member', '.'])(
+    'our file counts under any path, and no other file under our path, also after the removal of %s',
+    async (removed) => {
+      await using directory = await temporaryDirectory();
+      const at = (...names: string[]): string => join(directory.path, ...names);
+      await using samePath = holdOpen(at('ours/member/db'), '<>', mounting(at('ours'), at('ours')));
+      await using otherPath = holdOpen(at('inside/member/db'), '<>', mounting(at('ours'), at('inside')));
+      await using neighbour = holdOpen(at('ours/member/db'), '<>', mounting(at('theirs'), at('ours')));
+      await Promise.all([samePath.opened, otherPath.opened, neighbour.opened]);
+      const pids = async () => new Set((await processesUsing([at('ours/member')])).map(({ pid }) => pid));
+      expect(await pids()).toEqual(new Set([samePath.pid, otherPath.pid]));
+
+      for (const name of ['ours', 'theirs']) await rm(at(name, removed), { recursive: true });
+      expect(await pids()).toEqual(new Set([samePath.pid, otherPath.pid]));
+    },
+  );
+
+  test('an etcd that may not be looked at counts by its flag, and its mounts show another directory', async () => {
+    await using directory = await temporaryDirectory();
+    await execa('chmod', ['755', directory.path]);
+    const [ours, theirs] = [join(directory.path, 'ours'), join(directory.path, 'theirs')];
+    const withFlag = ['sh', '-c', `exec "$@" --data-dir=${ours}`, 'sh'];
+    await using member = holdOpen('/dev/null', '<', [...mounting(ours, ours), ...withFlag]);
+    await using neighbour = holdOpen('/dev/null', '<', [...mounting(theirs, ours), ...withFlag]);
+    await Promise.all([member.opened, neighbour.opened]);
+    const users = await seenByNobody(ours);
+    expect(users.find(({ pid }) => pid === member.pid)).not.toHaveProperty('isElsewhere');
+    expect(users.find(({ pid }) => pid === neighbour.pid)).toMatchObject({ isElsewhere: true });
+  });
+});
 
 test.skipIf(!ROOT)(
   'an etcd that may not be looked at counts unless it names another directory (needs root)',

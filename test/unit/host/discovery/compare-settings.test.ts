@@ -31,7 +31,7 @@ describe('the data directory', () => {
 
   test('differs if etcd has its files open elsewhere, also without readable flags', () => {
     expect(compareSettings(CONFIGURED, { usesDataDir: false })).toEqual([
-      'etcd.dataDir is /var/lib/etcd, but etcd has no file below /var/lib/etcd/member open',
+      'etcd.dataDir is /var/lib/etcd, but etcd has no file below /var/lib/etcd/member open. If etcd runs in a container, set the path on the host',
     ]);
   });
 

@@ -25,6 +25,15 @@ describe('the names of a static pod', () => {
     },
   );
 
+  test('an ordinary pod cannot pass for a static one with a subPath', () => {
+    const own = '0b5c1a52-7c0e-4c1b-9d55-3f1f6f0e2a11';
+    const mounts = [
+      `8 1 8:1 /pods/${own}/volumes/empty/${UID}/containers/etcd/5fdf2b3f /a rw - ext4 a rw`,
+      `9 1 8:1 /pods/${own}/containers/app/0a1b2c3d /dev/termination-log rw - ext4 a rw`,
+    ];
+    expect(containerIn(mounts.join('\n'))).toEqual({ uid: own, container: 'app' });
+  });
+
   test('a process that only sees the directory of a pod is in no container', () => {
     expect(
       containerIn(`9 1 8:1 /x /var/lib/kubelet/pods/${UID}/containers/etcd/5fdf2b3f rw - ext4 a rw`),
