@@ -4,6 +4,7 @@ import type { Generation } from '../../formats/generation.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { OperationPlan, PlanHost, UndoDecision } from '../../formats/restore-plan.ts';
 import { lossOf, type ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
+import { isWipedHost } from '../../health/assessment/evidence.ts';
 import { lossText } from '../../health/assessment/loss-text.ts';
 import { successorOf, type Successor } from '../../health/history/successors.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
@@ -12,6 +13,7 @@ import { askNextStarts } from './ask-next-starts.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import { requireDeadHosts } from './plan-operation.ts';
 import { requireSameRelease } from './plan-versions.ts';
+import { plannedState } from './plan/hosts.ts';
 import { refuseFailingStarts } from './plan/next-starts.ts';
 import { assessSeen } from './plan/plan-restore.ts';
 import type { GuardStage } from './protocol/coordinator-state.ts';
@@ -67,9 +69,10 @@ function requireSameHosts(plan: OperationPlan, facts: readonly HostFacts[]): voi
 }
 
 function requireSameData({ agent, found }: PlanHost, now: HostFacts): void {
-  // An etcd that fails without data leaves a database without a log.
-  const isStillLost = found === 'absent' && now.isLogMissing === true && now.etcd === undefined;
-  if (isStillLost || (now.found === 'absent') === (found === 'absent')) return;
+  // An etcd that starts without data leaves a database, and no log or a blank one.
+  const isStillLost =
+    found === 'absent' && (now.isLogMissing === true || isWipedHost(now)) && now.etcd === undefined;
+  if (isStillLost || (plannedState(now) === 'absent') === (found === 'absent')) return;
   const change =
     found === 'absent'
       ? 'had no etcd data when the plan was made, but has some now'

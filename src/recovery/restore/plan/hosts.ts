@@ -93,9 +93,15 @@ export function toleranceOf(
   );
 }
 
+/** An etcd can run on deleted files. Then nothing can be set aside, and a rollback has nothing to start. */
+export function plannedState({ found, isWiped }: HostFacts): PlanHost['found'] {
+  return found === 'running' && isWiped === true ? 'absent' : found;
+}
+
 /** Returns the fields of a host that every plan contains. */
 export function planHost(host: HostFacts): PlanHost {
-  const { agent, journalId, memberName, peerUrls, dataDir, walDir, found, etcdVersion } = host;
+  const { agent, journalId, memberName, peerUrls, dataDir, walDir, etcdVersion } = host;
+  const found = plannedState(host);
   return {
     ...{ agent, journalId, memberName, peerUrls, dataDir, found },
     ...(walDir === undefined ? {} : { walDir }),
