@@ -26,6 +26,7 @@ import type { FenceController } from '../recovery/fence/fence-controller.ts';
 import type { JoinRunner } from '../recovery/rejoin/join-runner.ts';
 import type { Operations } from '../recovery/restore/operations.ts';
 import type { EmptyStartGuard } from '../recovery/start-guard/empty-start-guard.ts';
+import type { OwnLog } from '../recovery/start-guard/own-log.ts';
 import type { OwnStray } from '../recovery/start-guard/own-stray.ts';
 import type { StartMarks } from '../recovery/start-guard/start-marks.ts';
 import type { TestRestores } from '../recovery/test-restore/test-restores.ts';
@@ -77,6 +78,8 @@ export interface AgentParts {
   readonly emptyStart: EmptyStartGuard;
   readonly startMarks: StartMarks;
   readonly stray: OwnStray;
+  /** Only for a static pod. */
+  readonly ownLog: OwnLog | undefined;
   /** The agents that this host knows by their keys. `undefined` if the configuration names the peers. */
   readonly agentList: AgentList | undefined;
   /** Who may have signed the off-site copies. */

@@ -17,7 +17,7 @@ const MOST_MEMBERS = 64;
 /** Reads the facts about this host that decide how it joins. */
 export async function readJoinFacts(
   config: Config,
-  { supervisor, etcd, history, clock, verifier, stray }: LocalParts,
+  { supervisor, etcd, history, clock, verifier, stray, ownLog }: LocalParts,
   signal: AbortSignal,
 ): Promise<Omit<JoinCircumstances, 'peers'>> {
   await requireConfiguredEtcd(config, { supervisor, etcd, history }, signal);
@@ -37,7 +37,8 @@ export async function readJoinFacts(
     hasData: isWiped !== true && (await hasEtcdData(config.etcd)),
     committedRevision: localEtcd.runs === 'yes' ? undefined : data?.committedRevision,
     status: identity === undefined ? undefined : historyStatus(identity, generations),
-    unused: unusedOf(data),
+    // Like a blank log, a refilled one is no reason to start the member again.
+    unused: (await ownLog?.isRefilled(signal)) === true ? 'blank' : unusedOf(data),
     isFoundedAlone: data?.isFoundedAlone === true,
     isStray,
   };

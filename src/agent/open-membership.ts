@@ -145,6 +145,7 @@ function watchLostData(
       const asking = planner({ ...base, config, call: fencing.methods.call });
       return (await collectFacts(asking, asking.agents, signal)).facts;
     },
+    ownLog: base.ownLog,
     hasManifest: manifest === undefined ? undefined : () => hasManifest(new ManifestFile(manifest, log)),
   });
   const check = async (signal: AbortSignal): Promise<number> => {

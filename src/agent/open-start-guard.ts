@@ -7,6 +7,7 @@ import type { HistoryStore } from '../health/history/history-store.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import { configuredKind } from '../host/supervisor-kinds/configured-kind.ts';
 import { EmptyStartGuard } from '../recovery/start-guard/empty-start-guard.ts';
+import { OwnLog } from '../recovery/start-guard/own-log.ts';
 import { OwnStray } from '../recovery/start-guard/own-stray.ts';
 import { isChanged, reasonNotToStart } from '../recovery/start-guard/start-guard.ts';
 import { StartMarks } from '../recovery/start-guard/start-marks.ts';
@@ -16,6 +17,7 @@ interface StartGuardParts {
   readonly emptyStart: EmptyStartGuard;
   readonly startMarks: StartMarks;
   readonly stray: OwnStray;
+  readonly ownLog: OwnLog | undefined;
   /** See `ProcessOptions`. */
   readonly refuseStart: () => Promise<string | undefined>;
 }
@@ -28,10 +30,12 @@ export function openStartGuard(
 ): StartGuardParts {
   const { agent, etcd, mesh } = config;
   const { stateDir } = agent;
+  const { emptyStartPermitDir, etcdTarget } = configuredKind(config);
+  const ownLog = etcdTarget.manifest === undefined ? undefined : new OwnLog(etcd, history);
   const startMarks = new StartMarks(etcd, {
     stateDir,
     cacheDir: environment.cacheDirectory,
-    runtimeDir: configuredKind(config).emptyStartPermitDir,
+    runtimeDir: emptyStartPermitDir,
   });
   const emptyStart = new EmptyStartGuard({
     directories: etcd,
@@ -39,6 +43,7 @@ export function openStartGuard(
     peerUrls: etcd.peerUrls,
     peers: mesh.peers.map(({ name }) => name),
     own: () => ownEvidence(config, { history, startMarks, catalog }),
+    ownLog,
   });
   const refuseStart = (): Promise<string | undefined> =>
     reasonNotToStart({
@@ -48,7 +53,7 @@ export function openStartGuard(
       isHeld: () => pathExists(join(stateDir, 'hold')),
       emptyStart,
     });
-  return { emptyStart, startMarks, stray: new OwnStray(etcd, history), refuseStart };
+  return { emptyStart, startMarks, stray: new OwnStray(etcd, history), ownLog, refuseStart };
 }
 
 /** Returns why this host knows that it had data of etcd before. */

@@ -87,6 +87,8 @@ export const lineageRecord = z.object({
   members: z.array(knownMember).max(64).optional(),
   /** The beginning of the log with which the local member last ran: see `LogBeginning`. `removed` after etcd removed it. */
   log: memberIdentity.extend({ origin: z.string().max(64) }).optional(),
+  /** The start of the local member's own log: see `LogStart`. Only for a static pod. */
+  logStart: memberIdentity.extend({ term: z.int().nonnegative() }).optional(),
   /** The last known member on the host of each other agent. */
   peers: z.record(agentName, memberIdentity).optional(),
   generations: z.array(generation),

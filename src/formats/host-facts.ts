@@ -50,6 +50,8 @@ const memberData = z.object({
   origin: sha256Hex.optional(),
   /** True if the agent last saw this member run with a log of another origin. */
   isNewLog: z.boolean().optional(),
+  /** See `refilled-log.ts`. */
+  isRefilled: z.boolean().optional(),
   /** See `isFoundedAlone`. */
   isFoundedAlone: z.boolean().optional(),
   /** Users, roles and authentication in the database. */

@@ -4,6 +4,7 @@ import { inBrackets } from '../hosts/why-no-hosts.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { expectShopWorks, restoreDeletedShop } from './deleted-namespace.ts';
+import { copyProgramAgain, filesOfFalseEtcd, startFalseEtcd } from './false-etcd.ts';
 import {
   abortRestore,
   expectAllOldOrAllNew,
@@ -15,9 +16,15 @@ import {
   type Interruption,
 } from './interruptions.ts';
 import { expectGreen, KubeadmSite } from './kubeadm-site.ts';
-import { configMapsOn, EVENTUALLY, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
+import { configMapsOn, EVENTUALLY, expectFenced, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
 import { whyNoKubernetesLab } from './kubernetes-lab.ts';
-import { recoverFromBucket, rejoinFirstNode, replaceDisk, restoreLostQuorum } from './lost-data.ts';
+import {
+  recoverFromBucket,
+  rejoinFirstNode,
+  replaceDisk,
+  restoreLostQuorum,
+  wipeUnseen,
+} from './lost-data.ts';
 import { restoreWithPlainScript } from './plain-restore.ts';
 
 const reason = whyNoKubernetesLab() ?? (RUNS_ALL ? whyNoS3Server() : undefined);
@@ -86,8 +93,18 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
 
   test('one restore brings objects, watches and controllers back after two nodes lost their data', async () => {
     await site.once(setUp);
+    await site.once(startFalseEtcd);
     await site.once(restoreLostQuorum);
     await expectGreen(site);
+  });
+
+  test('an ordinary pod with the paths of etcd outlasts a restore, and the agent never takes its program', async () => {
+    await site.once(setUp);
+    await site.once(startFalseEtcd);
+    // The real etcd then has the higher process ID, so a search finds the false one first.
+    await site.once(restoreLostQuorum);
+    expect(await filesOfFalseEtcd(site.nodes[0])).toContain('/var/lib/etcd/member/snap/db');
+    expect(await copyProgramAgain(site.nodes[0])).toBe('');
   });
 
   test('one command brings a deleted namespace back, unless its service address was given away', async () => {
@@ -118,6 +135,30 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     // The tests before this one use most of the minute, or all.
     await sleep(Math.max(0, restoredAtMs + 60_000 - performance.now()));
     await expectShopWorks(site.nodes[1], objects);
+  });
+
+  test('a wiped node ends fenced although the kubelet was first, and it can rejoin', async () => {
+    await site.once(setUp);
+    const [, , last] = site.nodes;
+    expect(await wipeUnseen(site, [last])).toEqual([last.name]);
+    expect((await site.operator.try(last, 'lifeboat status --all')).stdout).toContain(
+      'lifeboat member rejoin',
+    );
+    await expectFenced(last);
+    await site.story('One node is lost', { hosts: { lost: [last] } }).typeBlock(0);
+    await expectGreen(site);
+  });
+
+  test('two wiped nodes end fenced although one has voted, and the plan counts neither as data', async () => {
+    await site.once(setUp);
+    const [survivor, ...lost] = site.nodes;
+    const before = await configMapsOn(survivor);
+    expect(await wipeUnseen(site, lost)).toEqual(lost.map(({ name }) => name));
+    const plan = await site.operator.type(survivor, 'lifeboat restore plan');
+    expect(plan.replaceAll(/\s+/g, ' ')).toContain('the data of only 1 of 3 members');
+    await site.operator.type(survivor, 'lifeboat restore run');
+    for (const node of site.nodes) expect(await configMapsOn(node)).toEqual(before);
+    await expectGreen(site);
   });
 
   // Each of these takes one more restore. Their features also have tests without Kubernetes, which the gate runs.

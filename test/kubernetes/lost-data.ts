@@ -1,6 +1,7 @@
 import { appendFile, readFile } from 'node:fs/promises';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
+import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
 import type { Host } from '../hosts/host.ts';
 import { documentedCommands } from '../hosts/documented-commands.ts';
 import { joinCommandFor } from '../hosts/set-up-cluster.ts';
@@ -9,12 +10,13 @@ import { ENCRYPTION_FILE, initSettings, JOIN_OPTIONS } from './kubeadm-config.ts
 import type { KubeadmSite } from './kubeadm-site.ts';
 import {
   configMapsOn,
-  controlPlaneOn,
   EVENTUALLY,
+  expectFenced,
   expectNewDeploymentRuns,
   isApiReady,
   kubectl,
   loseEtcdData,
+  loseEtcdDataUnseen,
   MANIFESTS,
   saveSnapshot,
 } from './on-nodes.ts';
@@ -31,6 +33,7 @@ export async function restoreLostQuorum(site: KubeadmSite): Promise<number> {
   const kubelets = await kubeletsOf(nodes);
   await using workload = new Workload(survivor);
   const lostAtMs = await loseQuorumUnder(workload, site);
+  await Promise.all(nodes.slice(1).map(expectFenced));
 
   const typedAtMs = performance.now();
   await site.story('Quorum is lost', { hosts: { survivor: [survivor] } }).type();
@@ -79,14 +82,42 @@ export async function rejoinFirstNode(site: KubeadmSite): Promise<void> {
   expect(await first.run('cat', `${MANIFESTS}/etcd.yaml`)).toContain('--initial-cluster-state=existing');
   await loseEtcdData(first);
   // The kubelet can start etcd again, before the agent stops the whole control plane.
-  await expect.poll(() => controlPlaneOn(first), EVENTUALLY).toEqual([]);
+  await expectFenced(first);
   expect(await first.shell('find /var/lib/etcd -path "/var/lib/etcd/member/*.wal"')).toBe('');
-  const { stdout: status } = await site.operator.try(first, 'lifeboat status');
+  const status = await adviceOn(site, first);
   expect(status).toContain('lifeboat member rejoin');
   expect(status).not.toContain('--discard-current');
 
   await site.story('One node is lost', { hosts: { lost: [first] } }).typeBlock(0);
   await expect.poll(() => configMapsOn(first), EVENTUALLY).toEqual(before);
+}
+
+/** Types `lifeboat status`. If the other hosts answer too late for it, types the command that it names. */
+async function adviceOn({ operator }: KubeadmSite, node: Host): Promise<string> {
+  const { stdout } = await operator.try(node, 'lifeboat status');
+  if (!/no answer within \d+ s/.test(stdout)) return stdout;
+  expect(stdout).toContain('lifeboat status --all');
+  return (await operator.try(node, 'lifeboat status --all')).stdout;
+}
+
+/**
+ * The manifest of the last node lists all members, so its etcd gets as far as a log. That log stays
+ * blank under the old leader, and a new leader fills it. Returns the nodes that count as wiped.
+ */
+export async function wipeUnseen(
+  { nodes, transcript }: KubeadmSite,
+  lost: readonly Host[],
+): Promise<string[]> {
+  const [first, , last] = nodes;
+  await Promise.all(lost.map(loseEtcdDataUnseen));
+  await Promise.all(lost.map(expectFenced));
+  transcript.push(
+    await last.shell("ls /var/lib/etcd/member/*; journalctl -u lifeboat -g 'stays stopped' -n 1"),
+  );
+  const { hosts } = JSON.parse(
+    (await first.lifeboat('status', '--all', '-o', 'json')).stdout,
+  ) as ClusterStatus;
+  return hosts.filter(({ isWiped }) => isWiped === true).map(({ agent }) => agent);
 }
 
 /** The last node gets a new disk, and kubeadm adds it again. */

@@ -79,6 +79,20 @@ export async function loseEtcdData(node: Host): Promise<void> {
     kill -KILL $etcd`);
 }
 
+/** Like `loseEtcdData`, while the agent is paused for 15 s. The kubelet then always acts first. */
+export async function loseEtcdDataUnseen(node: Host): Promise<void> {
+  const agent = await node.unit('lifeboat', 'MainPID');
+  await node.run('kill', '-STOP', agent);
+  await loseEtcdData(node);
+  await node.shell(`sleep 15; kill -CONT ${agent}`);
+}
+
+/** The agent keeps etcd and the control plane stopped. */
+export async function expectFenced(node: Host): Promise<void> {
+  await expect.poll(() => controlPlaneOn(node), EVENTUALLY).toEqual([]);
+  expect(await node.run('cat', '/var/lib/etcd-lifeboat/hold')).toContain('lost-data');
+}
+
 /** Returns its ID. */
 export async function saveSnapshot(node: Host): Promise<string> {
   return SNAPSHOT_ID.exec(await node.run('lifeboat', 'snapshot', 'save'))?.[0] ?? 'unknown';

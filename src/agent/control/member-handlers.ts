@@ -2,6 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
 import { strayText } from '../../health/assessment/find-strays.ts';
 import { hasProcess } from '../../host/supervisor/supervisor.ts';
+import { REFILLED_TEXT } from '../../recovery/start-guard/own-log.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 
@@ -19,6 +20,7 @@ type Parts = Pick<
   | 'fence'
   | 'agentList'
   | 'stray'
+  | 'ownLog'
 >;
 
 const UNFENCE_TIMEOUT_MS = 60_000;
@@ -62,11 +64,11 @@ async function startMember(
   { newCluster, requestedBy }: { readonly newCluster: boolean; readonly requestedBy: string },
   signal: AbortSignal,
 ): Promise<{ readonly pid?: number }> {
-  const { supervisor, emptyStart, startMarks, stray, audit } = parts;
+  const { supervisor, emptyStart, startMarks, audit } = parts;
   const isFenced = await isFencedForLostData(supervisor);
   const hasData = (await emptyStart.assess()) === undefined;
   if (newCluster) await allowNewCluster(parts, { hasData, requestedBy }, signal);
-  const refusal = (await stray.isStray(signal)) ? strayText('this host') : await emptyStart.reason();
+  const refusal = (await whyDataIsLost(parts, signal)) ?? (await emptyStart.reason());
   if (refusal !== undefined) throw new AgentError('DATA_DIR_MISSING', refusal);
   if (!hasData) await startMarks.permitEmptyStart(true);
   await supervisor.start(signal, { mayFoundCluster: newCluster && !hasData });
@@ -83,16 +85,31 @@ async function isFencedForLostData(supervisor: Parts['supervisor']): Promise<boo
   throw new AgentError('OPERATION_IN_PROGRESS', `${holder} keeps etcd stopped`);
 }
 
+/** Returns the reason if etcd made the present data by itself, after a loss. */
+async function whyDataIsLost({ stray, ownLog }: Parts, signal: AbortSignal): Promise<string | undefined> {
+  if (await stray.isStray(signal)) return strayText('this host');
+  return (await ownLog?.isRefilled(signal)) === true ? REFILLED_TEXT : undefined;
+}
+
 async function allowNewCluster(
-  { emptyStart, stray, audit }: Parts,
+  parts: Parts,
   { hasData, requestedBy }: { readonly hasData: boolean; readonly requestedBy: string },
   signal: AbortSignal,
 ): Promise<void> {
-  if (hasData && !(await stray.isStray(signal)))
+  const { supervisor, emptyStart, stray, ownLog, audit } = parts;
+  if (hasData && (await whyDataIsLost(parts, signal)) === undefined)
     throw new AgentError('MEMBER_CURRENT', 'this host has data of etcd, so it needs no new cluster');
   await audit.append({ event: 'member', action: 'new-cluster', stage: 'begun', requestedBy });
-  if (hasData) await stray.keep();
-  else emptyStart.allowNewCluster();
+  if (hasData) {
+    await stray.keep();
+    await ownLog?.keep(signal);
+    return;
+  }
+  if (ownLog !== undefined && (await ownLog.isBlank())) {
+    await supervisor.stop(signal);
+    await ownLog.removeIfBlank();
+  }
+  emptyStart.allowNewCluster();
 }
 
 /**

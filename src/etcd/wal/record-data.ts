@@ -114,6 +114,12 @@ export function parseCommit({ bytes, sizeBytes }: RecordData): number | undefine
   return message && numberIn(message, 3);
 }
 
+/** Like `parseCommit`, with the term in which the member was. */
+export function parseState({ bytes, sizeBytes }: RecordData): LogPosition | undefined {
+  const message = parseMessage(bytes, sizeBytes);
+  return message && positionIn(message, { indexField: 3, termField: 1 });
+}
+
 function positionIn(
   message: Message,
   { indexField, termField }: { readonly indexField: number; readonly termField: number },

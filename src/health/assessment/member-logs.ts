@@ -1,6 +1,7 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
+import { quorumOfMember } from './member-quorum.ts';
 
 type Data = NonNullable<HostFacts['data']>;
 /** The data of a member, with the agent that read it. */
@@ -48,7 +49,44 @@ export function findWiped(logs: readonly MemberLog[], snapshots: readonly Snapsh
     );
   return logs.filter(
     (log) =>
-      isBlank(log) || log.isNewLog === true || wentBack(log) || (real !== undefined && beganAgain(log, real)),
+      isBlank(log) ||
+      log.isNewLog === true ||
+      wentBack(log) ||
+      isSpareCopy(log, logs) ||
+      (real !== undefined && beganAgain(log, real)),
+  );
+}
+
+/** Whether a log is refilled, and a log that was never lost has its writes. Otherwise it is the best that is left. */
+function isSpareCopy(log: Data, others: readonly Data[]): boolean {
+  const revision = log.committedRevision ?? log.revision;
+  return (
+    log.isRefilled === true &&
+    others.some((other) => isIntact(other, log) && other.revisionAtMost >= revision)
+  );
+}
+
+function isIntact(log: Data, { clusterId }: Data): boolean {
+  return (
+    log.clusterId === clusterId &&
+    !isBlank(log) &&
+    ![log.isRefilled, log.isNewLog, log.isFoundedAlone].includes(true)
+  );
+}
+
+/** Whether an agent may stop its refilled member without the operator: a member that was never wiped has its data. */
+export function mayFenceRefilled(
+  agent: string,
+  hosts: readonly Pick<HostFacts, 'agent' | 'data' | 'etcd'>[],
+): boolean {
+  const own = hosts.find((host) => host.agent === agent)?.data;
+  if (own?.isRefilled !== true) return false;
+  // While clients write, two hosts never report the same revision.
+  return hosts.some(
+    ({ data, etcd }) =>
+      data !== undefined &&
+      isIntact(data, own) &&
+      (quorumOfMember(etcd) === 'yes' || isSpareCopy(own, [data])),
   );
 }
 

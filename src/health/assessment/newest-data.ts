@@ -192,6 +192,8 @@ function findDoubts(logs: readonly MemberLog[], { wiped, last, hosts }: Doubted)
         agent,
         'its log does not have the history of the cluster, as after a start on an empty disk',
       );
+    if (log.isRefilled === true)
+      doubts.set(agent, 'it lost its data, so its log can lack acknowledged writes');
   }
   return doubts;
 }

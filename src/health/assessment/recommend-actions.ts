@@ -292,7 +292,8 @@ function upgradeHosts(outdated: readonly SilentHost[]): Proposal {
 function holdsData(host: HostEvidence, { clusterId, newest }: ClusterAssessment): boolean {
   // In a new cluster, an empty log is all that there is.
   const isWiped = newest !== undefined && newest.revision > 1 && newest.wiped.includes(host.agent);
-  return clusterId !== undefined && hasDataOf(host, clusterId) && !isWiped && host.data?.isNewLog !== true;
+  const isLost = isWiped || host.data?.isNewLog === true || host.data?.isRefilled === true;
+  return clusterId !== undefined && hasDataOf(host, clusterId) && !isLost;
 }
 
 /**

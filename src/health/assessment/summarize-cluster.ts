@@ -34,7 +34,9 @@ export function summarizeCluster(
   const wiped =
     evidence.hosts.every(isWipedHost) && evidence.silent.length === 0
       ? []
-      : evidence.hosts.filter(isWipedHost).map(({ agent }) => agent);
+      : evidence.hosts
+          .filter((host) => isWipedHost(host) || host.data?.isRefilled === true)
+          .map(({ agent }) => agent);
   const save = hasOnlySurvivors(evidence, assessment)
     ? saveSurvivor(evidence, assessment, { summaries, silentSinceMs })
     : [];

@@ -72,6 +72,13 @@ export class HistoryStore {
     );
   }
 
+  /** Stores the start of the member's log, to tell it from one that a leader filled after a loss. */
+  async recordLogStart(logStart: NonNullable<LineageRecord['logStart']>): Promise<void> {
+    await this.#change((record) =>
+      JSON.stringify(record.logStart) === JSON.stringify(logStart) ? record : { ...record, logStart },
+    );
+  }
+
   /** Stores the member on the host of another agent, for use when that agent is unreachable. */
   async recordPeer(agent: string, identity: MemberIdentity): Promise<void> {
     await this.#change((record) => {

@@ -15,6 +15,7 @@ import type { Failure } from '../../formats/identifiers.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
+import { findLogStart, isRefilled } from '../../health/member-data/refilled-log.ts';
 import { readListedMember, type ListedMemberReading } from '../../health/survey/read-member.ts';
 import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
@@ -102,12 +103,20 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     ...(activeOperation === undefined ? {} : { activeOperation }),
     ...(await inspection.setupFacts(signal)),
     ...identity,
-    ...data,
+    ...withDeletedData(data, found),
     knownMembers: [...(history.record.members ?? [])],
     peerMembers: Object.entries(history.record.peers ?? {}).map(([agent, member]) => ({ agent, ...member })),
     generations: [...history.record.generations],
     ...(startedRevision === undefined ? {} : { startedRevision }),
   };
+}
+
+type DataFacts = Awaited<ReturnType<typeof readMemberData>>;
+
+/** If a running etcd does not answer, only the missing directory shows that its files are gone. */
+function withDeletedData(facts: DataFacts, found: HostFacts['found']): DataFacts {
+  const isMissing = facts.data === undefined && facts.dataProblem === undefined;
+  return found === 'running' && isMissing ? { isLogMissing: true, isWiped: true } : facts;
 }
 
 function runningFacts({
@@ -161,16 +170,20 @@ async function readData(
     members,
   }: { readonly status?: MemberStatus | undefined; readonly members?: MemberSeen[] | undefined },
   signal: AbortSignal,
-): ReturnType<typeof readMemberData> {
+): Promise<DataFacts> {
   const files = memberPathsOf(host);
   const running = status && members && { etcd, status, members: members.map(toMemberId) };
   const found = await readMemberData({ files, own: host, verifier, running }, signal);
   const { data } = found;
-  const { log } = history.record;
-  if (data?.origin === undefined || log === undefined) return found;
-  const isNewLog =
-    log.clusterId === data.clusterId && log.memberId === data.memberId && log.origin !== data.origin;
-  return isNewLog ? { data: { ...data, isNewLog } } : found;
+  if (data === undefined) return found;
+  if (isNewLog(data, history.record)) return { data: { ...data, isNewLog: true } };
+  const start = history.record.logStart && (await findLogStart(files.wal, signal));
+  return isRefilled(start, history.record) ? { data: { ...data, isRefilled: true } } : found;
+}
+
+function isNewLog(data: NonNullable<HostFacts['data']>, { log }: HistoryStore['record']): boolean {
+  if (data.origin === undefined || log === undefined) return false;
+  return log.clusterId === data.clusterId && log.memberId === data.memberId && log.origin !== data.origin;
 }
 
 function toMemberId({ id, isLearner }: MemberSeen): Pick<MemberSeen, 'id' | 'isLearner'> {

@@ -10,6 +10,7 @@ import {
 } from '../../health/assessment/assess-empty-start.ts';
 import type { Answer } from '../../health/assessment/evidence.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { OwnLog } from './own-log.ts';
 
 interface GuardOptions {
   readonly directories: DataDirectories;
@@ -19,6 +20,8 @@ interface GuardOptions {
   readonly peers: readonly string[];
   /** Returns why this host itself knows that it had data. */
   readonly own: () => Promise<string | undefined>;
+  /** Only for a kubelet, which starts etcd without asking. A blank log is then no data. */
+  readonly ownLog?: Pick<OwnLog, 'isBlank'> | undefined;
 }
 
 const ASK_TIMEOUT_MS = 5000;
@@ -35,9 +38,10 @@ export class EmptyStartGuard {
 
   /** Whether etcd may start without data, from the answers so far. `undefined` if there is data. */
   async assess(): Promise<EmptyStart | undefined> {
-    const { directories, own, peers } = this.#options;
-    if (await hasLog(walDirOf(directories))) {
+    const { directories, own, ownLog, peers } = this.#options;
+    if ((await hasLog(walDirOf(directories))) && (await ownLog?.isBlank()) !== true) {
       this.#isNewCluster = false;
+      this.forgetAnswers();
       return undefined;
     }
     if (this.#isNewCluster) return { may: 'yes' };
@@ -93,6 +97,7 @@ export class EmptyStartGuard {
   async #missingPath(): Promise<string> {
     const { directories } = this.#options;
     const member = memberDirOf(directories.dataDir);
+    if (await hasLog(walDirOf(directories))) return `the data in ${member}`;
     return (await pathExists(member)) ? `the write-ahead log in ${walDirOf(directories)}` : member;
   }
 }

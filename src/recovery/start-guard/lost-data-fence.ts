@@ -1,13 +1,16 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { EmptyStart } from '../../health/assessment/assess-empty-start.ts';
 import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
 import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
 import type { HostEvidence } from '../../health/assessment/evidence.ts';
 import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessment/find-strays.ts';
+import { mayFenceRefilled } from '../../health/assessment/member-logs.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';
+import { REFILLED_TEXT, type OwnLog } from './own-log.ts';
 import type { OwnStray } from './own-stray.ts';
 
 interface LostDataOptions {
@@ -24,6 +27,8 @@ interface LostDataOptions {
    * start guard.
    */
   readonly hasManifest?: (() => Promise<boolean>) | undefined;
+  /** Only for a kubelet. */
+  readonly ownLog?: Pick<OwnLog, 'isBlank' | 'isRefilled' | 'record'> | undefined;
   /** Whether a restore or a rejoin is running on this host. */
   readonly isBound: () => boolean;
   readonly audit: Pick<AuditLog, 'append'>;
@@ -59,33 +64,53 @@ export class LostDataFence {
    * @throws {AgentError} The errors of the supervisor. The next call continues the work.
    */
   async reconcile(signal: AbortSignal): Promise<number> {
-    const { emptyStart, stray, hasManifest } = this.#options;
+    const { emptyStart, stray, ownLog, hasManifest } = this.#options;
     this.#isStray = await stray.isStray(signal);
     const start = await emptyStart.assess();
-    if (start !== undefined) return await this.#guardEmptyStart(start.may, signal);
+    if (start !== undefined) return await this.#guardEmptyStart(start, signal);
     this.#isSetUpAnew = false;
     if (await stray.isFoundedAlone(signal)) {
       await this.#stopIfStray(signal);
       return USUAL_MS;
     }
+    if ((await ownLog?.isRefilled(signal)) === true) {
+      await this.#stopRefilled(signal);
+      return USUAL_MS;
+    }
     await this.#lift({ mayStart: true }, signal);
+    await ownLog?.record(signal);
     return hasManifest === undefined ? USUAL_MS : KUBELET_MS;
   }
 
-  async #guardEmptyStart(may: 'yes' | 'no' | 'unknown', signal: AbortSignal): Promise<number> {
-    const { supervisor, hasManifest, isBound } = this.#options;
+  async #guardEmptyStart(start: EmptyStart, signal: AbortSignal): Promise<number> {
+    const { hasManifest, isBound } = this.#options;
     if (isBound()) return KUBELET_MS;
     this.#isSetUpAnew ||= (await hasManifest?.()) === false;
-    if (may === 'yes' || this.#isSetUpAnew) {
+    if (start.may === 'yes' || this.#isSetUpAnew) {
       await this.#lift({ mayStart: false }, signal);
       return KUBELET_MS;
     }
-    if (hasManifest === undefined || may === 'unknown') return KUBELET_MS;
-    const isFenced = (await supervisor.fencedBy()) !== undefined;
-    // An etcd whose files were removed can still serve the last copy of the data.
-    if (!isFenced && hasProcess(await supervisor.state(signal))) return RACE_MS;
+    if (hasManifest === undefined || start.may === 'unknown') return KUBELET_MS;
+    if (await this.#mustKeepRunning(start, signal)) return RACE_MS;
     await this.#keepStopped('this host has lost the data of etcd', signal);
     return KUBELET_MS;
+  }
+
+  /** An etcd whose files were removed can still serve the last copy of the data. One with a blank log has none. */
+  async #mustKeepRunning({ peer }: { readonly peer?: string }, signal: AbortSignal): Promise<boolean> {
+    const { supervisor, ownLog } = this.#options;
+    if ((await supervisor.fencedBy()) !== undefined) return false;
+    // On a new host, the member that a peer knows can be this blank one, which waits for its first leader.
+    if (peer === undefined && (await ownLog?.isBlank()) === true) return false;
+    return hasProcess(await supervisor.state(signal));
+  }
+
+  async #stopRefilled(signal: AbortSignal): Promise<void> {
+    const { agent, supervisor, survey, isBound } = this.#options;
+    if (isBound()) return;
+    const isFenced = (await supervisor.fencedBy()) !== undefined;
+    if (isFenced || mayFenceRefilled(agent, await survey(signal)))
+      await this.#keepStopped(REFILLED_TEXT, signal);
   }
 
   async #stopIfStray(signal: AbortSignal): Promise<void> {

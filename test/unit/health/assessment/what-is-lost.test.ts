@@ -4,6 +4,7 @@ import type { HostFacts } from '../../../../src/formats/host-facts.ts';
 import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
 import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/find-strays.ts';
 import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss-of-stopped-cluster.ts';
+import { mayFenceRefilled } from '../../../../src/health/assessment/member-logs.ts';
 import { recommendActions } from '../../../../src/health/assessment/recommend-actions.ts';
 import { decidePlan } from '../../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
@@ -340,4 +341,24 @@ test('a member that founded its cluster anew and then caught up is no reason for
   const second = running(stopped(2, 100));
   expect(actionsOf([caughtUp, second, running(stopped(3, 100))])).toEqual(['nothing']);
   expect(actionsOf([caughtUp, second, stopped(3, 100)])).not.toContain('restore');
+});
+
+test('a refilled log proves no complete data, and is fenced only if another member has its writes', () => {
+  const refilled = (number: number, revision: number) => stopped(number, revision, { isRefilled: true });
+  const newestOf = (hosts: HostFacts[]) =>
+    assessCluster({ hosts, silent: [], openUrls: [], declaredDead: [] }).newest;
+  const spare = [stopped(1, 100), refilled(2, 100), wiped(3)];
+  expect(lossOf(spare)).toContain('h2: it lost its data, so its log can lack acknowledged writes');
+  expect(newestOf(spare)?.wiped).toEqual(['h2']);
+  expect(actionsOf(spare)).not.toContain('start');
+  expect(mayFenceRefilled('h2', spare)).toBe(true);
+  expect(mayFenceRefilled('h1', spare)).toBe(false);
+
+  const ahead = [stopped(1, 100), refilled(2, 120), refilled(3, 120)];
+  expect(newestOf(ahead)).toMatchObject({
+    revision: 120,
+    wiped: [],
+    atMost: { unknown: expect.any(String) as string },
+  });
+  expect(mayFenceRefilled('h2', ahead)).toBe(false);
 });

@@ -1,0 +1,63 @@
+import { LogSummary } from './log-summary.ts';
+import { parseState, type LogIdentity } from './record-data.ts';
+import { RecordReader } from './record-reader.ts';
+import { openSegment, WINDOW_BYTES } from './segment-file.ts';
+import { listSegments } from './segments.ts';
+
+/** How the oldest segment of a log came to be. */
+export interface LogStart extends LogIdentity {
+  /** False after etcd has removed a segment. */
+  readonly isFirstSegment: boolean;
+  /** etcd began the log on an empty disk, and no leader has written to it. */
+  readonly isBlank: boolean;
+  /**
+   * The raft term in which the member first knew of a commit. It is 1 after a restore and for a
+   * founder. A member that joins has the term of the leader that filled its log.
+   */
+  readonly term: number | undefined;
+}
+
+/** The agent of a static pod reads the start every second, so the reads share a buffer. */
+let spareWindow: Buffer | undefined;
+
+/**
+ * Reads the first records of a log. Returns `undefined` if they do not name the member.
+ *
+ * @throws {AgentError} `WAL_UNREADABLE`, `WAL_DAMAGED` or `CANCELLED`.
+ */
+export async function readLogStart(directory: string, signal: AbortSignal): Promise<LogStart | undefined> {
+  const [oldest, next] = await listSegments(directory);
+  if (oldest === undefined) return undefined;
+  const window = spareWindow ?? Buffer.allocUnsafeSlow(WINDOW_BYTES);
+  spareWindow = undefined;
+  const file = await openSegment(oldest.path, signal, window);
+  try {
+    const summary = new LogSummary(0);
+    const { term, isAtEnd } = await readUntilFilled(new RecordReader(file, { sum: undefined }), summary);
+    const isFirstSegment = oldest.sequence === 0;
+    const isBlank = isFirstSegment && next === undefined && isAtEnd && !isFilled(summary);
+    return summary.identity && { ...summary.identity, isFirstSegment, isBlank, term };
+  } finally {
+    spareWindow = window;
+    await file.close();
+  }
+}
+
+async function readUntilFilled(
+  reader: RecordReader,
+  summary: LogSummary,
+): Promise<{ readonly term: number | undefined; readonly isAtEnd: boolean }> {
+  let term: number | undefined;
+  while (term === undefined || !isFilled(summary)) {
+    const found = reader.nextInMemory() ?? (await reader.next());
+    if (found.kind !== 'record') return { term, isAtEnd: found.kind === 'end' };
+    if (summary.add(found.record) !== undefined) break;
+    if (summary.commitIndex > 0) term ??= parseState(found.record.data)?.term;
+  }
+  return { term, isAtEnd: false };
+}
+
+/** A founder writes its members with term 1, and the first leader has term 2. A restore writes a snapshot. */
+function isFilled({ last, snapshotIndex }: LogSummary): boolean {
+  return last.term > 1 || snapshotIndex > 0;
+}

@@ -1,0 +1,68 @@
+import { cp, rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import type { LineageRecord } from '../../../../src/formats/generation.ts';
+import { OwnLog } from '../../../../src/recovery/start-guard/own-log.ts';
+import { startMembers } from '../../../support/etcd/etcd-members.ts';
+import { etcdctl } from '../../../support/etcd/etcd-process.ts';
+import { until } from '../../../support/until.ts';
+
+const { signal } = new AbortController();
+
+function ownLogOf(member: { dataDir: string }) {
+  const record: LineageRecord = { version: 1, generations: [] };
+  const recordLogStart = (start: LineageRecord['logStart']) =>
+    Promise.resolve(void (record.logStart = start));
+  const log = new OwnLog(member, { record, recordLogStart });
+  const kind = async (): Promise<string> => {
+    if (await log.isBlank()) return 'blank';
+    return (await log.isRefilled(signal)) ? 'refilled' : 'data';
+  };
+  return { log, kind };
+}
+
+test('a log from an empty disk is blank or refilled, and one that an operator put there is data', async () => {
+  await using cluster = await startMembers(3);
+  const [survivor, wiped] = [cluster.member(0), cluster.member(2)];
+  const { log, kind } = ownLogOf(wiped);
+  const replaceData = async (from?: string): Promise<void> => {
+    await cluster.kill();
+    await rm(wiped.dataDir, { recursive: true });
+    if (from !== undefined) await cp(from, wiped.dataDir, { recursive: true });
+  };
+  await etcdctl(survivor.endpoint, ['put', 'key', 'value']);
+  await log.record(signal);
+  await cluster.kill();
+  await log.removeIfBlank();
+  expect(await kind()).toBe('data');
+  await cp(wiped.dataDir, `${wiped.dataDir}.copy`, { recursive: true });
+
+  await replaceData();
+  cluster.start(wiped);
+  await expect.poll(kind).toBe('blank');
+  await cluster.kill();
+  await log.removeIfBlank();
+
+  // The wiped member votes for the survivor, which then sends its log.
+  cluster.start(survivor);
+  await until('the survivor', async () =>
+    (await (await fetch(`${survivor.peerUrl}/members`)).text()).includes('m3'),
+  );
+  cluster.start(wiped, '--initial-cluster-state=existing');
+  await cluster.untilHealthy();
+  expect(await etcdctl(wiped.endpoint, ['get', 'key', '--print-value-only'])).toBe('value');
+  await log.record(signal);
+  expect(await kind()).toBe('refilled');
+  // An agent that has no record yet, as after its upgrade, takes the log as it is.
+  expect(await ownLogOf(wiped).kind()).toBe('data');
+  await cp(wiped.dataDir, `${wiped.dataDir}.refilled`, { recursive: true });
+
+  // etcd's default token gives the restored members their old IDs.
+  await cluster.restore('etcd-cluster');
+  expect(await kind()).toBe('data');
+  await replaceData(`${wiped.dataDir}.copy`);
+  expect(await kind()).toBe('data');
+  await replaceData(`${wiped.dataDir}.refilled`);
+  expect(await kind()).toBe('refilled');
+  await log.keep(signal);
+  expect(await kind()).toBe('data');
+});
