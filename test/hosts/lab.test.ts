@@ -45,7 +45,8 @@ describe.skipIf(reason !== undefined)(`a lab of machines${inBrackets(reason)}`, 
     for (const host of lab.hosts) {
       await host.install();
       await host.boot();
-      const bounding = /^CapBnd:\s+(\w+)$/m.exec(await host.run('cat', '/proc/self/status'))?.[1] ?? 'f';
+      const bounding = /^CapBnd:\s+(\w+)$/m.exec(await host.run('cat', '/proc/self/status'))?.[1] ?? '';
+      expect(bounding).toMatch(/^[0-9a-f]{16}$/);
       const setsTime = 1n << 25n;
       expect(BigInt(`0x${bounding}`) & setsTime).toBe(0n);
     }

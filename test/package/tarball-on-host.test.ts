@@ -49,9 +49,8 @@ test.skipIf(!mayMount)(
     expect(await host.run(`umask 077; ${UNPACKED} install --yes`)).toMatchObject({ exitCode: 0 });
     expect(await host.run('lifeboat --version')).toMatchObject({ exitCode: 0, stdout: RELEASE });
     expect(await host.run('su nobody -s /bin/sh -c "lifeboat --version"')).toMatchObject({ exitCode: 0 });
-    expect((await host.run('systemd-analyze verify lifeboat.service 2>&1 | grep -i lifeboat')).stdout).toBe(
-      '',
-    );
+    const verified = await host.run('systemd-analyze verify lifeboat.service 2>&1');
+    expect(verified).toMatchObject({ exitCode: 0, stdout: expect.not.stringMatching(/lifeboat/i) as string });
     const first = (await host.run(SNAPSHOT)).stdout;
 
     const again = JSON.parse((await host.run('lifeboat install --yes -o json')).stdout) as {
