@@ -12,7 +12,7 @@ const PREPARED = 'test/support/prepare-once.ts';
 /** Of `expect.poll`: how long a busy machine may need for what comes by itself. */
 const POLL = { poll: { timeout: 20_000 } };
 /** No test mocks a module, so files share what they import: half of the time of small ones went into that. */
-const SHARED = { isolate: false };
+const SHARED = { isolate: false, setupFiles: ['tools/test-run/measure-file.ts'] };
 const SLOW = { ...SHARED, testTimeout: 60_000, hookTimeout: 60_000, expect: POLL };
 
 /** Each file runs three members and three agents, which mostly wait for one another. */
@@ -94,8 +94,6 @@ export default defineConfig({
           ...CLUSTER,
           // Each wait in a run has its own limit, and a run that fails must reach its report.
           testTimeout: 900_000,
-          // In the gate, a control plane of Kubernetes needs the other core.
-          maxWorkers: 1,
           sequence: { groupOrder: 5 },
         },
       },

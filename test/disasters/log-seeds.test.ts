@@ -1,18 +1,14 @@
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { LIFEBOAT } from '../support/lab-cluster.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { logScenarioOf } from './generate.ts';
-import { hasFailed, play, reportOf } from './play.ts';
+import { expectNoFailure, play } from './play.ts';
 import type { LogScenario } from './scenario.ts';
 
 const noServer = whyNoS3Server();
 
 async function expectNoViolation(scenario: LogScenario): Promise<void> {
-  const result = await play(scenario, { program: LIFEBOAT });
-  const report = hasFailed(result) ? reportOf(result) : '';
-  // If the second attempt passes, the gate shows only the beginning of the message.
-  if (report !== '') process.stderr.write(`${report}\n`);
-  expect(report).toBe('');
+  expectNoFailure(await play(scenario, { program: LIFEBOAT }));
 }
 
 test.skipIf(noServer !== undefined)(

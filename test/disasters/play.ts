@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { LAB_FAILURE } from '../../tools/test-run/lab-failure.ts';
 import type { Violation } from './checks.ts';
 import { History } from './history.ts';
 import { playAllLost } from './log/all-lost.ts';
@@ -78,6 +79,18 @@ export function hasFailed({ violations, labFailure }: Result): boolean {
   return violations.length > 0 || labFailure !== undefined;
 }
 
+/**
+ * Throws the report of a run that failed. The gate repeats only a failure of the lab, so a run that
+ * also violated a check is never called one.
+ */
+export function expectNoFailure(result: Result): void {
+  const [violation] = result.violations;
+  if (violation !== undefined)
+    throw new Error(`VIOLATED check ${violation.check}: ${violation.message}\n${reportOf(result)}`);
+  if (result.labFailure !== undefined)
+    throw new Error(`${LAB_FAILURE}: ${result.labFailure}\n${reportOf(result)}`);
+}
+
 /** Returns what is needed to understand and repeat a run. `options` are those of the runner. */
 export function reportOf({ scenario, violations, labFailure, transcript }: Result, options = ''): string {
   return [
@@ -85,7 +98,7 @@ export function reportOf({ scenario, violations, labFailure, transcript }: Resul
     ...scenarioLines(scenario),
     ...transcript,
     ...violations.map(({ check, message }) => `VIOLATED check ${check}: ${message}`),
-    ...(labFailure === undefined ? [] : [`LAB FAILURE: ${labFailure}`]),
+    ...(labFailure === undefined ? [] : [`${LAB_FAILURE}: ${labFailure}`]),
     `To repeat it: npm run disasters -- --seeds ${scenario.seed}${logOptionsOf(scenario)}${options}`,
   ].join('\n');
 }

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { labFailure } from '../../tools/test-run/lab-failure.ts';
 import { Host } from './host.ts';
 
 const SCRIPT = fileURLToPath(new URL('lab.sh', import.meta.url));
@@ -69,7 +70,7 @@ export async function openLabOfKind(kind: LabKind, count: number): Promise<HostL
   const lines = createInterface(script.stdout);
   const ready = once(lines, 'line') as Promise<[string]>;
   const first = await Promise.race([ready, script]);
-  if (!Array.isArray(first)) throw new Error(`the lab did not come up: ${first.stderr}`);
+  if (!Array.isArray(first)) throw labFailure(`the lab did not come up: ${first.stderr}`);
   const [, pid = '', scratch = '', cgroup = ''] = first[0].split(' ');
   return new HostLab(kind.script, { pid: Number(pid), scratch, cgroup }, count, script);
 }

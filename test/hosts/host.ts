@@ -2,6 +2,7 @@ import { execa } from 'execa';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
+import { labFailure } from '../../tools/test-run/lab-failure.ts';
 import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
 import { until } from '../support/until.ts';
@@ -65,7 +66,7 @@ export class Host {
     const machine = this.#runMachine();
     this.#machine = machine;
     const ended = await Promise.race([machine, this.untilBooted(0)]);
-    if (ended !== undefined) throw new Error(`${this.name} did not boot: ${ended.stdout}${ended.stderr}`);
+    if (ended !== undefined) throw labFailure(`${this.name} did not boot: ${ended.stdout}${ended.stderr}`);
   }
 
   async #runMachine(): Promise<Outcome> {
@@ -240,7 +241,8 @@ export class Host {
       reject: false,
       stdin: 'ignore',
     });
-    if (result.failed && command[0] === 'install') throw new Error(`the lab failed: ${result.stderr}`);
+    if (result.failed && command[0] === 'install')
+      throw labFailure(`${this.name} got no disk: ${result.stderr}`);
     return { exitCode: result.exitCode ?? -1, stdout: result.stdout, stderr: result.stderr };
   }
 }

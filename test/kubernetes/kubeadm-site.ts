@@ -1,5 +1,6 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect } from 'vitest';
+import { labFailure } from '../../tools/test-run/lab-failure.ts';
 import { documentedSteps } from '../hosts/documented-commands.ts';
 import { problemsIn } from '../hosts/doctor-problems.ts';
 import type { HostLab, LabPlace } from '../hosts/host-lab.ts';
@@ -42,8 +43,12 @@ export class KubeadmSite implements AsyncDisposable {
     this.nodes = nodesOf(this.#lab);
     await offerPackage(this.#lab);
     if (!isNew) return;
-    await installNodes(this.nodes);
-    await foundCluster(this.nodes);
+    try {
+      await installNodes(this.nodes);
+      await foundCluster(this.nodes);
+    } catch (error) {
+      throw labFailure(`kubeadm made no cluster: ${String(error)}`, error);
+    }
   }
 
   /** For what a later test builds on: it happens then, unless an earlier test has done it on this site. */

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ALLOWED_SKIPS, findProblems } from '../../tools/gate/find-problems.ts';
 import type { FileResult } from '../../tools/test-run/file-reporter.ts';
+import { REPEAT_LAB_FAILURES } from '../../tools/test-run/lab-failure.ts';
 import {
   formatFailures,
   formatSlowest,
@@ -65,24 +66,37 @@ test('the gate fails without Go and without built programs, and says why', async
 
 const SAMPLE_PROJECT = {
   'vitest.config.mjs': `import { fileReporter } from '${ROOT}/tools/test-run/file-reporter.ts';
-    export default { test: { globals: true, retry: 1, reporters: [fileReporter('report.json')] } };`,
+    export default { test: { globals: true, reporters: [fileReporter('report.json')] } };`,
   'test/tests.test.js': `let attempts = 0;
     test('passes', () => {});
-    test('is flaky', () => { if (attempts++ === 0) throw new Error('first'); });
+    test('is flaky', () => { if (attempts++ === 0) throw new Error('LAB FAILURE: first\\nits details'); });
     test('fails', () => { throw new Error('always\\nmore'); });
     test.skip('is skipped', () => {});`,
+  'test/wrong-once.test.js': `import { scenarioOf } from '${ROOT}/test/disasters/generate.ts';
+    import { expectNoFailure } from '${ROOT}/test/disasters/play.ts';
+    const isFirst = ({ task }) => !task.result.retryCount;
+    const run = { scenario: scenarioOf(1), transcript: [], violations: [], labFailure: 'no port' };
+    test('data', (context) => { if (isFirst(context)) throw new Error('wrong'); });
+    test('lab', (context) => { if (isFirst(context)) expectNoFailure(run); });
+    test('check', (context) => {
+      if (isFirst(context)) expectNoFailure({ ...run, violations: [{ check: 2, message: 'lost' }] });
+    });
+    describe('hook', () => {
+      afterEach((context) => { if (isFirst(context)) throw new Error('LAB FAILURE: later'); });
+      test('data', (context) => { if (isFirst(context)) throw new Error('wrong'); });
+    });`,
   'test/hook.test.js': `describe('a', () => { beforeAll(() => { throw new Error('no cluster'); }); test('b', () => {}); });`,
   'test/unloadable.test.js': `throw new Error('cannot load');`,
 };
 
-test('the report of a run has repeated tests, failed hooks and files that do not load', async () => {
+test('only a failure of the lab is repeated, and the report also has failed hooks and files that do not load', async () => {
   await using project = await temporaryDirectory();
   for (const [path, text] of Object.entries(SAMPLE_PROJECT)) {
     await mkdir(dirname(join(project.path, path)), { recursive: true });
     await writeFile(join(project.path, path), text);
   }
   await symlink(join(ROOT, 'node_modules'), join(project.path, 'node_modules'));
-  const { exitCode = 0 } = await execa('node_modules/.bin/vitest', ['run'], {
+  const { exitCode = 0, stdout } = await execa('node_modules/.bin/vitest', ['run', ...REPEAT_LAB_FAILURES], {
     cwd: project.path,
     reject: false,
   });
@@ -93,10 +107,17 @@ test('the report of a run has repeated tests, failed hooks and files that do not
     {
       ...{ path: 'test/tests.test.js', passed: 2, skipped: ['is skipped'] },
       failed: [{ name: 'fails', error: 'always' }],
-      repeated: [{ name: 'is flaky', error: 'first' }],
+      repeated: [{ name: 'is flaky', error: 'LAB FAILURE: first' }],
     },
     { path: 'test/unloadable.test.js', passed: 0, failed: [{ error: 'cannot load' }] },
+    {
+      path: 'test/wrong-once.test.js',
+      passed: 1,
+      failed: [{ name: 'data' }, { name: 'check', error: 'VIOLATED check 2: lost' }, { name: 'hook > data' }],
+      repeated: [{ name: 'lab' }],
+    },
   ]);
+  expect(stdout).toContain('first failure of is flaky:\nError: LAB FAILURE: first\nits details');
 });
 
 test('a run without a report, or with an exit status that no test explains, counts as failed', async () => {

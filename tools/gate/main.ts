@@ -1,173 +1,144 @@
+import { Command, InvalidArgumentError } from 'commander';
 import { execa } from 'execa';
+import { mkdir, readFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
+import { join, relative } from 'node:path';
 import { messageOf } from '../../src/base/agent-error.ts';
-import { builtEtcd, provideS3Server, systemEtcd, whyNotBuildable } from '../programs/provide-etcd.ts';
-import { provideKubernetes, whyNoKubernetes } from '../programs/provide-kubernetes.ts';
-import {
-  filesOf,
-  formatFailures,
-  formatSlowest,
-  formatSum,
-  formatTable,
-  sumOf,
-  type Row,
-} from '../test-run/report.ts';
-import { readReport, runTests, type TestRun } from '../test-run/run-tests.ts';
+import { whyNotBuildable } from '../programs/provide-etcd.ts';
+import { whyNoKubernetes } from '../programs/provide-kubernetes.ts';
+import { filesOf, formatFailures, formatSum, sumOf } from '../test-run/report.ts';
+import { ROOT, type TestOutcome } from '../test-run/run-tests.ts';
+import { listTestFiles } from '../test-run/test-files.ts';
 import { filesThatRan, findProblems, skipsOf } from './find-problems.ts';
+import { listJobs, SKIPPED_BY_NPM_TEST, STAGES, withBuild, type Job } from './jobs.ts';
+import { runQueue } from './queue.ts';
+import {
+  costOf,
+  formatExpensive,
+  formatStages,
+  GATE_DIRECTORY,
+  hasPassed,
+  readResults,
+  writeResults,
+  type JobResult,
+} from './results.ts';
+import { runJob } from './run-job.ts';
 
-// `npm run gate -- REPORT STATUS SECONDS`: .ci/run calls it after it has installed the packages. It
-// checks the code and runs every test file. The arguments are the report, the exit status and the
-// duration of `npm test`, which ran before.
+// `npm run gate` checks the code and runs every test file. .ci/run installs what it needs.
 
-/** They read and write the files of etcd, whose content depends on its release. */
-const FORMATS = ['test/integration/etcd/data-directory', 'test/integration/health/member-data'];
-/** It begins on 3.4, and upgrades to all other releases by itself. */
-const UPGRADE = 'test/integration/etcd/data-directory/upgrade.test.ts';
-/** It compares names, which do not depend on the release of etcd. */
-const NAMES = 'test/scenes/released-interface.test.ts';
-const RESTORE = 'test/scenes/lost-quorum.test.ts';
+/** A test waits about as long as it computes. */
+const SLOTS = 2 * availableParallelism();
+const LOGS = join(GATE_DIRECTORY, new Date().toISOString().replaceAll(/[-:]|\.\d+/g, ''));
 
-/** What also runs on 3.6, which most clusters use. */
-const ON_MAIN_RELEASE = ['test/scenes', ...FORMATS, '--exclude', UPGRADE, '--exclude', NAMES];
-
-const started = performance.now();
+interface Options {
+  readonly only?: readonly string[];
+  readonly failed?: true;
+}
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** Says when a stage begins, and what it took. */
-async function stage<T>(name: string, run: () => Promise<T>): Promise<T> {
-  const from = performance.now();
-  say(`\n== ${name} (at ${secondsSince(started)} s)`);
-  try {
-    return await run();
-  } finally {
-    say(`== ${name}: ${secondsSince(from)} s`);
-  }
+function readOptions(): Options {
+  const stagesIn = (text: string, earlier: readonly string[] = []): string[] => {
+    const names = text.split(',');
+    if (names.every((name) => STAGES.some((stage) => stage === name))) return [...earlier, ...names];
+    throw new InvalidArgumentError(`The stages are ${STAGES.join(', ')}.`);
+  };
+  return new Command('npm run gate --')
+    .option('--only <stages>', `run only these, with commas between them: ${STAGES.join(', ')}`, stagesIn)
+    .option('--failed', 'run only what failed or has not run, and keep the other results')
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
+    .parse()
+    .opts<Options>();
 }
 
-function secondsSince(from: number): string {
-  return ((performance.now() - from) / 1000).toFixed(0);
-}
-
-/** @throws {Error} with its exit status when it fails. */
-async function npmRun(...args: string[]): Promise<void> {
-  await execa('npm', ['run', '--silent', ...args], { stdin: 'ignore', stdout: 'inherit', stderr: 'inherit' });
-}
-
-/** Like `Promise.all`, but waits for all work, so that no process outlives a failed gate. */
-async function together<T>(work: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(work);
-  return await Promise.all(work);
-}
-
-async function runRow(etcd: string, suite: string, run: TestRun): Promise<Row> {
-  const outcome = await stage(`etcd ${etcd}: ${suite}`, () => runTests({ ...run, repeatsFailed: true }));
-  return { etcd, node: process.versions.node, suite, outcome };
-}
-
-async function runOnOtherRelease(minor: string, suite: string, args: readonly string[]): Promise<Row> {
-  const etcd = await builtEtcd(minor);
-  if ('missing' in etcd) throw new Error(`etcd ${etcd.version} is missing: ${etcd.missing}`);
-  return await runRow(etcd.version, suite, { args, etcdDirectory: etcd.directory });
-}
-
-async function runProject(name: string, options: Omit<TestRun, 'args'> = {}): Promise<Row> {
-  return await runRow((await systemEtcd()).version, name, { args: ['--project', name], ...options });
-}
-
-/** Checks the code, builds the programs, and makes and tests the packages. Each alone would leave a core idle. */
-async function checkAndBuild(): Promise<Row[]> {
-  const problem = (await whyNotBuildable()) ?? whyNoKubernetes();
+async function requirePrograms(jobs: readonly Job[]): Promise<void> {
+  const stages = jobs.map(({ stage }) => stage);
+  const problem =
+    (stages.includes('build') ? await whyNotBuildable() : undefined) ??
+    (stages.includes('kubernetes') ? whyNoKubernetes() : undefined);
   if (problem !== undefined) throw new Error(`The gate cannot run all tests: ${problem}`);
-  await stage('build', () => npmRun('build'));
-  const providePrograms = async (): Promise<void> => {
-    await stage('etcd', () => npmRun('etcd:build'));
-    await stage('S3 server', provideS3Server);
-    await stage('Kubernetes', provideKubernetes);
-  };
-  const packages = runProject('package', { isBesideAnother: true });
-  await together<unknown>([
-    stage('checks of the code', () => npmRun('check:code')),
-    providePrograms(),
-    packages,
-  ]);
-  return [await packages];
 }
 
-/** Runs what starts several clusters at once. The tests on hosts mostly wait for systemd, so they run beside it. */
-async function runHeavyTests(): Promise<Row[]> {
-  const onLoopback = async (): Promise<Row[]> => [
-    await runProject('cluster', { hidesProcesses: true }),
-    await runProject('integration'),
-    await runOnOtherRelease('3.6', 'scenes, file formats', ON_MAIN_RELEASE),
-  ];
-  const onHosts = async (): Promise<Row[]> => [await runProject('hosts', { isBesideAnother: true })];
-  return (await together([onLoopback(), onHosts()])).flat();
+/** Prints a line for the job, and its whole output if any attempt failed. */
+async function runAndTell(job: Job): Promise<JobResult> {
+  const logFile = join(LOGS, `${job.name.replaceAll(/[^\w.]+/g, '-')}.log`);
+  const outcome = await runJob(job, logFile).catch((error: unknown) => ({
+    seconds: 0,
+    files: [],
+    error: messageOf(error),
+  }));
+  const result = resultOf(job, outcome);
+  const isRepeated = outcome.files.some(({ repeated }) => repeated.length > 0);
+  if (isRepeated || !hasPassed(result)) say(await readFile(logFile, 'utf8').catch(messageOf));
+  const [cpu, seconds] = costOf([outcome]);
+  const at = process.uptime().toFixed(0).padStart(4);
+  say(`${at} s  ${hasPassed(result) ? 'ok    ' : 'FAILED'}  ${job.name} (${seconds} s, ${cpu} s of CPU)`);
+  return result;
 }
 
-/**
- * Runs the tests on Kubernetes, whose control plane gives up if it waits too long for a core. Beside them runs only
- * what starts one cluster at a time, and would leave a core idle.
- *
- * @param incomplete - The files in which `npm test` skipped a test, because a program was missing.
- */
-async function runLightTests(incomplete: readonly string[]): Promise<Row[]> {
-  const onLoopback = async (): Promise<Row[]> => {
-    const rows = [await runProject('disasters', { hidesProcesses: true })];
-    for (const minor of ['3.5', '3.7']) rows.push(await runOnOtherRelease(minor, 'restore', [RESTORE]));
-    if (incomplete.length > 0)
-      rows.push(await runRow((await systemEtcd()).version, 'skipped by npm test', { args: incomplete }));
-    return rows;
-  };
-  const onHosts = async (): Promise<Row[]> => [await runProject('kubernetes', { isBesideAnother: true })];
-  return (await together([onLoopback(), onHosts()])).flat();
-}
-
-/** Returns the row of `npm test` without its skipped tests, and the files that must run again for them. */
-async function readFirstRun([report = '', status = '1', seconds = '0']: readonly string[]): Promise<{
-  row: Row;
-  incomplete: string[];
-}> {
-  const { files, ...rest } = await readReport(report, Number(status));
-  const outcome = {
-    ...rest,
-    seconds: Number(seconds),
-    files: files.map((file) => ({ ...file, skipped: [] })),
-  };
+function resultOf({ stage, name, etcd = 'system' }: Job, outcome: TestOutcome): JobResult {
+  const result = { stage, suite: name, etcd, node: process.versions.node, outcome };
+  if (stage !== 'npm-test') return result;
   return {
-    row: { etcd: '(Debian)', node: process.versions.node, suite: 'npm test', outcome },
-    incomplete: files.filter(({ skipped }) => skipped.length > 0).map(({ path }) => path),
+    ...result,
+    outcome: { ...outcome, files: outcome.files.map((file) => ({ ...file, skipped: [] })) },
+    incomplete: outcome.files.filter(({ skipped }) => skipped.length > 0).map(({ path }) => path),
   };
 }
 
-async function main(): Promise<void> {
-  const first = await readFirstRun(process.argv.slice(2));
-  const rows = [
-    first.row,
-    ...(await checkAndBuild()),
-    ...(await runHeavyTests()),
-    ...(await runLightTests(first.incomplete)),
-  ];
-  const { stdout: testFiles } = await execa('git', ['ls-files', '*.test.ts'], { lines: true });
-  const problems = findProblems(rows, testFiles);
-
-  say(`\n${formatSlowest(rows)}\n${formatTable(rows)}`);
-  say(`${filesThatRan(rows).size} of ${testFiles.length} test files ran.`);
-  for (const { name, reason } of skipsOf(rows))
+/** @param expected - The files in which a test must have run. */
+function report(results: readonly JobResult[], expected: readonly string[]): void {
+  const problems = findProblems(results, expected);
+  say(`\n${formatExpensive(results)}\n${formatStages(results)}`);
+  say(`${filesThatRan(results).size} of ${listTestFiles().length} test files ran.`);
+  for (const { name, reason } of skipsOf(results))
     if (reason !== undefined) say(`skipped: ${name}\n    ${reason}`);
-  say(`${rows.flatMap(filesOf).flatMap(({ repeated }) => repeated).length} tests were repeated.`);
-  process.stdout.write(formatFailures(rows));
+  say(`${results.flatMap(filesOf).flatMap(({ repeated }) => repeated).length} tests were repeated.`);
+  process.stdout.write(formatFailures(results));
   for (const problem of problems) say(`failed: ${problem}`);
-  say(`Without npm test and the installation, the gate took ${secondsSince(started)} s.`);
-  const sum = sumOf(rows);
+  say(`This run took ${process.uptime().toFixed(0)} s. Its output is in ${relative(ROOT, LOGS)}.`);
+  const sum = sumOf(results);
   const failed = sum.failed + problems.length;
   say(formatSum({ ...sum, failed }));
   if (failed > 0) process.exitCode = 1;
 }
 
+async function main({ only, failed }: Options): Promise<void> {
+  const chosen = listJobs(listTestFiles()).filter(({ stage }) => only?.includes(stage) ?? true);
+  const results = new Map(readResults().map((result) => [result.suite, result]));
+  const passed = new Set([...results.values()].filter(hasPassed).map(({ suite }) => suite));
+  const jobs = withBuild(chosen.filter(({ name }) => failed !== true || !passed.has(name)));
+  await requirePrograms(jobs);
+  for (const { name } of jobs) results.delete(name);
+  writeResults([...results.values()]);
+  await mkdir(LOGS, { recursive: true });
+  say(`Running ${jobs.length} jobs, up to ${SLOTS} at once.`);
+  let begun = 0;
+  await runQueue(jobs, SLOTS, async (job) => {
+    begun += 1;
+    const incomplete = [...results.values()].flatMap((result) => result.incomplete ?? []);
+    const words = job.name === SKIPPED_BY_NPM_TEST ? incomplete : job.words;
+    if (words.length === 0) return true;
+    const result = await runAndTell({ ...job, words });
+    writeResults([...results.set(job.name, result).values()]);
+    return hasPassed(result);
+  });
+  const own = [...new Set([...chosen, ...jobs])].flatMap(({ name }) => results.get(name) ?? []);
+  if (begun < jobs.length)
+    say(`${jobs.length - begun} jobs did not run. To continue: npm run gate -- --failed`);
+  report(own, begun < jobs.length ? [] : await expectedFiles(only === undefined ? undefined : chosen));
+}
+
+/** The whole gate asks git, so that it also notices a file that is in no stage. */
+async function expectedFiles(part: readonly Job[] | undefined): Promise<string[]> {
+  if (part !== undefined) return part.flatMap(({ kind, words }) => (kind === 'vitest' ? words : []));
+  return (await execa('git', ['ls-files', '*.test.ts'], { cwd: ROOT, lines: true })).stdout;
+}
+
 try {
-  await main();
+  await main(readOptions());
 } catch (error) {
   say(messageOf(error));
   say(formatSum({ passed: 0, failed: 1, skipped: 0 }));

@@ -41,8 +41,12 @@ export function sumOf(rows: readonly Row[]): Counts {
 }
 
 export function formatTable(rows: readonly Row[]): string {
-  const lines = [HEAD, ...rows.map(cellsOf)];
-  const widths = HEAD.map((_, column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)));
+  return formatColumns(HEAD, rows.map(cellsOf));
+}
+
+export function formatColumns(head: readonly string[], body: readonly (readonly string[])[]): string {
+  const lines = [head, ...body];
+  const widths = head.map((_, column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)));
   return lines
     .map((line) =>
       line

@@ -4,13 +4,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import type { FileResult } from './file-reporter.ts';
 
-const ROOT = join(import.meta.dirname, '..', '..');
-const VITEST = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
-/** The shell stays process 1, because Node would leave an etcd that outlived its agent as a zombie. */
-const IN_PID_NAMESPACE = [
-  ...['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'],
-  ...['sh', '-c', '"$@"; exit $?', 'sh'],
-];
+export const ROOT = join(import.meta.dirname, '..', '..');
+export const VITEST = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
 
 export interface TestRun {
   /** After `vitest`. */
@@ -21,19 +16,11 @@ export interface TestRun {
   readonly nodeDirectory?: string | undefined;
   /** Also runs the cases that other runs leave out for their time. */
   readonly allCases?: boolean;
-  /** Its output is printed in one piece when it is over, as another run prints meanwhile. */
-  readonly isBesideAnother?: boolean;
-  /**
-   * As root, hides all other processes of the machine from the tests. Agents often look at the open files of every
-   * process that they see.
-   */
-  readonly hidesProcesses?: boolean;
-  /** Repeats each failed test once. */
-  readonly repeatsFailed?: boolean;
 }
 
 export interface TestOutcome {
   readonly seconds: number;
+  readonly cpuSeconds?: number | undefined;
   readonly files: readonly FileResult[];
   /** Why the run failed although no test did. */
   readonly error?: string;
@@ -45,16 +32,15 @@ export async function runTests(run: TestRun): Promise<TestOutcome> {
   const report = join(scratch, 'report.json');
   const started = performance.now();
   try {
-    const [file = '', ...words] = commandOf(run);
-    const { exitCode, all } = await execa(file, words, {
+    const node = run.nodeDirectory === undefined ? process.execPath : join(run.nodeDirectory, 'node');
+    const { exitCode } = await execa(node, [VITEST, ...run.args, '--run'], {
       cwd: ROOT,
       env: { ...environmentOf(run), VITEST_JSON_REPORT: report },
       stdin: 'ignore',
-      ...(run.isBesideAnother === true ? { all: true } : { stdout: 'inherit', stderr: 'inherit' }),
+      stdout: 'inherit',
+      stderr: 'inherit',
       reject: false,
     });
-    const printed: unknown = all;
-    if (typeof printed === 'string') process.stdout.write(`${printed}\n`);
     return {
       ...(await readReport(report, exitCode ?? 1)),
       seconds: (performance.now() - started) / 1000,
@@ -62,14 +48,6 @@ export async function runTests(run: TestRun): Promise<TestOutcome> {
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
-}
-
-function commandOf({ args, nodeDirectory, hidesProcesses, repeatsFailed }: TestRun): string[] {
-  return [
-    ...(hidesProcesses === true && process.getuid?.() === 0 ? IN_PID_NAMESPACE : []),
-    nodeDirectory === undefined ? process.execPath : join(nodeDirectory, 'node'),
-    ...[VITEST, ...args, '--run', ...(repeatsFailed === true ? ['--retry', '1'] : [])],
-  ];
 }
 
 /** Programs that the tests start by name (`node`, `npm`) are of that Node too. */

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PutBucketPolicyCommand, S3Client } from '@aws-sdk/client-s3';
 import { execa } from 'execa';
+import { labFailure } from '../../../tools/test-run/lab-failure.ts';
 import type { S3Settings } from '../../../src/backup/stores/remote-settings.ts';
 import type { CertificateFiles } from '../certificates.ts';
 import { freePorts } from '../free-port.ts';
@@ -68,7 +69,7 @@ export async function startS3Server(tls?: CertificateFiles, parent?: string): Pr
   };
   try {
     while (!(await accepts(port))) {
-      if (child.exitCode !== null) throw new Error(`versitygw ended: ${(await child).all}`);
+      if (child.exitCode !== null) throw labFailure(`versitygw ended: ${(await child).all}`);
       await sleep(20);
     }
   } catch (error) {

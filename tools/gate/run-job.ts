@@ -1,0 +1,66 @@
+import { execa } from 'execa';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { builtEtcd } from '../programs/provide-etcd.ts';
+import { cpuSecondsOf, createCpuGroup, inCpuGroup, removeCpuGroup } from '../test-run/cpu-group.ts';
+import { REPEAT_LAB_FAILURES } from '../test-run/lab-failure.ts';
+import { readReport, ROOT, VITEST, type TestOutcome } from '../test-run/run-tests.ts';
+import type { Job } from './jobs.ts';
+
+/**
+ * An agent looks at the open files of each process that it sees. The shell stays process 1, because
+ * Node would leave an etcd that outlived its agent as a zombie.
+ */
+const IN_PID_NAMESPACE = [
+  ...['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'],
+  ...['sh', '-c', '"$@"; exit $?', 'sh'],
+];
+
+/** Runs a job, and appends its output to `logFile`. */
+export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
+  const scratch = await mkdtemp(join(tmpdir(), 'lifeboat-gate-'));
+  const [report, labFile] = [join(scratch, 'report.json'), join(scratch, 'lab-cpu')];
+  const group = createCpuGroup();
+  const startedMs = performance.now();
+  try {
+    const command = [...(group === undefined ? [] : inCpuGroup(group)), ...commandOf(job)];
+    const { exitCode = 1 } = await execa('sh', ['-c', 'exec "$@" >>"$0" 2>&1', logFile, ...command], {
+      cwd: ROOT,
+      env: {
+        ...(await etcdVariableOf(job)),
+        LIFEBOAT_CPU_GROUP: group,
+        LIFEBOAT_LAB_CPU_FILE: labFile,
+        VITEST_JSON_REPORT: report,
+      },
+      stdio: 'ignore',
+      reject: false,
+    });
+    const ofCommand = { files: [], ...(exitCode === 0 ? {} : { error: `exit status ${exitCode}` }) };
+    return {
+      ...(job.kind === 'command' ? ofCommand : await readReport(report, exitCode)),
+      seconds: (performance.now() - startedMs) / 1000,
+      cpuSeconds: group === undefined ? undefined : cpuSecondsOf(group, labFile),
+    };
+  } finally {
+    if (group !== undefined) removeCpuGroup(group);
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+function commandOf({ kind, words }: Job): string[] {
+  if (kind === 'command') return [...words];
+  return [
+    ...(process.getuid?.() === 0 ? IN_PID_NAMESPACE : []),
+    ...(kind === 'vitest' ? [process.execPath, VITEST, 'run', '--no-file-parallelism'] : []),
+    ...words,
+    ...REPEAT_LAB_FAILURES,
+  ];
+}
+
+async function etcdVariableOf({ etcd: minor }: Job): Promise<Record<string, string | undefined>> {
+  if (minor === undefined) return {};
+  const etcd = await builtEtcd(minor);
+  if ('missing' in etcd) throw new Error(`etcd ${etcd.version} is missing: ${etcd.missing}`);
+  return { LIFEBOAT_ETCD_BIN: etcd.directory };
+}
