@@ -4,7 +4,8 @@ import { databaseIn, directoriesOf, memberDirOf, walDirOf } from '../../etcd/dat
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { KnownMember } from '../../formats/generation.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
-import { describeUsers, openPathsOf, processesUsing, type FileUser } from '../procfs/open-files.ts';
+import { hasOpenFile, OpenFileScan } from '../procfs/open-file-scan.ts';
+import { describeUsers, processesUsing, type FileUser } from '../procfs/open-files.ts';
 import { sessionOf } from '../procfs/process-identity.ts';
 import { hasProcess, type EtcdState, type Supervisor } from '../supervisor/supervisor.ts';
 import { findStartProblem, type NextStart, type PresentEtcd } from './check-next-start.ts';
@@ -51,9 +52,10 @@ export async function findDifferences(
 ): Promise<string | undefined> {
   const member = await inConfiguredSpelling(check.configured, response);
   const state = await check.supervisor.state(signal);
-  const writers = await writersIn(memberDirOf(check.configured.dataDir));
+  const scan = new OpenFileScan();
+  const writers = await writersIn(memberDirOf(check.configured.dataDir), scan);
   const memberId = await memberIdInWal(check.configured, signal);
-  const seen: Seen = { state, writers, member, memberId };
+  const seen: Seen = { state, scan, writers, member, memberId };
   if (!hasProcess(state)) {
     const other = await findOtherEtcd(check, seen, signal);
     const facts = clusterFacts(check.configured, member, { memberId, usesDataDir: undefined });
@@ -70,7 +72,7 @@ export async function findDifferences(
     return `the configuration does not match ${etcd}: ${found.join('; ')}`;
   }
   return (
-    (await foreignUsers(check.configured, pid)) ??
+    (await foreignUsers(check.configured, pid, scan)) ??
     (await startProblem(check, { ...facts, pid, version: member.version }, signal))
   );
 }
@@ -106,9 +108,10 @@ async function startProblem(
 async function foreignUsers(
   configured: ConfiguredEtcd,
   etcd: number | undefined,
+  scan: OpenFileScan,
 ): Promise<string | undefined> {
   if (etcd === undefined) return undefined;
-  const users = await processesUsing(directoriesOf(configured));
+  const users = await processesUsing(directoriesOf(configured), scan);
   const session = await sessionOf(etcd);
   const foreign: FileUser[] = [];
   for (const user of users) {
@@ -122,6 +125,7 @@ async function foreignUsers(
 
 interface Seen {
   readonly state: EtcdState;
+  readonly scan: OpenFileScan;
   /** The processes that write below `etcd.dataDir`; `undefined` if unknown. */
   readonly writers: readonly FileUser[] | undefined;
   readonly member: MemberResponse;
@@ -130,9 +134,9 @@ interface Seen {
 }
 
 /** Returns `undefined` if the processes of this host cannot be read. */
-async function writersIn(directory: string): Promise<FileUser[] | undefined> {
+async function writersIn(directory: string, scan?: OpenFileScan): Promise<FileUser[] | undefined> {
   try {
-    return (await processesUsing([directory])).filter(({ writing }) => writing);
+    return (await processesUsing([directory], scan)).filter(({ writing }) => writing);
   } catch {
     return undefined;
   }
@@ -218,16 +222,16 @@ async function foreignUnit({ pid }: EtcdState, etcd: number): Promise<string | u
 
 async function runningFacts(
   check: SettingsCheck,
-  { writers, member, memberId, pid }: Seen & { readonly pid: number | undefined },
+  { scan, writers, member, memberId, pid }: Seen & { readonly pid: number | undefined },
   signal: AbortSignal,
 ): Promise<RunningFacts> {
   const { configured } = check;
   const process = pid === undefined ? undefined : await readProcess(check, pid, signal);
-  const paths = pid === undefined ? [] : (openPathsOf(pid) ?? []);
-  const hasDatabase = paths.some((path) => path.endsWith(databaseIn('/')));
-  const hasWal = paths.some((path) => path.endsWith('.wal'));
+  const links = pid === undefined ? [] : ((await scan.linksByPid()).get(pid) ?? []);
+  const hasDatabase = hasOpenFile(links, databaseIn('/')) === true;
+  const hasWal = hasOpenFile(links, '.wal') === true;
   const usesDataDir = isUsed(writers, pid, hasDatabase || (pid === undefined && member.answers));
-  const usesWalDir = isUsed(await writersIn(walDirOf(configured)), pid, hasWal);
+  const usesWalDir = isUsed(await writersIn(walDirOf(configured), scan), pid, hasWal);
   return { process, usesDataDir, usesWalDir, ...clusterFacts(configured, member, { memberId, usesDataDir }) };
 }
 

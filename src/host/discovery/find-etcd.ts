@@ -4,7 +4,8 @@ import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { MAX_SETTINGS_BYTES, readInputFile } from '../../base/files/input-file.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { realPathOf } from '../procfs/files-below.ts';
-import { commandLineOf, openPathsOf } from '../procfs/open-files.ts';
+import { hasOpenFile, openLinksOf } from '../procfs/open-file-scan.ts';
+import { commandLineOf } from '../procfs/open-files.ts';
 import { etcdOfContainer, hasOwnPaths } from './container-etcd.ts';
 import { isOfDistribution, refuseDistribution } from './distributions.ts';
 import { listEtcds, readEtcdProcess, type EtcdProcess } from './etcd-processes.ts';
@@ -74,7 +75,7 @@ async function onlyEtcd(options: DiscoveryOptions): Promise<FoundEtcd> {
 
 /** Any program can call itself etcd. A member has its database open. Unreadable files count as one. */
 function mayBeMember(pid: number): boolean {
-  return openPathsOf(pid)?.some((path) => path.endsWith('/db')) ?? true;
+  return hasOpenFile(openLinksOf(pid), '/db') ?? true;
 }
 
 /** Returns the processes that can be an etcd of this host itself. */

@@ -1,4 +1,4 @@
-import { readdirSync, readlinkSync } from 'node:fs';
+import { readlinkSync } from 'node:fs';
 import { lstat, readFile, readlink, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { systemCodeOf, AgentError, messageOf } from '../../base/agent-error.ts';
@@ -12,7 +12,8 @@ import {
   type FilesBelow,
 } from './files-below.ts';
 import { isLocatedIn, leadsElsewhere, locationOf, mountsOf, type MountEntry } from './mount-table.ts';
-import { effectiveUserOf, identifyProcess, processIds } from './process-identity.ts';
+import { OpenFileScan, type OpenLink, type OpenLinks } from './open-file-scan.ts';
+import { effectiveUserOf, identifyProcess } from './process-identity.ts';
 
 /** A process that has a file open. */
 export interface FileUser {
@@ -27,8 +28,6 @@ export interface FileUser {
   readonly isElsewhere?: boolean;
 }
 
-/** The kernel appends this to the path of an open file that has no name any more. */
-const DELETED = / \(deleted\)$/;
 const DELETED_OF_ETCD = /(\/db|\.wal) \(deleted\)$/;
 
 /**
@@ -45,33 +44,21 @@ const DELETED_OF_ETCD = /(\/db|\.wal) \(deleted\)$/;
  * alarm is better than two etcd processes on one directory.
  *
  * @param paths - Directories or files; they need not exist.
+ * @param scan - For several questions about one moment. A guard before a change must look anew.
  * @throws {AgentError} `PROCESSES_HIDDEN` when /proc does not show all processes.
  */
-export async function processesUsing(paths: readonly string[]): Promise<FileUser[]> {
+export async function processesUsing(
+  paths: readonly string[],
+  scan = new OpenFileScan(),
+): Promise<FileUser[]> {
   await requireVisibleProcesses();
   const wanted = await listFilesBelow(paths);
   const users: FileUser[] = [];
-  for (const pid of await processIds()) {
-    if (pid === process.pid) continue;
-    const user = await unlessGone(() => fileUser(pid, wanted));
+  for (const [pid, links] of await scan.linksByPid()) {
+    const user = await unlessGone(() => fileUser(pid, links, wanted));
     if (user !== undefined) users.push(user);
   }
   return [...users, ...(await unreadableLockHolders(wanted, users))];
-}
-
-/**
- * Returns the paths of all files that a process has open, also of deleted ones. `undefined` if this
- * user cannot read them, or if the process has exited.
- */
-export function openPathsOf(pid: number): string[] | undefined {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).flatMap(
-      (descriptor) => targetOf(`/proc/${pid}/fd/${descriptor}`)?.replace(DELETED, '') ?? [],
-    );
-  } catch (error) {
-    if (['EACCES', 'EPERM', 'ENOENT', 'ESRCH'].includes(systemCodeOf(error) ?? '')) return undefined;
-    throw error;
-  }
 }
 
 /** For messages: `process 1234 (etcd --name m1) has /var/lib/etcd/member/snap/db open`. */
@@ -79,9 +66,10 @@ export function describeUsers(users: readonly FileUser[]): string {
   return users.map(({ pid, command, path }) => `process ${pid} (${command}) has ${path} open`).join('; ');
 }
 
-async function fileUser(pid: number, wanted: FilesBelow): Promise<FileUser | undefined> {
+async function fileUser(pid: number, links: OpenLinks, wanted: FilesBelow): Promise<FileUser | undefined> {
+  if (links === 'unreadable') return await unreadableEtcd(pid, wanted);
   try {
-    const open = await findOpenFile(pid, wanted);
+    const open = await findOpenFile(pid, links, wanted);
     return open && { pid, command: (await commandLineOf(pid)).join(' '), ...open };
   } catch (error) {
     if (!['EACCES', 'EPERM'].includes(systemCodeOf(error) ?? '')) throw error;
@@ -92,11 +80,12 @@ async function fileUser(pid: number, wanted: FilesBelow): Promise<FileUser | und
 /** Returns a file that is open for writing, or else one that is only read. */
 async function findOpenFile(
   pid: number,
+  links: readonly OpenLink[],
   wanted: FilesBelow,
 ): Promise<Pick<FileUser, 'path' | 'writing'> | undefined> {
   let read: Pick<FileUser, 'path' | 'writing'> | undefined;
   let view: MountView | undefined;
-  for (const link of linksToCandidates(pid, wanted)) {
+  for (const { link } of links.filter(({ path }) => isCandidate(path, wanted))) {
     const known = (view ??= await mountViewOf(pid));
     const open = await unlessGone(() => openFile(link, wanted, known));
     if (open?.writing === true) return open;
@@ -105,32 +94,9 @@ async function findOpenFile(
   return read;
 }
 
-/**
- * Returns the file descriptors whose path is inside the directories, whose file name also exists
- * there, or whose file is a deleted one of an etcd. Synchronous, because a host has thousands of
- * these links and the kernel reads them from memory.
- */
-function linksToCandidates(pid: number, wanted: FilesBelow): string[] {
-  return readdirSync(`/proc/${pid}/fd`)
-    .map((descriptor) => `/proc/${pid}/fd/${descriptor}`)
-    .filter((link) => {
-      const path = targetOf(link);
-      if (path === undefined) return false;
-      return isBelow(path, wanted.roots) || wanted.names.has(basename(path)) || DELETED_OF_ETCD.test(path);
-    });
-}
-
-/**
- * Returns `undefined` for a closed descriptor, and for one that is not a file (`socket:[1234]`).
- */
-function targetOf(link: string): string | undefined {
-  try {
-    const path = readlinkSync(link);
-    return path.startsWith('/') ? path : undefined;
-  } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes(systemCodeOf(error) ?? '')) return undefined;
-    throw error;
-  }
+/** Whether a path is inside the directories, has the name of a file there, or is a deleted file of an etcd. */
+function isCandidate(path: string, { roots, names }: FilesBelow): boolean {
+  return isBelow(path, roots) || names.has(basename(path)) || DELETED_OF_ETCD.test(path);
 }
 
 /** How a process sees the file systems. */

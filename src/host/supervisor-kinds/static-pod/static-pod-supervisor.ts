@@ -270,6 +270,7 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
 
   /** Otherwise the agent would take a running etcd for a stopped one. */
   async #requireEtcdInPod(): Promise<void> {
+    if ((await this.#etcd.processes()).length > 0) return;
     const { dataDir, manifest } = this.#options;
     const writers = async () =>
       (await processesUsing([memberDirOf(dataDir)])).filter(({ writing }) => writing);

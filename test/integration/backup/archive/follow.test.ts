@@ -6,7 +6,7 @@ import { chainsIn } from '../../../../src/backup/archive/piece-retention.ts';
 import { StoredPieces } from '../../../../src/backup/archive/stored-pieces.ts';
 import { isSameChain, markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import type { LogBlock } from '../../../../src/backup/pieces/log-block.ts';
-import { openPathsOf } from '../../../../src/host/procfs/open-files.ts';
+import { openLinksOf } from '../../../../src/host/procfs/open-file-scan.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
 import { followMember, keysIn } from '../../../support/log/followed-member.ts';
@@ -50,7 +50,8 @@ describe('following the log of one member', () => {
     for await (const block of archive.blocksAfter({ clusterId }, before.lastIndex ?? 0, signal))
       read.push(block);
     expect(read).toEqual(blocks);
-    expect(openPathsOf(process.pid)?.filter((path) => path.startsWith(walDir))).toEqual([]);
+    const links = openLinksOf(process.pid);
+    expect(links === 'unreadable' ? links : links.filter(({ path }) => path.startsWith(walDir))).toEqual([]);
     const [file = ''] = await filesIn(directory.path);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
 
