@@ -4,6 +4,7 @@
 const { fstatSync, openSync, closeSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
 const { createRequire } = require('node:module');
 const { pathToFileURL } = require('node:url');
+const v8 = require('node:v8');
 const { Script } = require('node:vm');
 
 process.argv.splice(1, 1);
@@ -23,7 +24,7 @@ closeSync(descriptor);
 const cachedData = readCache();
 const source = `(async function (require, lifeboatUrl) { 'use strict';${body}\n})`;
 const script = new Script(source, { filename: url, cachedData });
-if (cachedData === undefined || script.cachedDataRejected) process.once('exit', writeCache);
+if (cachedData === undefined || script.cachedDataRejected) writeCacheLater();
 script.runInThisContext()(createRequire(url), url);
 
 function readCache() {
@@ -33,6 +34,25 @@ function readCache() {
   } catch {
     return undefined;
   }
+}
+
+/** V8 rejects a cache that was made with other flags than it starts with, and the agent changes three. */
+function writeCacheLater() {
+  const setFlag = v8.setFlagsFromString;
+  const changed = new Set();
+  v8.setFlagsFromString = (flag) => {
+    changed.add(flag);
+    setFlag(flag);
+  };
+  const write = () => {
+    for (const flag of ['--incremental-marking', '--semi-space-growth-factor=2', '--no-expose-gc'])
+      setFlag(flag);
+    writeCache();
+    for (const flag of changed) setFlag(flag);
+  };
+  process.once('exit', write);
+  // Most tests kill their agents.
+  setTimeout(write, 10_000).unref();
 }
 
 function writeCache() {
