@@ -12,6 +12,8 @@ import { watchOutput } from './cli/lost-output.ts';
 import { errorText } from './cli/session.ts';
 import { printableLines } from './cli/terminal/printable.ts';
 
+// Node has read it. A hook that runs Node must not write to the cache of this program.
+delete process.env['NODE_COMPILE_CACHE'];
 const output = watchOutput(process.stdout);
 process.exitCode = await runCommandLine(process.argv.slice(2), {
   terminal: process,

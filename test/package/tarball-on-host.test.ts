@@ -148,3 +148,39 @@ test.skipIf(!mayMount)(
     expect(await host.run(`${UNPACKED} install --yes`)).toMatchObject({ exitCode: 3 });
   },
 );
+
+test.skipIf(!mayMount)(
+  `only root can write the compile cache, and a damaged or outdated one changes no result${where}`,
+  async () => {
+    await using host = await unpackedHost();
+    const cache = '/var/cache/etcd-lifeboat.code';
+    const works = { exitCode: 0, stdout: RELEASE, stderr: '' };
+    const asNobody = 'su nobody -s /bin/sh -c "lifeboat --version"';
+    const exists = async (): Promise<boolean> => (await host.run(`test -e ${cache}`)).exitCode === 0;
+    await host.run(`${UNPACKED} install --yes`);
+    expect(await host.run(asNobody)).toMatchObject(works);
+    expect(await exists()).toBe(false);
+    expect(await host.run('umask 0; lifeboat --version')).toMatchObject(works);
+    expect((await host.run(`stat -c '%U %a' ${cache}`)).stdout).toBe('root 700');
+    expect(await host.run(asNobody)).toMatchObject(works);
+
+    const useOfCache = 'NODE_DEBUG_NATIVE=COMPILE_CACHE lifeboat --version';
+    for (const damage of [
+      'truncate -s 1000 "$file"',
+      'dd if=/dev/urandom of="$file" seek=9 count=9 conv=notrunc',
+    ]) {
+      expect((await host.run(useOfCache)).stderr).toMatch(/lifeboat\.mjs was accepted/);
+      expect(await host.run(`for file in ${cache}/*/*; do ${damage}; done`)).toMatchObject({ exitCode: 0 });
+      expect(await host.run('lifeboat --version')).toMatchObject(works);
+    }
+    // V8 itself compares only the length of the program.
+    const other = RELEASE.replace(/^\d/, '9');
+    await host.run(`sed -i 's/"${RELEASE}"/"${other}"/' /usr/local/lib/etcd-lifeboat/lifeboat.mjs`);
+    expect(await host.run('lifeboat --version')).toMatchObject({ ...works, stdout: other });
+
+    await host.run(`chown nobody ${cache}`);
+    expect(await host.run(useOfCache)).toMatchObject({ exitCode: 0, stderr: '' });
+    await host.run('lifeboat uninstall --yes');
+    expect(await exists()).toBe(false);
+  },
+);

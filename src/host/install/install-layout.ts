@@ -81,6 +81,21 @@ const NODE_FLAGS = ['--max-semi-space-size=2'];
  */
 const MALLOC_SETTING = 'MALLOC_MMAP_THRESHOLD_=262144';
 
+/** Node's compiled code of the program. The dot keeps the name apart from the caches of the agents. */
+export const COMPILE_CACHE = '/var/cache/etcd-lifeboat.code';
+
+/**
+ * Root runs the code in the cache, so only root uses it, in a directory that only root can write.
+ * Node 22 and later compare checksums of the program and of the cache, and compile anew if one differs.
+ */
+const USE_COMPILE_CACHE = [
+  '# Only root owns /var/cache. Compiled code makes its commands start faster.',
+  `cache=${COMPILE_CACHE}`,
+  'if [ -O /var/cache ] && { [ -O "$cache" ] || mkdir -m 700 "$cache" 2>/dev/null; }; then',
+  '  export NODE_COMPILE_CACHE="$cache"',
+  'fi',
+];
+
 /**
  * Returns the end of a shell script that runs Node as the packages do. The caller quotes the words.
  */
@@ -99,7 +114,7 @@ exec ${node} ${NODE_FLAGS.join(' ')} ${args}
  * @param systemNode - Runs instead of the Node in this directory.
  */
 export function wrapperText(libraryDirectory: string, systemNode?: string): string {
-  return scriptText([`library=${quoted(libraryDirectory)}`], systemNode);
+  return scriptText([`library=${quoted(libraryDirectory)}`, ...USE_COMPILE_CACHE], systemNode);
 }
 
 function quoted(word: string): string {
@@ -114,10 +129,10 @@ export function relativeWrapperText(): string {
   ]);
 }
 
-function scriptText(findLibrary: readonly string[], systemNode?: string): string {
+function scriptText(preparation: readonly string[], systemNode?: string): string {
   const node = systemNode === undefined ? '"$library/node"' : quoted(systemNode);
   return `#!/bin/sh
 # Runs etcd-lifeboat with ${systemNode === undefined ? 'its bundled Node' : 'the Node of the system'}.
-${findLibrary.join('\n')}
+${preparation.join('\n')}
 ${runNodeText(node, '"$library/lifeboat.mjs" "$@"')}`;
 }

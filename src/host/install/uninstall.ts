@@ -1,4 +1,4 @@
-import { readdir, rmdir } from 'node:fs/promises';
+import { readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { pathExists, namesIn } from '../../base/files/directories.ts';
@@ -8,7 +8,7 @@ import { readKubelet } from '../discovery/kubelet.ts';
 import { parkedManifestsIn } from '../discovery/static-pods.ts';
 import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { findFilesOfInit } from './files-of-init.ts';
-import { recordPath } from './install-layout.ts';
+import { COMPILE_CACHE, recordPath } from './install-layout.ts';
 import { NPM_COPY_PREFIX, npmPackageOf } from './npm-package.ts';
 import { readRecord } from './plan-install.ts';
 import { hasSystemd, runningAgents, systemctl } from './service-manager.ts';
@@ -60,6 +60,7 @@ export async function carryOutUninstall(record: InstalledRecord, signal: AbortSi
   const files = record.files.toSorted((a, b) => Number(isUnit(b)) - Number(isUnit(a)));
   for (const path of files) await removeDurably(path);
   await forgetData();
+  await rm(COMPILE_CACHE, { recursive: true, force: true });
   await removeDurably(recordPath(record.prefix));
   await removeEmptyDirectories(files);
   if (usesSystemd) await systemctl(['daemon-reload'], signal);
