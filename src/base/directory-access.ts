@@ -2,12 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, rmdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as timeout } from 'node:timers/promises';
 import { AgentError, asAgentError } from './agent-error.ts';
 import { OneAtATime } from './one-at-a-time.ts';
+import { untilOverdue } from './overdue-look.ts';
 
-/** Long enough for a busy disk, and shorter than every request that waits for a look. */
-const LOOK_TIMEOUT_MS = 3000;
 /** Long enough to remove or sync a large file on a busy disk. */
 const PAUSE_MS = 30_000;
 
@@ -24,8 +22,8 @@ let blockedThreads = 0;
  *
  * @param directory - The same path for all looks at one directory.
  * @param look - Short work. Can continue after the time limit, so its end must not matter then.
- * @throws {AgentError} `DIRECTORY_UNRESPONSIVE` after 3 s, and immediately while an earlier look
- *   hangs. Also the errors of `look`.
+ * @throws {AgentError} `DIRECTORY_UNRESPONSIVE` after the limit of `untilOverdue`, and immediately
+ *   while an earlier look hangs. Also the errors of `look`.
  */
 export async function lookAt<T>(directory: string, look: () => Promise<T>): Promise<T> {
   return await accessTo(directory).look(look);
@@ -79,6 +77,8 @@ class DirectoryAccess {
   readonly #directory: string;
   readonly #looks = new OneAtATime();
   #hangingCalls = 0;
+  /** The limit that the last hanging look has passed. */
+  #limitMs = 0;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -86,22 +86,22 @@ class DirectoryAccess {
 
   async look<T>(look: () => Promise<T>): Promise<T> {
     this.#requireResponding();
-    const timer = new AbortController();
-    const result = this.#looks.run(async () => {
+    // The limit begins with the look itself, because a long queue says nothing about the directory.
+    return await this.#looks.run(async () => {
       this.#requireResponding();
-      return await look();
+      const timer = new AbortController();
+      const result = look();
+      const late = untilOverdue(this.#directory, timer.signal).then((limitMs) => {
+        this.#limitMs = limitMs;
+        this.#markHanging(result);
+        throw this.#unresponsive();
+      });
+      try {
+        return await Promise.race([result, late]);
+      } finally {
+        timer.abort();
+      }
     });
-    const late = timeout(LOOK_TIMEOUT_MS, undefined, { signal: timer.signal }).then(() => {
-      if (this.#hangingCalls === 0) this.#markHanging(this.#looks.idle());
-      throw this.#unresponsive();
-    });
-    late.catch(() => undefined);
-    result.catch(() => undefined);
-    try {
-      return await Promise.race([result, late]);
-    } finally {
-      timer.abort();
-    }
   }
 
   async change<T>(
@@ -150,7 +150,7 @@ class DirectoryAccess {
   #unresponsive(): AgentError {
     return new AgentError(
       'DIRECTORY_UNRESPONSIVE',
-      `${this.#directory} on ${hostname()} does not respond within ${LOOK_TIMEOUT_MS / 1000} s`,
+      `${this.#directory} on ${hostname()} does not respond within ${this.#limitMs / 1000} s`,
       { details: { path: this.#directory } },
     );
   }

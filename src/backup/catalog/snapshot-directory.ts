@@ -15,6 +15,7 @@ import {
   writeTextDurably,
 } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { IncludedFiles } from '../../formats/included-files.ts';
 import {
   formatManifest,
@@ -60,6 +61,8 @@ export interface UnreadableEntry {
  */
 export class SnapshotDirectoryReader {
   readonly path: string;
+  readonly #lists = new OneAtATime();
+  #nextList: Promise<SnapshotEntry[]> | undefined;
 
   constructor(path: string) {
     this.path = path;
@@ -70,8 +73,19 @@ export class SnapshotDirectoryReader {
     return (await lookAt(this.path, () => readdir(this.path))).filter(isSnapshotId);
   }
 
-  /** Returns all stored snapshots, in no particular order. */
+  /**
+   * Returns all stored snapshots, in no particular order. Callers share a list that has not begun,
+   * because `lifeboat doctor` asks for a dozen at once. One that has begun can be out of date.
+   */
   async list(): Promise<SnapshotEntry[]> {
+    this.#nextList ??= this.#lists.run(() => {
+      this.#nextList = undefined;
+      return this.#listNow();
+    });
+    return [...(await this.#nextList)];
+  }
+
+  async #listNow(): Promise<SnapshotEntry[]> {
     const entries: SnapshotEntry[] = [];
     for (const id of await this.ids()) {
       const entry = await this.read(id);
