@@ -73,7 +73,8 @@ function protectionOf({ atRisk, log }: HostVitals): Pick<HostSummary, 'atRisk' |
 function memberState(etcd: AgentStatus['etcd']): HostSummary['member'] {
   if (etcd.process !== 'running') return etcd.process;
   if (etcd.isLearner === true) return 'learner';
-  if (etcd.revision === undefined) return 'no answer';
-  if (quorumOfMember(etcd) !== 'yes') return 'no quorum';
+  const quorum = quorumOfMember(etcd);
+  if (quorum === 'unknown') return 'no answer';
+  if (quorum === 'no') return 'no quorum';
   return etcd.leaderId === etcd.memberId ? 'leader' : 'follower';
 }

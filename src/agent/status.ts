@@ -4,6 +4,7 @@ import type { CopyState } from '../backup/offsite/keep-copy-new.ts';
 import type { Schedule } from '../backup/schedule/start-schedule.ts';
 import { asAgentError, messageOf } from '../base/agent-error.ts';
 import { freeSpaceBytes } from '../base/free-space.ts';
+import { isUnanswered } from '../base/within-time.ts';
 import type { AgentStatus } from '../formats/control.ts';
 import type { DoctorCheck } from '../formats/doctor-report.ts';
 import type { HostVitals } from '../formats/host-vitals.ts';
@@ -142,7 +143,9 @@ async function etcdStatus(
 ): Promise<{ readonly etcd: AgentStatus['etcd']; readonly vitals: HostVitals }> {
   const { supervisor, config } = parts;
   const heldBy = await supervisor.heldBy();
-  const [state, reason] = await processState(parts, signal);
+  // At the same time, so that a slow supervisor does not use up the time limit for etcd.
+  const asking = memberStatus(parts, signal);
+  const [state, reason] = await processState(parts, asking, signal);
   const common = {
     process: state.state,
     ...(state.pid === undefined ? {} : { pid: state.pid }),
@@ -151,7 +154,7 @@ async function etcdStatus(
     dataDir: config.etcd.dataDir,
     ...(heldBy === undefined ? {} : { heldBy }),
   };
-  const { member, reading } = await memberStatus(parts, signal);
+  const { member, reading } = await asking;
   // The reason why etcd is stopped is more useful than the failed status request.
   const etcd = { ...common, ...member, ...(reason === undefined ? {} : { problem: reason }) };
   return { etcd, vitals: await readOwnVitals(parts, reading, signal) };
@@ -160,6 +163,7 @@ async function etcdStatus(
 /** Returns the state of the process and, if it is not running, the reason. */
 async function processState(
   { supervisor, config, emptyStart }: AgentParts,
+  asking: ReturnType<typeof memberStatus>,
   signal: AbortSignal,
 ): Promise<readonly [EtcdState, string?]> {
   try {
@@ -167,7 +171,9 @@ async function processState(
     if (state.state === 'running') return [state];
     return [state, await stopCauseText(config, supervisor, state, await emptyStart.assess())];
   } catch (error) {
-    return [{ state: 'failed' }, messageOf(error)];
+    // If the supervisor is only slow, an answer of the member shows that it runs.
+    const runs = (signal.aborted || isUnanswered(error)) && (await asking).reading !== undefined;
+    return [{ state: runs ? 'running' : 'failed' }, messageOf(error)];
   }
 }
 

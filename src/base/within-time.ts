@@ -14,7 +14,7 @@ export async function withinTime<T>(
 ): Promise<T> {
   const timer = new AbortController();
   const late = clock.sleep(timeoutMs, timer.signal).then(() => {
-    throw new AgentError('TIMED_OUT', `${what} took longer than ${timeoutMs} ms`);
+    throw new AgentError('TIMED_OUT', `${what} gave ${noAnswerText(timeoutMs)}`);
   });
   late.catch(() => undefined);
   work.catch(() => undefined);
@@ -23,4 +23,14 @@ export async function withinTime<T>(
   } finally {
     timer.abort();
   }
+}
+
+/** Says only that nobody waited longer, because a timeout does not show its cause. */
+export function noAnswerText(timeoutMs: number): string {
+  return `no answer within ${timeoutMs / 1000} s`;
+}
+
+/** Whether own work, a program or a peer has reached a time limit. The result is then unknown. */
+export function isUnanswered(error: unknown): boolean {
+  return error instanceof AgentError && ['TIMED_OUT', 'PEER_TIMEOUT'].includes(error.code);
 }

@@ -10,7 +10,7 @@ import { activity, timeline } from './timeline.ts';
 /** Result of `host.summary`: what a person wants to know first about one host. */
 export const hostSummary = z.object({
   agent: agentName,
-  /** `no quorum`: etcd runs, but has no leader or cannot reach a majority. */
+  /** `no quorum`: etcd runs, but has no leader. `no answer`: it runs, and its quorum is unknown. */
   member: z.enum([
     'leader',
     'follower',

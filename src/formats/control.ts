@@ -59,6 +59,8 @@ const check = z.object({
   /** The name of the check, one word. */
   check: z.string(),
   passed: z.boolean(),
+  /** The check did not pass because it gave no answer in time. */
+  isUnknown: z.boolean().optional(),
   /** The finding. */
   message: z.string(),
 });

@@ -1,7 +1,9 @@
+import { isUnanswered, noAnswerText } from '../../base/within-time.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { PeerHandlers, PeerResult } from '../../formats/peer-methods.ts';
 import { mostInformed, newestOperation, withOwnCommands } from '../../health/assessment/current-operation.ts';
+import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
 import { withCopyFirst } from '../../health/assessment/recommend-copy.ts';
 import { summarizeCluster, withOperation, withReleases } from '../../health/assessment/summarize-cluster.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
@@ -33,9 +35,12 @@ export function statusHandlers(
 /** Asks all hosts, and returns the state of the cluster with the next commands. */
 export async function readClusterStatus(parts: AgentParts, signal: AbortSignal): Promise<ClusterStatus> {
   const asking = planner(parts);
+  const late = new Set<string>();
   const [{ facts, silent, openUrls }, summaries, operation] = await Promise.all([
     collectFacts(asking, asking.agents, signal),
-    askAll(parts, 'host.summary', signal),
+    askAll(parts, 'host.summary', signal, (agent) => {
+      late.add(agent);
+    }),
     readOperation(parts, signal),
   ]);
   const evidence = { hosts: facts, silent, openUrls, declaredDead: [] };
@@ -43,9 +48,28 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
   const silentSinceMs = Math.max(0, ...links.map(({ since }) => since));
   const status = summarizeCluster(evidence, summaries, parts.clock.now(), silentSinceMs);
   const copy = await proposeCopyForEmptyHosts(parts, evidence, signal);
-  const advised =
-    copy === undefined ? status : { ...status, proposals: withCopyFirst(evidence, status.proposals, copy) };
+  const doubts = facts
+    .filter(({ agent }) => late.has(agent))
+    .map(
+      ({ agent }) =>
+        `The problems of ${agent} are unknown: ${noAnswerText(TIMEOUT_MS)}. Run \`lifeboat status\` there.`,
+    );
+  const advised = withDoubts(withCopy(status, evidence, copy), doubts);
   return withOperation(withReleases(advised, releasesOf(parts)), operation);
+}
+
+function withCopy(
+  status: ClusterStatus,
+  evidence: ClusterEvidence,
+  copy: Awaited<ReturnType<typeof proposeCopyForEmptyHosts>>,
+): ClusterStatus {
+  if (copy === undefined) return status;
+  if ('doubt' in copy) return withDoubts(status, [copy.doubt]);
+  return { ...status, proposals: withCopyFirst(evidence, status.proposals, copy) };
+}
+
+function withDoubts(status: ClusterStatus, doubts: readonly string[]): ClusterStatus {
+  return doubts.length === 0 ? status : { ...status, doubt: [status.doubt ?? [], doubts].flat().join(' ') };
 }
 
 /** Every release names itself in its greeting, also one whose other messages this agent cannot read. */
@@ -78,10 +102,16 @@ async function askAll<M extends 'host.fingerprint' | 'host.operation' | 'host.su
   parts: AgentParts,
   method: M,
   signal: AbortSignal,
+  onTimeout?: (agent: string) => void,
 ): Promise<PeerResult<M>[]> {
   const options = { timeoutMs: TIMEOUT_MS, signal };
   const results = await Promise.all(
-    planner(parts).agents.map((agent) => parts.call(agent, method, {}, options).catch(() => undefined)),
+    planner(parts).agents.map((agent) =>
+      parts.call(agent, method, {}, options).catch((error: unknown) => {
+        if (isUnanswered(error)) onTimeout?.(agent);
+        return undefined;
+      }),
+    ),
   );
   return results.filter((result) => result !== undefined);
 }

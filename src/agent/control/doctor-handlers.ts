@@ -1,9 +1,10 @@
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
-import { asAgentError, messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/agent-error.ts';
+import { isUnanswered } from '../../base/within-time.ts';
 import { reportOf, type HostReport } from '../../formats/doctor-report.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
-import { examineHost } from '../../health/doctor/examine-host.ts';
+import { checkOfSilentAgent, examineHost } from '../../health/doctor/examine-host.ts';
 import type { Environment } from '../../host/config/environment.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { configReaders } from '../config-readers.ts';
@@ -17,7 +18,7 @@ import { examineStore } from './examine-store.ts';
 type PeerMethod = (peer: string, params: unknown, signal: AbortSignal) => Promise<unknown>;
 
 /** Longer than the time limit of the checks on the peer. */
-const PEER_CHECK_TIMEOUT_MS = 60_000;
+const PEER_CHECK_TIMEOUT_MS = 90_000;
 const CLOCK_TIMEOUT_MS = 5000;
 
 /** Handles `lifeboat doctor`. */
@@ -79,7 +80,11 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       settingsProblem: (signal) => settingsProblem(parts, signal),
       emptyStart: () => parts.emptyStart.assess(),
       audit: () => parts.audit.state,
-      vitals: (reading, signal) => readOwnVitals(parts, reading, signal),
+      vitals: async (reading, signal) => {
+        // `readOwnVitals` waits only a moment for this, and then takes the last known state.
+        await parts.audit.refresh().catch(() => undefined);
+        return await readOwnVitals(parts, reading, signal);
+      },
       listenerProblem: parts.listener?.problem,
     },
   };
@@ -101,11 +106,12 @@ async function settingsProblem(parts: AgentParts, signal: AbortSignal): Promise<
     return undefined;
   } catch (error) {
     signal.throwIfAborted();
+    if (isUnanswered(error)) throw error;
     return messageOf(error);
   }
 }
 
-/** Returns the report of a peer. A peer that is not reachable gets a report with one failed check. */
+/** Returns the report of a peer. A peer that does not answer gets a report with one check. */
 async function reportOfPeer(
   { call, clock }: AgentParts,
   peer: string,
@@ -116,13 +122,12 @@ async function reportOfPeer(
     return { ...report, agent: peer };
   } catch (error) {
     signal.throwIfAborted();
-    const { message, hint } = asAgentError(error);
     return {
       agent: peer,
       by: 'nobody',
       user: '',
       checkedAt: new Date(clock.now()).toISOString(),
-      checks: [{ id: 'agent.running', status: 'fail', found: message, hint }],
+      checks: [checkOfSilentAgent(error)],
     };
   }
 }

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { isUnanswered, noAnswerText } from '../../base/within-time.ts';
 import type { SettingsFacts } from '../../health/doctor/context.ts';
 import { offsiteHashes } from '../../host/config/compare-offsite.ts';
 import { findKitGap } from '../../host/config/find-kit-gap.ts';
@@ -10,7 +11,7 @@ import { recoveryPathOf } from '../../host/identity/recovery-file.ts';
 import type { AgentParts } from '../agent-parts.ts';
 
 /** The check of the store needs most of the time. */
-const PEER_TIMEOUT_MS = 3000;
+const PEER_TIMEOUT_MS = 8000;
 
 type Parts = Pick<AgentParts, 'config' | 'configFile' | 'signerList' | 'call'>;
 
@@ -27,7 +28,8 @@ export async function examineSettings(parts: Parts, signal: AbortSignal): Promis
   }
   return {
     own: { agent: agent.name, hasStore: offsite !== undefined, hashes: offsite && offsiteHashes(offsite) },
-    peers: peers.flat(),
+    peers: peers.flatMap((peer) => peer.peers),
+    timeouts: peers.flatMap(({ timeouts = [] }) => timeouts),
     canJoin: mesh.tls?.isPinned === true,
     missingFiles,
     recoveryFile: await examineRecoveryFile(parts),
@@ -35,14 +37,19 @@ export async function examineSettings(parts: Parts, signal: AbortSignal): Promis
 }
 
 /** Leaves out a peer that does not say it. The check `mesh.peer` reports one that is down. */
-async function askPeer({ call }: Parts, agent: string, signal: AbortSignal): Promise<SettingsFacts['peers']> {
-  const summary = await call(agent, 'host.summary', {}, { timeoutMs: PEER_TIMEOUT_MS, signal }).catch(
-    () => undefined,
-  );
-  const vitals = summary?.vitals;
-  return vitals === undefined
-    ? []
-    : [{ agent, hasStore: vitals.hasOffsiteStore, hashes: vitals.offsiteHashes }];
+async function askPeer(
+  { call }: Parts,
+  agent: string,
+  signal: AbortSignal,
+): Promise<Pick<SettingsFacts, 'peers' | 'timeouts'>> {
+  try {
+    const { vitals } = await call(agent, 'host.summary', {}, { timeoutMs: PEER_TIMEOUT_MS, signal });
+    if (vitals === undefined) return { peers: [] };
+    return { peers: [{ agent, hasStore: vitals.hasOffsiteStore, hashes: vitals.offsiteHashes }] };
+  } catch (error) {
+    const timeout = `${agent} gave ${noAnswerText(PEER_TIMEOUT_MS)} about its off-site settings`;
+    return { peers: [], timeouts: isUnanswered(error) ? [timeout] : [] };
+  }
 }
 
 /** Only hosts that were set up with `lifeboat init` or `join` have a recovery file. */

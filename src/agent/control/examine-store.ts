@@ -23,7 +23,8 @@ export async function examineStore({ context, state }: Offsite, signal: AbortSig
   const look = findings.current;
   const mayWrite = knowsRightToWrite(context);
   // Without it, the recovery file of this host would not lead to the hosts that joined later.
-  if (mayWrite) await endorseAgents(context, signal);
+  // A silent store would use up the time of the check here, so the agent's own loop does it then.
+  if (mayWrite && !timeout.aborted) await endorseAgents(context, signal);
   const known = { mayWrite, look, waiting: state.waiting };
   try {
     return { ...(await store.checkAccess(signal, { mayWrite })), ...known };

@@ -9,6 +9,7 @@ import { lastTimeOf, type Route } from '../../backup/points/point-bases.ts';
 import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { orTimeout } from '../../base/time-limit.ts';
+import { noAnswerText } from '../../base/within-time.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
@@ -78,7 +79,9 @@ function isAboutEmptyCluster({ code, details }: AgentError): boolean {
 function withFetchAdvice(cause: AgentError, found: NewestCopy): AgentError {
   const { code, message, details } = cause;
   const isEmpty = isAboutEmptyCluster(cause);
-  if ('problem' in found || found.newest === undefined) return cause;
+  if ('problem' in found)
+    return new AgentError(code, `${message}\n${unlistedText(found.problem)}`, { cause, details });
+  if (found.newest === undefined) return cause;
   if (isEmpty && revisionOf(found.newest, found.log) <= 1) return cause;
   const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
   const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
@@ -91,17 +94,18 @@ function withFetchAdvice(cause: AgentError, found: NewestCopy): AgentError {
 
 /**
  * Returns the way to an off-site copy if no host has data: all are new, and at most serve an empty cluster. Returns
- * nothing if the store has no data either, or cannot be read.
+ * nothing if the store has no data either, and a doubt if it cannot be read.
  */
 export async function proposeCopyForEmptyHosts(
   { offsite }: Pick<Sources, 'offsite'>,
   evidence: ClusterEvidence,
   signal: AbortSignal,
-): Promise<Proposal | undefined> {
+): Promise<Proposal | { readonly doubt: string } | undefined> {
   if (offsite === undefined || !needsOffsiteCopy(evidence)) return undefined;
   const commandFor = (id: string, isForeign: boolean): string => planCommandForCopy(evidence, id, isForeign);
   const found = await findNewest(offsite.context, commandFor, signal);
-  if ('problem' in found || found.newest === undefined) return undefined;
+  if ('problem' in found) return { doubt: unlistedText(found.problem) };
+  if (found.newest === undefined) return undefined;
   const { id } = found.newest;
   const revision = revisionOf(found.newest, found.log);
   if (revision <= 1) return undefined;
@@ -112,6 +116,10 @@ export async function proposeCopyForEmptyHosts(
   if (stored.some((one) => one.revision >= revision)) return undefined;
   const { what, ...proposal } = fetchProposal({ ...found, newest: found.newest });
   return { ...proposal, what: `no member has data: ${what}` };
+}
+
+function unlistedText(problem: string): string {
+  return `It is unknown whether an off-site copy has data (${problem}). Run \`lifeboat snapshot list --offsite\`.`;
 }
 
 function revisionOf({ revision }: SnapshotManifest, log: LogAfterCopy | undefined): number {
@@ -171,8 +179,8 @@ async function findNewest(
   commandFor: Planning['planCommand'],
   signal: AbortSignal,
 ): Promise<NewestCopy & { readonly highestRevision: number }> {
+  const limited = orTimeout(signal, LOOK_TIMEOUT_MS);
   try {
-    const limited = orTimeout(signal, LOOK_TIMEOUT_MS);
     const listed = await listLiveCopies(context, limited);
     const highestRevision = listed.copies
       .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)
@@ -190,6 +198,8 @@ async function findNewest(
     };
   } catch (error) {
     const { code, message } = asAgentError(error);
-    return { problem: `${code}: ${message}`, highestRevision: 0 };
+    const isLate = limited.aborted && !signal.aborted;
+    const problem = isLate ? `TIMED_OUT: ${noAnswerText(LOOK_TIMEOUT_MS)}` : `${code}: ${message}`;
+    return { problem, highestRevision: 0 };
   }
 }

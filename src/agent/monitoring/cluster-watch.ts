@@ -16,6 +16,8 @@ const OPERATION_INTERVAL_MS = 1000;
 const SHORTEST_INTERVAL_MS = 2000;
 /** A complete read takes 100 ms of CPU time on each host. */
 const COMPLETE_INTERVAL_MS = 300_000;
+/** No fingerprint changes when a slow host or store answers in time again. */
+const DOUBT_INTERVAL_MS = 30_000;
 
 /** The cheap facts about all hosts. */
 export interface Fingerprints {
@@ -97,7 +99,7 @@ export class ClusterWatch {
   /** Sends new revisions, losses and covered times until the state of a host changes. */
   async #untilChange(status: ClusterStatus, fingerprint: string, signal: AbortSignal): Promise<void> {
     const { clock, readFingerprints } = this.#options;
-    const untilMs = clock.now() + COMPLETE_INTERVAL_MS;
+    const untilMs = clock.now() + (status.doubt === undefined ? COMPLETE_INTERVAL_MS : DOUBT_INTERVAL_MS);
     while (clock.now() < untilMs) {
       if (await this.#pause(signal)) {
         await this.#followOperation(status, signal);

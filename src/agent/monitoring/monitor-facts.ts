@@ -24,7 +24,7 @@ export interface MonitorFacts {
 export interface Monitor {
   facts(): Promise<MonitorFacts>;
   checks(status: Pick<AgentStatus, 'peers' | 'snapshots' | 'etcd' | 'fence'>): Promise<ReadinessCheck[]>;
-  /** The problems that nobody notices before the next boot or restore. Empty if they cannot be read in time. */
+  /** The problems that nobody notices before the next boot or restore, and slow checks. */
   earlyProblems(): Promise<readonly DoctorCheck[]>;
   /** As `EtcdClient.quotaBytes`. */
   quotaBytes(): Promise<number | undefined>;

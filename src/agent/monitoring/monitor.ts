@@ -1,7 +1,7 @@
 import { fileSystemSpace } from '../../base/free-space.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
-import { findEarlyProblems } from '../../health/doctor/early-checks.ts';
+import { earlySteps, findEarlyProblems } from '../../health/doctor/early-checks.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import { testRestoreStaleAfterSeconds, staleAfterSeconds } from '../stale-snapshot.ts';
 import { readCertificateExpiries } from './certificate-expiry.ts';
@@ -65,8 +65,7 @@ export function openMonitor(parts: MonitoredParts): Monitor {
         checkSupervisor: () =>
           withinTime(checkSupervisor(), { clock, timeoutMs: CHECK_TIMEOUT_MS, what: 'the supervisor check' }),
       }),
-    earlyProblems: () =>
-      withinTime(earlyProblems(), { clock, timeoutMs: CHECK_TIMEOUT_MS, what: 'the checks' }).catch(() => []),
+    earlyProblems,
     quotaBytes: openQuota(parts, closing.signal),
     protection: (reading) => protection.read(reading),
     close: () => {
@@ -97,13 +96,24 @@ function openSupervisorCheck(
   };
 }
 
-/** Caches the result, because every scrape reads the status. */
+/**
+ * Caches the results, because every scrape reads the status. Each check has its own time limit, so
+ * a slow one does not hide the others.
+ */
 function openEarlyChecks(
   { config, etcd, catalog, clock }: MonitoredParts,
   signal: AbortSignal,
 ): () => ReturnType<typeof findEarlyProblems> {
   const host = { config, etcd, otherSnapshotUsers: () => catalog.otherUsers() };
-  return memoize(() => findEarlyProblems(host, signal), { clock, cacheMs: () => EARLY_PROBLEMS_CACHE_MS });
+  const steps = earlySteps(host).map((step) => {
+    const run = memoize(() => findEarlyProblems([step], signal), {
+      clock,
+      cacheMs: () => EARLY_PROBLEMS_CACHE_MS,
+    });
+    const limit = { clock, timeoutMs: CHECK_TIMEOUT_MS, what: `the check ${step.ids.join(', ')}` };
+    return { ids: step.ids, run: () => withinTime(run(), limit) };
+  });
+  return () => findEarlyProblems(steps, signal);
 }
 
 /** Caches the quota, because etcd collects all its metrics to tell it. */

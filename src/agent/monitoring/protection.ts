@@ -102,11 +102,12 @@ export class Protection {
     await withinTime((logUploads ?? archive).lookNow(this.#signal), limit).catch(() => undefined);
   }
 
+  /** Needs no time limit, because each look at the directory has one. */
   async #readStored(): Promise<LogFacts['stored']> {
-    const { archive, catalog, clock } = this.#parts;
+    const { archive, catalog } = this.#parts;
     if (archive === undefined) return undefined;
     const lists = Promise.all([archive.source.list({}, this.#signal), catalog.list()]);
-    return await withinTime(lists, { clock, timeoutMs: DISK_TIMEOUT_MS, what: 'listing the pieces' }).then(
+    return await lists.then(
       ([pieces, manifests]) => ({ pieces, manifests }),
       () => undefined,
     );

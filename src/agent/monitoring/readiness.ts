@@ -1,6 +1,7 @@
 import { freshnessOf } from '../../backup/catalog/dates.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatDuration } from '../../base/units.ts';
+import { isUnanswered } from '../../base/within-time.ts';
 import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
 import { fenceText } from '../../health/assessment/describe-fence.ts';
 import type { CertificateExpiry } from './certificate-expiry.ts';
@@ -65,7 +66,8 @@ export async function checkReadiness(facts: ReadinessFacts): Promise<ReadinessCh
     try {
       return { check, passed: true, message: await run(facts) };
     } catch (error) {
-      return { check, passed: false, message: messageOf(error).replaceAll('\n', ' ') };
+      const message = messageOf(error).replaceAll('\n', ' ');
+      return { check, passed: false, message, ...(isUnanswered(error) ? { isUnknown: true } : {}) };
     }
   });
   return await Promise.all(checks);

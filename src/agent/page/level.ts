@@ -30,8 +30,9 @@ function isCritical({ quorum, silent, hosts, problems = [] }: ClusterStatus): bo
   return quorum === 'unknown' && silent.length > 0 && hosts.some(({ member }) => member === 'no quorum');
 }
 
-function isComplete({ proposals, silent, hosts, problems = [] }: ClusterStatus): boolean {
+function isComplete({ doubt, proposals, silent, hosts, problems = [] }: ClusterStatus): boolean {
   return (
+    doubt === undefined &&
     silent.length === 0 &&
     problems.length === 0 &&
     hosts.every(({ member }) => WORKING.includes(member)) &&

@@ -2,7 +2,9 @@ import type { Command } from 'commander';
 import { unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
 import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/dates.ts';
 import { formatAge } from '../../base/age.ts';
+import { messageOf } from '../../base/agent-error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import { noAnswerText } from '../../base/within-time.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
@@ -76,25 +78,41 @@ async function watchCluster(session: Session): Promise<void> {
 }
 
 async function showHost(session: Session): Promise<void> {
-  const [status, cluster] = await Promise.all([
-    session.call('status', {}),
-    session.isJson ? undefined : askCluster(session),
-  ]);
+  if (session.isJson) {
+    session.printJson(await session.call('status', {}));
+    return;
+  }
+  const [status, cluster] = await Promise.all([session.call('status', {}), askCluster(session)]);
   const nowMs = session.surroundings.clock.now();
-  session.print(status, (_, paint) => [
-    ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
-    ...(cluster === undefined ? withoutCluster(status, paint) : adviceText(cluster, paint)),
-  ]);
+  session.print(status, (_, paint) =>
+    'unknown' in cluster
+      ? [
+          ...statusText(status, nowMs, withoutGreen(paint)),
+          ...problemLines(status.problems ?? [], paint),
+          ...unknownAdviceText(cluster.unknown, session, paint),
+        ]
+      : [
+          ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
+          ...(cluster.doubt === undefined ? [] : ['', cluster.headline, cluster.doubt]),
+          ...adviceText(cluster, paint),
+        ],
+  );
 }
 
 /** A silent etcd delays the facts of the cluster, and just then the operator needs their advice. */
-function withoutCluster({ etcd, problems = [] }: AgentStatus, paint: Paint): string[] {
-  const next = ['', paint('bold', 'next'), ...commandLines([STATUS_COMMAND], '  → ')];
-  return [...problemLines(problems, paint), ...(quorumOfMember(etcd) === 'yes' ? [] : next)];
+function unknownAdviceText(why: string, session: Session, paint: Paint): string[] {
+  return [
+    '',
+    paint('bold', 'next'),
+    ...indent([
+      `the advice for the cluster is unknown: ${why}`,
+      ...commandLines([session.withPrefix(STATUS_COMMAND)], '  → '),
+    ]),
+  ];
 }
 
-function isProvenWritable({ etcd, problems = [] }: AgentStatus, cluster: ClusterStatus | undefined): boolean {
-  const all = [...problems, ...(cluster?.problems ?? [])];
+function isProvenWritable({ etcd, problems = [] }: AgentStatus, cluster: ClusterStatus): boolean {
+  const all = [...problems, ...(cluster.problems ?? [])];
   return (
     quorumOfMember(etcd) === 'yes' &&
     all.every(({ id, severity }) => severity !== 'critical' && id !== 'quota-unknown')
@@ -107,9 +125,13 @@ function withoutGreen(paint: Paint): Paint {
 }
 
 /** The status of this host must not wait for hosts that hang. */
-async function askCluster(session: Session): Promise<ClusterStatus | undefined> {
+async function askCluster(session: Session): Promise<ClusterStatus | { readonly unknown: string }> {
   const signal = AbortSignal.timeout(CLUSTER_TIMEOUT_MS);
-  return await session.call('cluster.status', {}, { signal }).catch(() => undefined);
+  return await session.call('cluster.status', {}, { signal }).catch((error: unknown) => ({
+    unknown: signal.aborted
+      ? `${noAnswerText(CLUSTER_TIMEOUT_MS)}. This command waits longer`
+      : messageOf(error),
+  }));
 }
 
 /** Formats the status of an agent, the most urgent sections first. */
@@ -346,7 +368,9 @@ function readinessFields(
   paint: Paint,
 ): (readonly [string, string | undefined])[] {
   const failed = (checks ?? []).filter(({ passed }) => !passed);
-  const restore = failed.length === 0 ? paint('green', 'ready') : paint('red', 'NOT READY');
+  const isUnknown = failed.every((check) => check.isUnknown === true);
+  const notReady = isUnknown ? paint('yellow', 'unknown') : paint('red', 'NOT READY');
+  const restore = failed.length === 0 ? paint('green', 'ready') : notReady;
   return [
     ['restore', checks === undefined ? undefined : restore],
     ...failed.map(({ check, message }) => [check, message] as const),

@@ -15,6 +15,9 @@ import { checkOffsite } from './checks/offsite.ts';
 import { checkListener, checkSchedule } from './checks/snapshots.ts';
 import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 
+/** Longer than the limits of the store, so that a dead store is a failure. */
+const OFFSITE_TIMEOUT_MS = 55_000;
+
 /** Checks of the agent itself, its configuration and its state directory. */
 export function agentSteps(context: DoctorContext): CheckGroup[] {
   const { config, agent } = context;
@@ -29,7 +32,11 @@ export function agentSteps(context: DoctorContext): CheckGroup[] {
     { ids: ['agent.socket'], run: async () => [await socketCheck(context, by)] },
     { ids: ['snapshots.schedule'], run: () => Promise.resolve([scheduleCheck(context)]) },
     { ids: ['snapshots.include'], run: async () => [await includeCheck(context)] },
-    { ids: ['snapshots.offsite'], run: async (signal) => [await offsiteCheck(context, signal)] },
+    {
+      ids: ['snapshots.offsite'],
+      timeoutMs: OFFSITE_TIMEOUT_MS,
+      run: async (signal) => [await offsiteCheck(context, signal)],
+    },
     { ids: ['monitoring.listener'], run: () => Promise.resolve([listenerCheck(context)]) },
   ];
 }

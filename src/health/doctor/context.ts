@@ -87,6 +87,8 @@ export function ownUser(): string {
 export interface CheckGroup {
   /** The checks that this step produces. All of them fail if the step throws. */
   readonly ids: readonly CheckId[];
+  /** Replaces the usual time limit of a step. */
+  readonly timeoutMs?: number;
   run(signal: AbortSignal): Promise<readonly Check[]>;
 }
 
@@ -114,6 +116,8 @@ export interface SettingsFacts {
   readonly own: HostSettings;
   /** Those that answered. */
   readonly peers: readonly HostSettings[];
+  /** A sentence for each peer that did not answer in time. */
+  readonly timeouts?: readonly string[];
   /** Whether the agents know each other by their keys, so that `lifeboat join` works. */
   readonly canJoin: boolean;
   readonly missingFiles: readonly { readonly key: 'caFile' | 'credentialsFile'; readonly path: string }[];

@@ -1,7 +1,9 @@
+import { messageOf } from '../../base/agent-error.ts';
+import { isUnanswered } from '../../base/within-time.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { skipped, type Check, type CheckId } from './checks/check.ts';
+import { skipped, unanswered, type Check, type CheckId } from './checks/check.ts';
 import { checkV2Keys } from './checks/database.ts';
 import { checkSharing } from './checks/snapshots.ts';
 import { checkBoot } from './checks/supervisor.ts';
@@ -35,9 +37,20 @@ export function earlySteps({ config, etcd, otherSnapshotUsers }: EarlyCheckHost)
   ];
 }
 
-/** Runs the steps and returns the problems. Ignores what cannot be read, which `lifeboat doctor` reports. */
-export async function findEarlyProblems(host: EarlyCheckHost, signal: AbortSignal): Promise<Check[]> {
-  const results = await Promise.all(earlySteps(host).map((step) => step.run(signal).catch(() => [])));
+/**
+ * Runs the steps, and returns the problems and the timeouts. Ignores other errors, which
+ * `lifeboat doctor` reports.
+ */
+export async function findEarlyProblems(steps: readonly CheckGroup[], signal: AbortSignal): Promise<Check[]> {
+  const results = await Promise.all(
+    steps.map((step) =>
+      step
+        .run(signal)
+        .catch((error: unknown) =>
+          isUnanswered(error) ? step.ids.map((id) => unanswered(id, messageOf(error))) : [],
+        ),
+    ),
+  );
   return results.flat().filter(({ status }) => status === 'warn' || status === 'fail');
 }
 

@@ -12,7 +12,7 @@ import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
-import { fail, ok, skipped, type Check } from './checks/check.ts';
+import { checkOfError, fail, ok, skipped, type Check } from './checks/check.ts';
 import { checkDirectory } from './checks/data.ts';
 import { checkMember, memberIsDown, runningProcess, stoppedProcess } from './checks/member.ts';
 import { checkSettings, SETTINGS_HINT } from './checks/settings.ts';
@@ -68,7 +68,7 @@ async function processCheck(
       ? skipped('etcd.process', supervisor.unavailable)
       : ok('etcd.process', `etcd is running, process ${pid}`);
   }
-  if (state instanceof AgentError) return fail('etcd.process', state.message, state.hint);
+  if (state instanceof AgentError) return checkOfError('etcd.process', state);
   if (state.state === 'running') return runningProcess(state, configuredKind(config).etcdName);
   return stoppedProcess(
     state.state,
@@ -81,7 +81,7 @@ async function settingsCheck(
   { process: found, member }: EtcdFacts,
   signal: AbortSignal,
 ): Promise<Check> {
-  if (found instanceof AgentError) return fail('etcd.settings', found.message, found.hint);
+  if (found instanceof AgentError) return checkOfError('etcd.settings', found);
   const { peerUrls, quorum } = member;
   const listed = peerUrls === undefined ? {} : { listedPeerUrls: peerUrls };
   const facts = { ...listed, quorum };
@@ -164,12 +164,12 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
     const { manifest } = configuredKind(config).etcdTarget;
     const others = manifest === undefined ? [] : await otherEtcdManifests(manifest);
     if (others.some((path) => error.message.includes(path))) return skipped(id, 'see pod.manifest');
-    return fail(id, error.message, error.hint);
+    return checkOfError(id, error);
   }
 }
 
 function visibilityCheck({ users, pid }: EtcdFacts): Check {
-  if (users instanceof AgentError) return fail('supervisor.sight', users.message, users.hint);
+  if (users instanceof AgentError) return checkOfError('supervisor.sight', users);
   return checkVisibility(users, pid, ownUser());
 }
 

@@ -1,8 +1,8 @@
 import { asAgentError, messageOf } from '../../base/agent-error.ts';
-import { withinTime } from '../../base/within-time.ts';
+import { isUnanswered, withinTime } from '../../base/within-time.ts';
 import type { HostReport } from '../../formats/doctor-report.ts';
 import { agentSteps } from './agent-checks.ts';
-import { CHECK_IDS, fail, skipped, type Check } from './checks/check.ts';
+import { CHECK_IDS, checkOfError, fail, skipped, unanswered, type Check } from './checks/check.ts';
 import { collectEtcdFacts } from './collect-etcd-facts.ts';
 import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 import { earlySteps } from './early-checks.ts';
@@ -11,7 +11,7 @@ import { peerSteps } from './peer-checks.ts';
 import { parkedStep } from './pod-checks.ts';
 import { problemSteps } from './problem-checks.ts';
 
-/** Longer than every timeout inside a step. A step that reaches this limit is reported as failed. */
+/** Longer than every timeout inside a step. A step that reaches it is reported as unknown. */
 const STEP_TIMEOUT_MS = 25_000;
 
 /**
@@ -41,6 +41,11 @@ export async function examineHost(context: DoctorContext, signal: AbortSignal): 
   };
 }
 
+/** The only check of a peer that did not send its report. */
+export function checkOfSilentAgent(error: unknown): Check {
+  return checkOfError('agent.running', asAgentError(error));
+}
+
 async function runStep(
   step: CheckGroup,
   { clock }: DoctorContext,
@@ -49,11 +54,12 @@ async function runStep(
   try {
     return await withinTime(step.run(signal), {
       clock,
-      timeoutMs: STEP_TIMEOUT_MS,
+      timeoutMs: step.timeoutMs ?? STEP_TIMEOUT_MS,
       what: 'the check',
     });
   } catch (thrown) {
     const error = asAgentError(thrown);
+    if (isUnanswered(error)) return step.ids.map((id) => unanswered(id, error.message));
     const hint = error.code === 'INTERNAL' ? 'Fix this first. It would also prevent a restore.' : error.hint;
     return step.ids.map((id) => fail(id, `the check failed: ${messageOf(error)}`, hint));
   }

@@ -23,6 +23,8 @@ test('a working cluster that refuses the password of the agents is not reported 
   expect(refusal).toMatchObject({ exitCode: 3, code: 'GUARD_QUORUM_UNKNOWN' });
   for (const { name } of scene.hosts) expect(refusal.message).toContain(`${name}: `);
   expect((await scene.lab.ask(h1, 'status', {})).etcd).not.toHaveProperty('hasQuorum');
+  const { hosts } = await scene.lab.ask(h1, 'cluster.status', {});
+  expect(hosts.map(({ member }) => member)).toEqual(['no answer', 'no answer', 'no answer']);
   const made = await plan(scene, h1, '--discard-current', '--snapshot', snapshot.id);
   expect(made.measured.quorum).toBe('unknown');
 });

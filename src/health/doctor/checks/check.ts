@@ -1,3 +1,5 @@
+import type { AgentError } from '../../../base/agent-error.ts';
+import { isUnanswered } from '../../../base/within-time.ts';
 import type { CheckStatus, DoctorCheck } from '../../../formats/doctor-report.ts';
 
 /** The ids of all checks, in display order. They are public: never rename or reuse one. */
@@ -63,6 +65,18 @@ export function warn(id: CheckId, found: string, hint: string): Check {
 /** A snapshot or a restore would fail, or give a wrong result. */
 export function fail(id: CheckId, found: string, hint: string): Check {
   return { id, status: 'fail', found, hint };
+}
+
+/** A time limit has passed. That proves no failure, and must not look like a success. */
+export function unanswered(id: CheckId, why: string): Check {
+  const hint =
+    'Run `lifeboat doctor` on that host. If it gets no answer, check the load, the disks and the network there.';
+  return warn(id, `unknown: ${why}`, hint);
+}
+
+/** A failure, unless the error is a timeout. */
+export function checkOfError(id: CheckId, error: AgentError): Check {
+  return isUnanswered(error) ? unanswered(id, error.message) : fail(id, error.message, error.hint);
 }
 
 /** Not checked, with the reason. */

@@ -1,12 +1,12 @@
 import type { SettingsFacts } from '../context.ts';
-import { fail, warn, type Check } from './check.ts';
+import { fail, unanswered, warn, type Check } from './check.ts';
 
 const ID = 'snapshots.offsite';
 const OPTIONS = { caFile: '--s3-ca', credentialsFile: '--s3-credentials' };
 
 /** Returns what is wrong with the off-site settings. */
 export function checkOffsiteSettings(facts: SettingsFacts): Check[] {
-  const { missingFiles, recoveryFile } = facts;
+  const { missingFiles, recoveryFile, own, timeouts = [] } = facts;
   return [
     ...missingFiles.map(({ key, path }) =>
       fail(
@@ -16,6 +16,7 @@ export function checkOffsiteSettings(facts: SettingsFacts): Check[] {
       ),
     ),
     ...compareHosts(facts),
+    ...(own.hasStore ? timeouts.map((timeout) => unanswered(ID, timeout)) : []),
     ...[recoveryFile ?? []]
       .flat()
       .map(({ path, gap }) =>

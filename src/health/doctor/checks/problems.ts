@@ -56,7 +56,11 @@ export function checkProblems(
 ): Check[] {
   // The check of the store reports its problems itself, after a new look.
   const found = problems.map(checkOfProblem).filter(({ id }) => id !== 'snapshots.offsite');
-  const others = [...memberChecks(member, problems), ...agentChecks(audit), logCheck(log, member)];
+  const others = [
+    ...memberChecks(member, problems),
+    ...agentChecks(audit),
+    logCheck(log, member, audit !== undefined),
+  ];
   return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id))];
 }
 
@@ -87,7 +91,7 @@ function memberChecks(member: HostVitals['member'], problems: readonly KnownProb
   ];
 }
 
-function logCheck(log: HostVitals['log'], member: HostVitals['member']): Check {
+function logCheck(log: HostVitals['log'], member: HostVitals['member'], hasAgent: boolean): Check {
   const id = 'snapshots.log';
   // No warning, because the installation works as it was set up. A skipped check with a hint is always shown.
   if (log === undefined) {
@@ -96,8 +100,10 @@ function logCheck(log: HostVitals['log'], member: HostVitals['member']): Check {
       hint: 'To go back to any second, add `log: {}` to `snapshots` on each host, and reload the agents: see docs/point-in-time.md.',
     };
   }
-  if (quorumOfMember(member) !== 'yes') return skipped(id, 'the member does not serve');
-  if (log.covered === undefined) return skipped(id, 'no running agent has read the log yet');
+  if (quorumOfMember(member) !== 'yes') return skipped(id, 'the member is not known to serve');
+  if (!hasAgent) return skipped(id, 'the agent is not running');
+  if (log.sizeBytes === undefined) return skipped(id, 'the agent cannot list the snapshot directory');
+  if (log.covered === undefined) return skipped(id, 'the agent has not read the log yet');
   return ok(id, `a restore can go back ${coveredText(log.covered)}`);
 }
 

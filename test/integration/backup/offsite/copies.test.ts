@@ -11,6 +11,7 @@ import { lookAtStore } from '../../../../src/backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { pushCopy } from '../../../../src/backup/offsite/push-copy.ts';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
+import { AgentError } from '../../../../src/base/agent-error.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
 import {
   formatCopyManifest,
@@ -304,4 +305,10 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   await rm(path, { recursive: true });
   await writeFile(path, 'no directory');
   expect((await planWith(1)).warnings.at(-1)).toContain('could not be listed');
+  const refusal = withNewerCopy(
+    { offsite: { context: empty }, history: { record: { generations: [] } } },
+    { makePlan: () => Promise.reject(new AgentError('NO_SNAPSHOT', 'none')), planCommand: String },
+    options.signal,
+  );
+  await expect(refusal).rejects.toThrow('It is unknown whether an off-site copy has data');
 });

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
+import { systemClock } from '../../../../src/base/clock.ts';
+import { withinTime } from '../../../../src/base/within-time.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import { findEarlyProblems } from '../../../../src/health/doctor/early-checks.ts';
+import { earlySteps, findEarlyProblems } from '../../../../src/health/doctor/early-checks.ts';
 import { agentSection } from '../../../../src/host/config/sections/agent.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 
@@ -8,7 +10,7 @@ const never = new AbortController().signal;
 
 async function problemsOf(
   endpoint: string,
-  otherSnapshotUsers: readonly string[] = [],
+  otherSnapshotUsers: readonly string[] | Promise<never> = [],
 ): Promise<Record<string, string>> {
   const etcd = connectEtcd({ endpoint, requestTimeoutMs: 5000 });
   const config = {
@@ -31,7 +33,7 @@ async function problemsOf(
     },
   };
   const host = { config, etcd, otherSnapshotUsers: () => Promise.resolve(otherSnapshotUsers) };
-  const found = await findEarlyProblems(host, never);
+  const found = await findEarlyProblems(earlySteps(host), never);
   etcd.close();
   return Object.fromEntries(found.map(({ id, status, hint = '' }) => [id, `${status} ${hint}`]));
 }
@@ -47,5 +49,13 @@ test('finds other agents in the snapshot directory', async () => {
   await using etcd = await startEtcd();
   expect(await problemsOf(etcd.endpoint, ['process 7 on h2'])).toEqual({
     'snapshots.shared': expect.stringMatching(/^fail Set `snapshots.directory`/) as string,
+  });
+});
+
+test('a check without an answer is a warning that names the command that waits', async () => {
+  await using etcd = await startEtcd();
+  const limit = { clock: systemClock, timeoutMs: 1, what: 'the check' };
+  expect(await problemsOf(etcd.endpoint, withinTime(new Promise<never>(() => undefined), limit))).toEqual({
+    'snapshots.shared': expect.stringMatching(/^warn Run `lifeboat doctor`/) as string,
   });
 });
