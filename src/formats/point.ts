@@ -32,7 +32,12 @@ export type ReachedPoint = z.infer<typeof reachedPoint>;
 /** The control method that stores a point in time as a snapshot on this host. */
 export const POINT_METHOD = {
   /** `identities`: secret keys of age, for the off-site store. The agent only keeps them in memory. */
-  params: z.strictObject({ point: wantedPoint, identities: z.array(z.string().max(256)).max(100) }),
+  params: z.strictObject({
+    point: wantedPoint,
+    identities: z.array(z.string().max(256)).max(100),
+    /** The command reads only keys, so the agent may cut a later snapshot back to a revision. */
+    keysOnly: z.literal(true).optional(),
+  }),
   result: z.object({
     manifest: snapshotManifest,
     path: z.string(),

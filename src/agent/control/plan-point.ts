@@ -2,6 +2,7 @@ import type { PointContext } from '../../backup/points/point-context.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { WantedPoint } from '../../formats/point.ts';
+import { planCommandFor } from '../../recovery/restore/plan-command.ts';
 import { surveyBeforePlan, type PlanInput } from '../../recovery/restore/plan-operation.ts';
 import type { Planner } from '../../health/survey/collect-facts.ts';
 import type { AgentParts } from '../agent-parts.ts';
@@ -45,7 +46,12 @@ export async function reachPointOfPlan(
     signal,
   };
   try {
-    const reached = await reachPoint(task, { wanted, hosts, mayBeForeign: !isDefault || input.allowForeign });
+    const reached = await reachPoint(task, {
+      wanted,
+      hosts,
+      mayBeForeign: !isDefault || input.allowForeign,
+      commandFor: (point) => planCommandFor(input, point),
+    });
     return isDefault ? { ...reached, point: { ...reached.point, isDefault } } : reached;
   } catch (error) {
     signal.throwIfAborted();

@@ -1,6 +1,7 @@
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import { fetchPointCommand } from '../../health/assessment/commands.ts';
 import { surveyHosts } from '../../recovery/restore/plan-operation.ts';
 import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
@@ -15,15 +16,15 @@ export function pointHandlers(
   points: PointContext,
 ): Pick<ControlHandlers, 'snapshot.point'> {
   return {
-    'snapshot.point': async ({ point: wanted, identities }, { signal, onProgress }) => {
+    'snapshot.point': async ({ point: wanted, identities, keysOnly }, { signal, onProgress }) => {
       refuseDuringRestore(parts);
       onProgress({ phase: 'collecting facts from all hosts' });
       const hosts = await surveyHosts(planner(parts), [], signal);
       const task = { parts, points, identities, without: [], onProgress, signal };
-      const { point, ...reached } = await reachPoint(task, { wanted, hosts, mayBeForeign: true });
+      const wish = { wanted, hosts, keysOnly, mayBeForeign: true, commandFor: fetchPointCommand };
+      const { point, ...reached } = await reachPoint(task, wish);
       const manifest = await bringHere(task, reached.manifest, reached.holders);
-      const advice =
-        wanted.by === 'now' ? await adviceForStore(task, { wanted, hosts }, manifest.revision) : [];
+      const advice = wanted.by === 'now' ? await adviceForStore(task, wish, manifest.revision) : [];
       return {
         manifest,
         path: parts.catalog.pathOf(manifest.id),

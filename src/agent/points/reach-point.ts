@@ -1,7 +1,13 @@
 import { undatedKind } from '../../backup/catalog/dates.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
-import { chooseRevision, chooseTime, type TimeChoice } from '../../backup/points/choose-point.ts';
+import {
+  chooseRevision,
+  chooseTime,
+  snapshotToCut,
+  type RevisionChoice,
+  type TimeChoice,
+} from '../../backup/points/choose-point.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { pointRecordOf } from '../../formats/point-snapshot.ts';
@@ -30,6 +36,10 @@ interface Wish {
   readonly hosts: HostsBeforePlan;
   /** For `now`: whether the data of another cluster counts. */
   readonly mayBeForeign: boolean;
+  /** The caller reads no users and no leases, so those of a later snapshot do no harm. */
+  readonly keysOnly?: boolean | undefined;
+  /** Returns the operator's command with another point. */
+  readonly commandFor: (point: WantedPoint, needsKey: boolean) => string;
 }
 
 /**
@@ -37,7 +47,8 @@ interface Wish {
  *
  * @throws {AgentError} `LOG_GAP`, `POINT_UNAVAILABLE`, `IDENTITY_REJECTED`, and the errors of `makePointSnapshot`.
  */
-export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign }: Wish): Promise<Reached> {
+export async function reachPoint(task: PointTask, wish: Wish): Promise<Reached> {
+  const { wanted, hosts, mayBeForeign } = wish;
   await using survey = await surveyPoints(task, hosts, {
     withStore: !lacksKey(task),
     wanted,
@@ -46,7 +57,9 @@ export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign 
   try {
     const found = await (wanted.by === 'now'
       ? reachNewest(task, survey, mayBeForeign)
-      : withOtherSources(task, survey, (left, problems) => reachPast(task, left, { wanted, problems })));
+      : withOtherSources(task, survey, (left, problems) =>
+          reachPast(task, left, { ...wish, wanted, problems }),
+        ));
     const { manifest } = found;
     const isOnHost = found.holders.length > 0;
     if (!isOnHost) await bringHere(task, manifest, []);
@@ -59,7 +72,7 @@ export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign 
     task.signal.throwIfAborted();
     const error = asAgentError(thrown);
     if (error.code !== 'LOG_GAP' && error.code !== 'POINT_UNAVAILABLE') throw error;
-    const advice = await adviceForStore(task, { wanted, hosts }, 0);
+    const advice = await adviceForStore(task, wish, 0);
     throw withNotes(error, [...silence, ...survey.storeProblems(), ...advice]);
   }
 }
@@ -67,10 +80,11 @@ export async function reachPoint(task: PointTask, { wanted, hosts, mayBeForeign 
 /** Returns the way to a point that only the store has, if the task has no key for it. */
 export async function adviceForStore(
   task: PointTask,
-  { wanted, hosts }: Omit<Wish, 'mayBeForeign'>,
+  wish: Wish,
   reachedRevision: number,
 ): Promise<string[]> {
   if (!lacksKey(task)) return [];
+  const { wanted, hosts } = wish;
   await using survey = await surveyPoints(task, hosts, { withStore: true, wanted });
   const way = `but only the secret key opens it. Run \`${fetchPointCommand(wanted)}\``;
   if (wanted.by === 'now') {
@@ -83,7 +97,10 @@ export async function adviceForStore(
   }
   try {
     if (wanted.by === 'time') chooseTime(survey, wanted.atMs);
-    else chooseRevision(inside(survey, wanted.snapshot), wanted.revision);
+    else {
+      const { refused } = wayToRevision(task, survey, { ...wish, wanted });
+      if (refused !== undefined) return adviceForStoredCut(survey, refused, wanted);
+    }
     return [`The off-site store has this point, ${way}`];
   } catch (error) {
     const hasStore = survey.snapshots.some((manifest) => holdersOf(survey, manifest).length === 0);
@@ -93,15 +110,47 @@ export async function adviceForStore(
   }
 }
 
-interface Past {
+/** The refusal itself names a snapshot that a host has. */
+function adviceForStoredCut(survey: PointSurvey, later: SnapshotManifest, wanted: WantedRevision): string[] {
+  if (holdersOf(survey, later).length > 0) return [];
+  return [`In the off-site store, ${cutAdvice(later, fetchPointCommand({ ...wanted, snapshot: later.id }))}`];
+}
+
+function cutAdvice({ id, revision }: SnapshotManifest, command: string): string {
+  const later = `with the users, roles, leases and alarms of revision ${revision}`;
+  return `snapshot ${id} has its keys, ${later}. To accept that, run \`${command}\``;
+}
+
+type WantedRevision = Extract<WantedPoint, { by: 'revision' }>;
+type RevisionWish = Wish & { readonly wanted: WantedRevision };
+
+/**
+ * A cut has later users and leases, so the cluster never had that state. With the log, operators
+ * expect a real state. `refused` is then the snapshot that they must name to get the cut.
+ */
+function wayToRevision(
+  { parts }: PointTask,
+  survey: PointSurvey,
+  { wanted: { revision, snapshot }, keysOnly = false }: RevisionWish,
+): { readonly choice: RevisionChoice<Piece>; readonly refused: SnapshotManifest | undefined } {
+  const mayCut = keysOnly || snapshot !== undefined || parts.config.snapshots.log === undefined;
+  const choice = chooseRevision(inside(survey, snapshot), revision, mayCut);
+  return { choice, refused: mayCut ? undefined : snapshotToCut(choice, revision) };
+}
+
+interface Past extends Wish {
   readonly wanted: Exclude<WantedPoint, { by: 'now' }>;
   readonly problems: readonly string[];
 }
 
-async function reachPast(task: PointTask, survey: PointSurvey, { wanted, problems }: Past): Promise<Found> {
+async function reachPast(
+  task: PointTask,
+  survey: PointSurvey,
+  { wanted, problems, ...wish }: Past,
+): Promise<Found> {
   const manifest = await (wanted.by === 'time'
     ? reachTime(task, survey, wanted.atMs)
-    : reachRevision(task, inside(survey, wanted.snapshot), wanted.revision));
+    : reachRevision(task, survey, { ...wish, wanted }));
   const warnings = problems.map((problem) => `The first way to this point failed: ${problem}.`);
   return { manifest, holders: [task.parts.config.agent.name], warnings };
 }
@@ -141,10 +190,19 @@ async function indexAt(
 async function reachRevision(
   task: PointTask,
   survey: PointSurvey,
-  revision: number,
+  wish: RevisionWish,
 ): Promise<SnapshotManifest> {
   const { points, onProgress, signal } = task;
-  const choice = chooseRevision(survey, revision);
+  const { revision } = wish.wanted;
+  const { choice, refused } = wayToRevision(task, survey, wish);
+  if (refused !== undefined) {
+    const needsKey = task.identities.length > 0 && holdersOf(survey, refused).length === 0;
+    const advice = cutAdvice(refused, wish.commandFor({ ...wish.wanted, snapshot: refused.id }, needsKey));
+    throw new AgentError(
+      'POINT_UNAVAILABLE',
+      `the log does not lead to revision ${revision}. The later ${advice}`,
+    );
+  }
   const manifest = 'snapshot' in choice ? choice.snapshot : choice.base.manifest;
   return await usingBase(manifest, async () => {
     const base = await bringHere(task, manifest, holdersOf(survey, manifest));

@@ -72,11 +72,14 @@ export function chooseTime<P extends PieceSummary>(sources: PointSources<P>, atM
  * Returns the way to a revision. The present history comes first, because a restore that keeps the revision uses it again.
  * A replay comes before a cut, because it has the leases and users of that revision.
  *
+ * @param mayCut - If false, an error names no revision that only a cut reaches. The result can
+ *   still be a cut, because the same revision of another history must not take its place.
  * @throws {AgentError} `LOG_GAP` with both ends, or `POINT_UNAVAILABLE` with the covered revisions.
  */
 export function chooseRevision<P extends PieceSummary>(
   sources: PointSources<P>,
   revision: number,
+  mayCut = true,
 ): RevisionChoice<P> {
   const routes = servingFirst(sources);
   const replays = routes.flatMap((route) => {
@@ -90,7 +93,15 @@ export function chooseRevision<P extends PieceSummary>(
   const cuts = snapshotsWith(sources.snapshots, revision).map((snapshot) => ({ snapshot }));
   const [best] = [...replays, ...cuts].sort((a, b) => rankOf(a) - rankOf(b));
   if (best !== undefined) return best;
-  throw uncoveredRevision(revisionRanges(routes, sources), revision);
+  throw uncoveredRevision(revisionRanges(routes, sources, mayCut), revision);
+}
+
+/** Returns the later snapshot that a choice cuts back to a revision, if it does that. */
+export function snapshotToCut(
+  choice: RevisionChoice<PieceSummary>,
+  revision: number,
+): SnapshotManifest | undefined {
+  return 'snapshot' in choice && choice.snapshot.revision > revision ? choice.snapshot : undefined;
 }
 
 /**
@@ -213,19 +224,25 @@ interface RevisionRange {
   readonly lastMs?: number | undefined;
 }
 
-function revisionsIn(manifest: SnapshotManifest): RevisionRange | undefined {
+function revisionsIn(manifest: SnapshotManifest, mayCut = true): RevisionRange | undefined {
   if (!canBeLatest(manifest)) return undefined;
   const { compactRevision = manifest.revision } = manifest;
-  return { first: Math.max(1, compactRevision), last: committedRevisionOf(manifest) };
+  const first = Math.max(1, mayCut ? compactRevision : manifest.revision);
+  const last = committedRevisionOf(manifest);
+  return first <= last ? { first, last } : undefined;
 }
 
-function revisionRanges(routes: readonly Route[], { snapshots }: PointSources): RevisionRange[] {
+function revisionRanges(
+  routes: readonly Route[],
+  { snapshots }: PointSources,
+  mayCut: boolean,
+): RevisionRange[] {
   const ofLog = routes.flatMap((route) => {
     const [base] = route.bases;
     const lastMs = lastTimeOf(route);
     return base === undefined ? [] : [{ first: base.manifest.revision, last: route.revisionAtMost, lastMs }];
   });
-  return [...snapshots.flatMap((manifest) => revisionsIn(manifest) ?? []), ...ofLog];
+  return [...snapshots.flatMap((manifest) => revisionsIn(manifest, mayCut) ?? []), ...ofLog];
 }
 
 function uncoveredRevision(ranges: readonly RevisionRange[], revision: number): AgentError {

@@ -132,7 +132,7 @@ async function snapshotOf(
   if (typeof which === 'string') return which;
   const { manifest, point } = await session.call(
     'snapshot.point',
-    { point: which, identities: [] },
+    { point: which, identities: [], ...(which.by === 'revision' ? { keysOnly: true } : {}) },
     { signal },
   );
   session.note(['Point in time', ...indent(pointLines(point, session.surroundings.clock.now()))]);

@@ -45,9 +45,9 @@ export function pointOptions(point: WantedPoint): string[] {
 }
 
 /** Makes the snapshot of a point in time from the off-site store. */
-export function fetchPointCommand(point: WantedPoint): string {
+export function fetchPointCommand(point: WantedPoint, needsKey = true): string {
   const options = pointOptions(point).filter((word) => word !== '--snapshot');
-  return `lifeboat snapshot fetch ${options.join(' ')} --identity-file PATH`;
+  return `lifeboat snapshot fetch ${options.join(' ')}${needsKey ? ' --identity-file PATH' : ''}`;
 }
 
 /** Returns to the data from before a restore. */

@@ -1,7 +1,8 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { parse, stringify } from 'yaml';
 import type { ControlResult } from '../../../src/formats/control.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { killProcessesNaming, type LabHost } from '../../support/lab-cluster.ts';
@@ -34,6 +35,11 @@ async function write(
   await lab.cli(host, 'changes', '--since', 'now');
   const { revision = 0 } = (await lab.ask(host, 'status', {})).etcd;
   return { revision, at: new Date().toISOString() };
+}
+
+/** Returns the arguments of the last command in a message. */
+function advisedIn(message: string): string[] {
+  return [...message.matchAll(/`lifeboat ([^`]+)`/g)].at(-1)?.[1]?.split(' ') ?? [];
 }
 
 async function piecesOf(host: LabHost): Promise<string[]> {
@@ -164,4 +170,61 @@ test('a gap on the host is refused with both ends, and the store alone has every
   expect(fetched.next).toEqual([expect.stringContaining(`restore plan --snapshot ${fetched.manifest.id}`)]);
   const newest = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now', ...key);
   expect(newest.manifest.revision).toBeGreaterThanOrEqual(last.revision);
+});
+
+test('with the log, a later snapshot is cut only for keys, or by the command in the refusal', async () => {
+  await using store = await temporaryDirectory(MOUNTED);
+  await using keys = await temporaryDirectory();
+  const { caFile, certs } = await makeCertificates(keys.path, ['h1']);
+  const identity = await generateX25519Identity();
+  const keyFile = join(keys.path, 'backup.key');
+  await writeFile(keyFile, identity);
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    configure: ({ mesh = {}, ...config }) => ({
+      ...config,
+      mesh: { listen: mesh['listen'], peers: [], tls: { caFile, ...certs['h1'] } },
+    }),
+  });
+  const { lab } = scene;
+  const host = lab.host(0);
+  for (const key of ['/2', '/3', '/4', '/5']) await lab.ctl(host, 'put', key, 'value');
+  await lab.ctl(host, 'compact', '3');
+  const later = await save(scene, host);
+  const fetch = ['snapshot', 'fetch', '--revision'];
+  const cut = { revision: 4, warnings: [expect.stringContaining('alarms are those of revision 5')] };
+  expect((await lab.json<Fetched>(host, ...fetch, '4')).point).toMatchObject(cut);
+
+  await lab.ctl(host, 'del', '/4');
+  await lab.ctl(host, 'compact', '6');
+  await lab.stopAgent(host, 'SIGKILL');
+  const offsite = {
+    directory: { path: join(store.path, 'copies') },
+    encryptTo: [await identityToRecipient(identity)],
+  };
+  const config = parse(await readFile(host.configFile, 'utf8')) as object;
+  await writeFile(host.configFile, stringify({ ...config, snapshots: { log: {}, offsite } }));
+  await lab.startAgent(host);
+  const expectAdviceToCut = async (...command: string[]): Promise<void> => {
+    const { code, message } = await refused(scene, host, ...command);
+    expect(code).toBe('POINT_UNAVAILABLE');
+    expect(message).toContain(`${later.id} --revision 4`);
+    const advised = advisedIn(message).map((word) => (word === 'PATH' ? keyFile : word));
+    expect((await lab.json<Fetched | Plan>(host, ...advised)).point).toMatchObject(cut);
+  };
+  await expectAdviceToCut('restore', 'plan', '--discard-current', '--revision', '4');
+  await expectAdviceToCut(...fetch, '4');
+  expect((await refused(scene, host, ...fetch, '2')).message).toContain('They begin with revision 5');
+  expect((await lab.json<Fetched>(host, ...fetch, '5')).manifest.id).toBe(later.id);
+  const restoreKeys = ['snapshot', 'restore-keys', '--prefix', '/4', '--revision', '4', '--yes'];
+  expect(await lab.cli(host, '--config', host.configFile, ...restoreKeys)).toMatchObject({ exitCode: 0 });
+  expect(await lab.ctl(host, 'get', '/4')).toContain('value');
+
+  await expect
+    .poll(() => lab.cli(host, 'snapshot', 'push', later.id), PATIENT)
+    .toMatchObject({ exitCode: 0 });
+  for (const key of [[], ['--identity-file', keyFile]]) {
+    await lab.ask(host, 'snapshot.delete', { id: later.id, force: true });
+    await expectAdviceToCut(...fetch, '4', ...key);
+  }
 });
