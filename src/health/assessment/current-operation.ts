@@ -21,7 +21,16 @@ export function newestOperation(views: readonly OperationView[], nowMs: number):
   return views.find((view) => !isOver(view)) ?? views.find(isRecent);
 }
 
-const COMMAND = /^(lifeboat|systemctl enable) [\w@ .:'=-]+( {2}# \P{Cc}*)?$/u;
+/** Each quote is closed. After an open one, a shell would not take the note for a comment. */
+const WORD = String.raw`(?:[\w@.:=-]+|'[\w@ .:=\\-]+')`;
+const DIRECTORY = String.raw`(?:/[\w@%+=:,./-]*|'/(?:[^'\p{Cc}]|'\\'')*')`;
+const OWN_COMMANDS = [
+  `lifeboat(?: ${WORD})+`,
+  `systemctl enable ${WORD}`,
+  'systemctl restart kubelet',
+  String.raw`cd ${DIRECTORY} && mv member\.before-[\w-]+ member && lifeboat restore release [\w-]+`,
+];
+const COMMAND = new RegExp(String.raw`^(?:${OWN_COMMANDS.join('|')})(?: {2}# \P{Cc}*)?$`, 'u');
 
 /** Removes the next commands that this product would not print. A hostile peer could send any, and operators copy them. */
 export function withOwnCommands(view: OperationView): OperationView {
