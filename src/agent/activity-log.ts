@@ -20,6 +20,7 @@ export class ActivityLog {
   readonly #options: ActivityLogOptions;
   readonly #writing = new OneAtATime();
   #periods: readonly ActivityPeriod[] = [];
+  #written = this.#periods;
 
   private constructor(options: ActivityLogOptions) {
     this.#options = options;
@@ -36,6 +37,7 @@ export class ActivityLog {
         'the record of snapshots cannot be used, and was renamed',
       );
     opened.#periods = value?.periods ?? [];
+    opened.#written = opened.#periods;
     return opened;
   }
 
@@ -47,12 +49,18 @@ export class ActivityLog {
   async add(outcome: 'snapshots' | 'failed'): Promise<void> {
     this.#periods = addSnapshot(this.#periods, outcome, this.#options.clock.now());
     try {
-      await this.#writing.run(async () => {
-        const record = { version: 1, periods: this.#periods };
-        await writeTextDurably(this.#path, `${JSON.stringify(record)}\n`);
-      });
+      await this.writeIfBehind();
     } catch (error) {
       this.#options.log.warn({ problem: messageOf(error), path: this.#path }, 'cannot record a snapshot');
     }
+  }
+
+  async writeIfBehind(): Promise<void> {
+    await this.#writing.run(async () => {
+      const periods = this.#periods;
+      if (periods === this.#written) return;
+      await writeTextDurably(this.#path, `${JSON.stringify({ version: 1, periods })}\n`);
+      this.#written = periods;
+    });
   }
 }

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import type { PointContext } from '../backup/points/point-context.ts';
-import { AgentError, systemCodeOf } from '../base/agent-error.ts';
+import { AgentError, ignoreFullDisk } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
@@ -40,6 +40,7 @@ import { openRestores } from './open-restores.ts';
 import { openSignerList } from './open-signers.ts';
 import { openTestRestores, pointContextOf } from './open-test-restores.ts';
 import { watchCluster } from './record-members.ts';
+import { repeatWrite } from './repeat-write.ts';
 import { scheduleSnapshots } from './scheduled-snapshots.ts';
 import { scheduleTestRestores, stopForRestores } from './scheduled-test-restores.ts';
 import { ShutdownStack } from './shutdown-stack.ts';
@@ -189,9 +190,10 @@ async function openServices(
     tally: { failedVerifications: 0 },
     log,
   };
+  repeatWrite('the record of snapshots', opening.activity, { clock: base.clock, log }, opened);
   const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   const watching = new AbortController();
-  const watched = watchCluster({ ...base, config }, watching.signal);
+  const watched = watchCluster({ ...base, config, log }, watching.signal);
   opened.onClose('cluster watch', async () => {
     watching.abort();
     await watched;
@@ -213,11 +215,6 @@ async function openServices(
   return { ...base, ...started, schedule, testRestoreSchedule, monitor, listener: listenerState(config) };
 }
 
-/** Ignores a full disk. /healthz reports it, and a restart of the agent would not free any space. */
-function ignoreFullDisk(error: unknown): void {
-  if (!['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '')) throw error;
-}
-
 async function notifyReady(
   { environment, log }: AgentOptions,
   verifyStateWritable: () => Promise<void>,
@@ -229,6 +226,7 @@ async function notifyReady(
     ...(watchdogUsec === undefined ? {} : { watchdogUsec }),
     // The same check as /healthz. The event loop is running, or this function would not be called.
     isHealthy: async () => {
+      // /healthz reports a full disk, and a restart of the agent would not free any space.
       await verifyStateWritable().catch(ignoreFullDisk);
       return true;
     },

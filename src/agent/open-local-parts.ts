@@ -26,6 +26,7 @@ import { JoinStore } from '../recovery/rejoin/join-store.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { openArchive } from './open-archive.ts';
 import { openStartGuard } from './open-start-guard.ts';
+import { repeatWrite } from './repeat-write.ts';
 import { etcdOptions, hookCommand, replaySettings, retentionSettings } from './settings.ts';
 import type { Ending, ShutdownStack } from './shutdown-stack.ts';
 
@@ -49,6 +50,7 @@ export async function openLocalParts(
   const { stateDir } = config.agent;
   const audit = await AuditLog.open({ stateDir, clock, log });
   opened.onClose('audit log', () => audit.close());
+  repeatWrite('the audit log', audit, { clock, log }, opened);
   const snapshots = await openSnapshots(config, { clock, log }, opened);
   const verifications = new VerificationQueue(openVerifier(threadProgram), {
     maxRunning: MAX_PARALLEL_VERIFICATIONS,

@@ -1,5 +1,6 @@
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
+import { FailureLog } from '../base/log/failure-log.ts';
 import type { Log } from '../base/log/log.ts';
 import type { EtcdMember } from '../etcd/client/cluster.ts';
 import { readConnectedIds } from '../etcd/client/peer-links.ts';
@@ -274,12 +275,19 @@ interface RepeatedCheck {
 /** Runs the check after every change, and at least once in each interval. */
 function checkRepeatedly({ check, wake, log, stopListening }: RepeatedCheck, opened: ShutdownStack): void {
   const closing = new AbortController();
+  const failures = new FailureLog(log, 'check the membership');
   const watch = async (): Promise<void> => {
     while (!closing.signal.aborted) {
-      const waitMs = await check(closing.signal).catch((error: unknown) => {
-        if (!closing.signal.aborted) log.error({ err: error }, 'membership check failed; retrying');
-        return CHECK_INTERVAL_MS;
-      });
+      const waitMs = await check(closing.signal).then(
+        (nextMs) => {
+          failures.succeeded();
+          return nextMs;
+        },
+        (error: unknown) => {
+          if (!closing.signal.aborted) failures.failed(error);
+          return CHECK_INTERVAL_MS;
+        },
+      );
       await wake.next(waitMs, closing.signal);
     }
   };

@@ -9,6 +9,7 @@ import { locationOf, type S3Credentials } from '../backup/stores/remote-settings
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { LineageRecord } from '../formats/generation.ts';
 import type { AgentParts, Offsite } from './agent-parts.ts';
+import { repeatWrite } from './repeat-write.ts';
 import { keepPolicyOf, remoteSettingsOf } from './settings.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
@@ -36,6 +37,7 @@ export async function openOffsite(
   // Also without a store: only the first start can tell a new host from one that an earlier release ran on.
   const earlierClusterIds = clusterIdsOf(history.record);
   const claim = await OwnClaim.open({ stateDir: agent.stateDir, earlierClusterIds, clock, log });
+  repeatWrite('the claim to the off-site store', claim, { clock, log }, opened);
   const { offsite } = snapshots;
   if (offsite === undefined) return undefined;
   const settings = remoteSettingsOf(offsite);

@@ -10,6 +10,7 @@ import type { AgentOptions } from './agent-options.ts';
 import type { AgentParts } from './agent-parts.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import type { PeerMethods } from './peer-methods.ts';
+import { repeatWrite } from './repeat-write.ts';
 import type { ShutdownStack } from './shutdown-stack.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -17,7 +18,7 @@ const TIMEOUT_MS = 10_000;
 /** Opens the list of those who may have signed the off-site copies. */
 export async function openSignerList(
   { config, configFile, log }: Pick<AgentOptions, 'config' | 'configFile' | 'log'>,
-  { audit }: Pick<LocalParts, 'audit'>,
+  { audit, clock }: Pick<LocalParts, 'audit' | 'clock'>,
   opened: ShutdownStack,
 ): Promise<SignerList> {
   const { agent, mesh } = config;
@@ -26,6 +27,7 @@ export async function openSignerList(
   const recovered = signersIn(await readInputText(configFile, MAX_SETTINGS_BYTES), configFile);
   const list = await SignerList.open({ stateDir: agent.stateDir, names, recovered, audit, log });
   opened.onClose('list of signers', () => list.close());
+  repeatWrite('the list of signers', list, { clock, log }, opened);
   return list;
 }
 

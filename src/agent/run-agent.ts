@@ -38,6 +38,10 @@ export async function runAgent({ onReload, ...options }: RunAgentOptions): Promi
   const surroundings = { ...options, environment: takeEnvironment(), reload: requests.add };
   onReload(requests.add);
   let settings = await ConfigInForce.read({ configFile: options.configFile, clock: systemClock });
+  // By default, Node ends the process. One failed task must not end a restore or the snapshots.
+  process.on('unhandledRejection', (error) => {
+    settings.log.error({ err: error }, 'a background task failed unexpectedly; the agent goes on');
+  });
   let agent = await start(surroundings, settings, false);
   while (await requests.next()) {
     const found = await settings.readAgain();

@@ -67,3 +67,8 @@ export function systemCodeOf(thrown: unknown): string | undefined {
   if (!(thrown instanceof Error) || !('code' in thrown)) return undefined;
   return typeof thrown.code === 'string' ? thrown.code : undefined;
 }
+
+/** Throws an error of the file system again, unless it says that the disk is full. */
+export function ignoreFullDisk(error: unknown): void {
+  if (!['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '')) throw error;
+}

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { open, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { AgentError, messageOf } from './agent-error.ts';
+import { AgentError, ignoreFullDisk, messageOf } from './agent-error.ts';
 
 /** A lock on a directory. Ends with `close` or with the process. */
 export interface DirectoryLock {
@@ -39,7 +39,8 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     }
     const ownLine = `${process.pid} ${hostname()} ${randomBytes(4).toString('hex')}`;
     await file.truncate(0);
-    await file.appendFile(`${ownLine}\n`);
+    // The lock holds without this line, and the agent must start on a full disk.
+    await file.appendFile(`${ownLine}\n`).catch(ignoreFullDisk);
     return {
       otherHolders: () => otherHolders(file, ownLine),
       close: () => file.close(),
@@ -53,7 +54,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
 /** Each holder removes the lines of all others when it takes the lock, and later adds its own line again. */
 async function otherHolders(file: FileHandle, ownLine: string): Promise<string[]> {
   const lines = await linesOf(file);
-  if (!lines.includes(ownLine)) await file.appendFile(`${ownLine}\n`);
+  if (!lines.includes(ownLine)) await file.appendFile(`${ownLine}\n`).catch(ignoreFullDisk);
   return lines.filter((line) => line !== ownLine).map(describeHolder);
 }
 

@@ -97,6 +97,9 @@ export class Listener {
         },
       );
     }
+    this.#server.on('error', (error) => {
+      this.#options.settings.log?.warn({ err: error }, 'cannot accept a connection on the mesh port');
+    });
     return (this.#server.address() as AddressInfo).port;
   }
 

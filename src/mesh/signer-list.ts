@@ -31,6 +31,7 @@ export class SignerList {
   readonly #options: SignerListOptions;
   readonly #changes = new OneAtATime();
   #signers: Signers;
+  #isBehind = false;
 
   private constructor(options: SignerListOptions, signers: Signers) {
     this.#options = options;
@@ -45,13 +46,15 @@ export class SignerList {
     const callers = stored === undefined && names.length > 0 ? await findCallers(audit) : [];
     const known = mergeSigners(stored ?? NO_SIGNERS, recovered);
     const signers = mergeSigners(known, { names: [...names, ...callers], distrusted: [] });
+    const list = new SignerList(options, signers);
     if (!isDeepStrictEqual(signers, stored ?? NO_SIGNERS)) {
-      // The agent must start on a full disk. The next start finds the same facts again.
+      // The agent must start on a full disk.
       await writeSigners(stateDir, signers).catch((error: unknown) => {
+        list.#isBehind = true;
         log.warn({ error: messageOf(error) }, 'cannot store the names of the peers');
       });
     }
-    return new SignerList(options, signers);
+    return list;
   }
 
   get signers(): Signers {
@@ -76,6 +79,14 @@ export class SignerList {
       if (endOfTrust(this.#signers, peer) !== undefined) return;
       const offered = { names, distrusted: distrusted.filter((entry) => !isAbout(entry, peer)) };
       await this.#replace(mergeSigners(this.#signers, offered), { action: 'learned', by: peer.name });
+    });
+  }
+
+  /** Repeats the write of `open`, if that failed. */
+  async writeIfBehind(): Promise<void> {
+    await this.#changes.run(async () => {
+      if (this.#isBehind) await writeSigners(this.#options.stateDir, this.#signers);
+      this.#isBehind = false;
     });
   }
 

@@ -58,12 +58,20 @@ export async function openControlServer(options: ControlServerOptions): Promise<
       log,
       clock,
       stopping: stop.signal,
-    }).finally(() => {
-      open.delete(handling);
-    });
+    })
+      .catch((error: unknown) => {
+        log.error({ err: error }, 'control response failed');
+        response.destroy();
+      })
+      .finally(() => {
+        open.delete(handling);
+      });
     open.set(handling, (request.url ?? '').replace('/v1/', ''));
   });
   await listenOnSocketFile(server, options);
+  server.on('error', (error) => {
+    log.warn({ err: error }, 'cannot accept a connection on the control socket');
+  });
   return {
     get runningMethods() {
       return [...open.values()];

@@ -65,6 +65,9 @@ export async function openMonitoringServer(options: MonitoringServerOptions): Pr
       { cause },
     );
   }
+  server.on('error', (error) => {
+    options.log.warn({ err: error }, 'cannot accept a connection on the monitoring port');
+  });
   return {
     close: async () => {
       const closed = once(server, 'close');

@@ -30,6 +30,7 @@ export class OwnClaim {
   readonly #path: string;
   readonly #writes = new OneAtATime();
   #file: ClaimFile;
+  #isBehind = false;
 
   private constructor(path: string, file: ClaimFile) {
     this.#path = path;
@@ -44,15 +45,25 @@ export class OwnClaim {
     if (problem !== undefined) log.warn({ path, problem }, 'set an unusable file aside');
     const createdAt = new Date(clock.now()).toISOString();
     const file = { version: 1 as const, createdAt, clusterIds: newestIds(earlierClusterIds) };
+    const claim = new OwnClaim(path, file);
     // The agent must also start on a full disk.
     await writeClaim(path, file).catch((error: unknown) => {
+      claim.#isBehind = true;
       log.warn({ err: error, path }, 'cannot record which off-site copies belong to this host');
     });
-    return new OwnClaim(path, file);
+    return claim;
   }
 
   get file(): ClaimFile {
     return this.#file;
+  }
+
+  /** Repeats the write of `open`, if that failed. */
+  async writeIfBehind(): Promise<void> {
+    await this.#writes.run(async () => {
+      if (this.#isBehind) await writeClaim(this.#path, this.#file);
+      this.#isBehind = false;
+    });
   }
 
   /** Adds to the claim. Returns whether it has changed, after it is on disk. */

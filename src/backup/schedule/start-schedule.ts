@@ -1,8 +1,9 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { examineStateFile, readOrSetAside } from '../../base/files/state-file.ts';
+import { FailureLog } from '../../base/log/failure-log.ts';
 import type { Log } from '../../base/log/log.ts';
 import {
   formatScheduleRecord,
@@ -95,8 +96,8 @@ export class Schedule {
   readonly #ticker: CronTicker;
   readonly #longestWaitMs: number;
   readonly #watching: Promise<void>;
+  readonly #writes: FailureLog;
   #record: ScheduleRecord;
-  #recordError: string | undefined;
   #lastEnded: ScheduledRun | undefined;
   #saving: Promise<void> = Promise.resolve();
   #run: Promise<void> | undefined;
@@ -106,6 +107,7 @@ export class Schedule {
   /** Use `startSchedule`. */
   constructor(options: ScheduleOptions, found: FoundRecord) {
     this.#options = options;
+    this.#writes = new FailureLog(options.log, 'write the schedule record');
     this.#ticker = startTicker({
       ...options,
       onDue: (due) => {
@@ -137,7 +139,7 @@ export class Schedule {
       dropped: counts.dropped,
       missed: counts.missed,
       counts,
-      ...(this.#recordError === undefined ? {} : { recordError: this.#recordError }),
+      ...(this.#writes.problem === undefined ? {} : { recordError: this.#writes.problem }),
     };
   }
 
@@ -234,6 +236,8 @@ export class Schedule {
         await this.#restart();
       }
       seenMs = nowMs;
+      // The next run can be a day away. A restart with the old record would repeat the last one.
+      if (this.#writes.problem !== undefined) this.#save(this.#record);
     }
   }
 
@@ -266,10 +270,9 @@ export class Schedule {
     this.#saving = this.#saving.then(async () => {
       try {
         await writeRecord(this.#options.recordPath, record);
-        this.#recordError = undefined;
+        this.#writes.succeeded();
       } catch (error) {
-        this.#recordError = messageOf(error);
-        this.#options.log.error({ err: error }, 'cannot write the schedule record');
+        this.#writes.failed(error);
       }
     });
   }

@@ -1,4 +1,5 @@
 import { asAgentError } from '../../base/agent-error.ts';
+import { FailureLog } from '../../base/log/failure-log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { sleepUnlessAborted } from '../../base/time-limit.ts';
 import { withinTime } from '../../base/within-time.ts';
@@ -190,9 +191,15 @@ export class MemberAgreement implements SnapshotJudge {
 
   /** The member list costs little, and the next comparison of a large database can be an hour away. */
   async #watchMembers({ unlessRestoring, signal }: Connection): Promise<void> {
+    const failures = new FailureLog(this.#context.log, 'check which members have left');
     while (await sleepUnlessAborted(this.#context.clock, REPEAT_MS, signal)) {
       if (this.state.disagreement === undefined) continue;
-      await unlessRestoring((allowed) => this.#forgetFormerMembers(allowed), signal);
+      try {
+        await unlessRestoring((allowed) => this.#forgetFormerMembers(allowed), signal);
+        failures.succeeded();
+      } catch (error) {
+        if (!signal.aborted) failures.failed(error);
+      }
     }
   }
 

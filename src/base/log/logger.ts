@@ -15,6 +15,8 @@ interface LoggerOptions {
 }
 
 const STDERR = 2;
+/** Lines wait in memory while stderr is a file on a full disk. Later ones are dropped. */
+const MAX_WAITING_BYTES = 1024 * 1024;
 
 /**
  * Creates the log. Each line is a JSON object: `{"level", "time", "name", …fields, "message"}`.
@@ -50,15 +52,16 @@ export function createLogger(
 
 /** Writes synchronously, so that the last lines before a crash are not lost. */
 function openStderr(): { sink: DestinationStream; flush: () => void } {
-  const sink = destination({ dest: STDERR, sync: true });
+  const sink = destination({ dest: STDERR, sync: true, maxLength: MAX_WAITING_BYTES });
   // The agent must keep running if stderr is closed.
   sink.on('error', () => undefined);
-  return {
-    sink,
-    flush: () => {
-      sink.flushSync();
-    },
+  // An empty write tries the waiting lines once. `flushSync` blocks while the disk is full.
+  const flush = (): void => {
+    sink.write('');
   };
+  // A dropped line causes no write, so the waiting lines would stay for ever.
+  sink.on('drop', flush);
+  return { sink, flush };
 }
 
 function logWith(logger: pino.Logger, bound: LogFields): Log {

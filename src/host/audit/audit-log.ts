@@ -148,6 +148,11 @@ export class AuditLog {
     await this.#refreshing;
   }
 
+  /** Tries to write the waiting events. Never rejects: `state` has the problem. */
+  async writeIfBehind(): Promise<void> {
+    if (this.#pending.length > 0 || this.#isHeadDue) await this.refresh();
+  }
+
   async #lookAgain(): Promise<void> {
     const { stateDir } = this.#options;
     if (this.#damage !== undefined) {

@@ -23,7 +23,8 @@ export async function waitUntilGone(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<string> {
-  while (await isAlive(identity)) await clock.sleep(POLL_MS, signal);
+  // A failed read, for example without a free file descriptor, does not show that etcd has exited.
+  while (await isAlive(identity).catch(() => true)) await clock.sleep(POLL_MS, signal);
   return 'exit status unknown (started by an earlier agent)';
 }
 

@@ -21,7 +21,7 @@ export async function mountSmallDisk(directory: string, sizeMiB: number): Promis
 
 /** Fills the file system of a directory completely. */
 export async function fill(directory: string): Promise<void> {
-  const file = await open(fillerOf(directory), 'w');
+  const file = await open(fillerOf(directory), 'a');
   try {
     for (const size of [1 << 20, 4096, 1]) await writeWhile(file, Buffer.alloc(size, 'x'));
   } finally {

@@ -279,6 +279,21 @@ test('continues if the record cannot be written, and reports the error in the st
   expect(await readdir(lab.directory)).toEqual(['schedule.json']);
 });
 
+test('repeats a failed write of the record before the next run', async () => {
+  const job = await lab.scheduled({ cron: '* * * * *' });
+  await lab.recordOnDisk();
+  await rm(lab.recordPath);
+  await mkdir(lab.recordPath);
+  await advance(30_000);
+  await job.idle();
+
+  await rm(lab.recordPath, { recursive: true });
+  await advance(10_000);
+  await job.schedule.close();
+  expect((await lab.recordOnDisk()).counts.done).toBe(1);
+  expect(job.said.filter((line) => line.includes('cannot write'))).toHaveLength(1);
+});
+
 test('rejects an expression that is never due', async () => {
   await expect(lab.scheduled({ cron: '0 0 31 2 *' })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
   await expect(lab.scheduled({ cron: '* * * * *', timeZone: 'Mars/Olympus' })).rejects.toMatchObject({

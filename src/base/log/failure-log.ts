@@ -1,0 +1,31 @@
+import { messageOf } from '../agent-error.ts';
+import type { Log } from './log.ts';
+
+/** Logs a lasting failure of repeated work once, because a line for each attempt fills the log. */
+export class FailureLog {
+  readonly #log: Log;
+  readonly #task: string;
+  #problem: string | undefined;
+
+  /** @param task - Follows "cannot", for example `record the members`. */
+  constructor(log: Log, task: string) {
+    this.#log = log;
+    this.#task = task;
+  }
+
+  /** Why the last attempt failed. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  failed(error: unknown): void {
+    const problem = messageOf(error);
+    if (problem !== this.#problem) this.#log.error({ err: error }, `cannot ${this.#task}; retrying`);
+    this.#problem = problem;
+  }
+
+  succeeded(): void {
+    if (this.#problem !== undefined) this.#log.info({}, `can ${this.#task} again`);
+    this.#problem = undefined;
+  }
+}
