@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile, type KeptState, type PageFile } from '../../etcd/bbolt/page-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
@@ -19,8 +20,14 @@ export interface FileToVerify extends FileToRead {
   readonly revision?: number;
 }
 
+/** The verification of such a file takes less time than the start of a thread. */
+const SMALL_FILE_BYTES = 4 << 20;
+
 /** The jobs that run in worker threads. They use blocking reads. */
 export const VERIFICATION_JOBS = {
+  // The next job reports a file that cannot be read.
+  'is-small': async ({ path }: FileToRead) =>
+    ((await stat(path).catch(() => undefined))?.size ?? 0) <= SMALL_FILE_BYTES,
   'hash-file': ({ path }: FileToRead, onBytes) => hashFileAndTrailer(path, onBytes),
   'verify-keyspace': ({ path, ...extent }: FileToVerify, onBytes) =>
     verifyKeyspace(path, { ...extent, onBytes }),

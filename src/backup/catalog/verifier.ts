@@ -95,8 +95,9 @@ export function openVerifier(program: ThreadProgram): Verifier {
     job: J,
     path: string,
     options: ThreadOptions & VerificationExtent,
+    isUrgent = false,
   ): Promise<ResultOf<J>> =>
-    (await runInThread(program, { job, params: paramsOf(path, options) }, options)) as ResultOf<J>;
+    (await runInThread(program, { job, params: paramsOf(path, options), isUrgent }, options)) as ResultOf<J>;
   const look = async <J extends keyof Jobs>(
     job: J,
     params: Parameters<Jobs[J]>[0],
@@ -104,13 +105,23 @@ export function openVerifier(program: ThreadProgram): Verifier {
   ): Promise<ResultOf<J>> =>
     (await runInThread(program, { job, params, isUrgent: true }, { signal })) as ResultOf<J>;
   return {
-    verifyKeyspace: (path, options) => run('verify-keyspace', path, options),
+    verifyKeyspace: async (path, options) =>
+      await run('verify-keyspace', path, options, await look('is-small', { path }, options.signal)),
     readFacts: (path, signal) => look('read-facts', { path }, signal),
     readFactsAndMembers: (path, signal) => look('read-facts-and-members', { path }, signal),
     findEncryptionNeeds: (path, signal) => run('find-encryption-needs', path, { signal }),
     countChangedKeys: (path, changes, signal) => look('count-changed-keys', { path, ...changes }, signal),
     checkLogin: (path, login, signal) => look('check-login', { path, login }, signal),
     verifyFile: async (path, { signal, onBytes, withStatus = false }) => {
+      if (await look('is-small', { path }, signal)) {
+        const bytes = await run('hash-file', path, { signal }, true);
+        const keyspace = await run('verify-keyspace', path, { signal, withStatus }, true).catch(
+          damageOrThrow,
+        );
+        onBytes?.(bytes.sizeBytes);
+        signal.throwIfAborted();
+        return { bytes, keyspace };
+      }
       const failed = new AbortController();
       const both = AbortSignal.any([signal, failed.signal]);
       const [hashing, walking] = combineProgress(onBytes);

@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads';
 
-/** Longer than the pauses between the jobs of a restore. An idle thread holds about 12 MiB. */
-const IDLE_MS = 3000;
+/** Longer than the pauses in a restore, also on a busy host. An idle thread holds about 12 MiB. */
+const IDLE_MS = 10_000;
 
 interface IdleThread {
   readonly worker: Worker;

@@ -23,8 +23,8 @@ export interface ThreadJob {
   /** Keeps the priority of the process. Default: a lower priority, so that etcd does not wait for the job. */
   readonly keepsPriority?: boolean;
   /**
-   * For a job that an operator waits for, and that needs little memory. Keeps the priority, and the
-   * thread for the next job.
+   * For a job that needs little memory, and that is short or has an operator waiting. Keeps the
+   * priority, and the thread for the next job.
    */
   readonly isUrgent?: boolean;
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { openVerifier } from '../../../../src/backup/catalog/verifier.ts';
+import { takeIdleThread } from '../../../../src/base/threads/idle-threads.ts';
 import { AgentError } from '../../../../src/base/agent-error.ts';
 import { sha256Of, unpackFixture } from '../../../support/etcd/damage.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -40,11 +41,14 @@ test('the program of the threads runs from its sources as from the bundle', asyn
   await using directory = await temporaryDirectory();
   const path = join(directory.path, 'copied.db');
   await unpackFixture('copied', path);
-  const fromSource = openVerifier(threadFromSource(new URL('../../../../src/thread.ts', import.meta.url)));
+  const program = threadFromSource(new URL('../../../../src/thread.ts', import.meta.url));
+  const fromSource = openVerifier(program);
 
   const verification = await fromSource.verifyKeyspace(path, { signal: NEVER });
 
   expect(verification).toEqual(await openVerifier(bundledThread).verifyKeyspace(path, { signal: NEVER }));
+  // A later test counts the threads.
+  await takeIdleThread(program)?.terminate();
 });
 
 test('a file that is no database is a verdict, and one that is not there is none', async () => {
@@ -70,6 +74,8 @@ test('an abort in the middle of a large file ends the verification, its threads 
   await using directory = await temporaryDirectory();
   const path = join(directory.path, 'large.db');
   await unpackFixture('copied', path);
+  // Only a small file leaves an idle thread.
+  await truncate(path, 8 << 20);
   await testVerifier.verifyFile(path, { signal: NEVER });
   const before = { task: await openOf('task'), fd: await openOf('fd') };
   // What lies behind the last page is hashed too.

@@ -12,6 +12,7 @@ import { rangeOfPrefix } from '../../../../src/etcd/mvcc/key-range.ts';
 import { readChange } from '../../../../src/etcd/mvcc/keyspace-entries.ts';
 import { liveKeys, type LiveKeysOptions } from '../../../../src/etcd/mvcc/live-keys.ts';
 import { isBuilt, pinnedReleases, programsOf } from '../../../../tools/programs/etcd-releases.ts';
+import { openLinksOf } from '../../../../src/host/procfs/open-file-scan.ts';
 import { findEtcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import { etcdGateway, type AnsweredKey, type KeyChange } from '../../../support/etcd/etcd-gateway.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
@@ -167,16 +168,17 @@ test('an aborted read leaves no scratch file', async () => {
   await etcd.ctl('snapshot', 'save', path);
   await using scratch = await temporaryDirectory();
   using file = openPageFile(path);
-  const openFiles = async (): Promise<number> => (await readdir('/proc/self/fd')).length;
+  // Only files count, because an idle thread of an earlier test can end at any moment.
+  const openFiles = (): number => openLinksOf(process.pid).length;
   const options = { scratchDirectory: scratch.path, budgetBytes: 10_000 };
-  const openBefore = await openFiles();
+  const openBefore = openFiles();
 
   for await (const { key } of liveKeys(file, options, NEVER)) {
     expect(key.toString()).toBe('key-000000');
-    expect(await openFiles()).toBe(openBefore + 1);
+    expect(openFiles()).toBe(openBefore + 1);
     break;
   }
-  expect(await openFiles()).toBe(openBefore);
+  expect(openFiles()).toBe(openBefore);
 
   const stop = new AbortController();
   const seen: string[] = [];
@@ -188,7 +190,7 @@ test('an aborted read leaves no scratch file', async () => {
   })();
   await expect(reading).rejects.toThrow('enough');
   expect(seen.length).toBeLessThan(3000);
-  expect(await openFiles()).toBe(openBefore);
+  expect(openFiles()).toBe(openBefore);
   expect(await readdir(scratch.path)).toEqual([]);
 });
 
