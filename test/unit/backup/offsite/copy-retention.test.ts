@@ -27,8 +27,13 @@ test(
   },
 );
 
-// The rarest mistake shows in one of about 3,000 scenes. With a random seed, the search can take minutes.
+// The rarest mistake shows in one of thousands of scenes. With a random seed, the search can take minutes.
 const UNTIL_FOUND = { numRuns: 200_000, endOnFailure: true, seed: 1 };
+/** The search begins at this scene, which shows the mistake. After a change of the generator, it goes on from there. */
+const KNOWN_SCENES: Readonly<Record<string, string>> = {
+  'forgets the newest verified copy': '5615',
+  'believes that a list has all pins': '44851',
+};
 
 const MISTAKES: readonly (readonly [mistake: string, file: string, from: string, to: string])[] = [
   [
@@ -85,7 +90,7 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
 test.each(MISTAKES)(
   'the test above fails if a pruner %s',
   { timeout: 120_000 },
-  async (_mistake, file, from, to) => {
+  async (mistake, file, from, to) => {
     await using directory = await temporaryDirectory();
     for (const part of [
       'base',
@@ -104,7 +109,7 @@ test.each(MISTAKES)(
     const wrong = (await import(join(directory.path, 'backup/offsite/copy-retention.ts'))) as Retention;
 
     expect(() => {
-      expectRightRemovals(wrong, UNTIL_FOUND);
+      expectRightRemovals(wrong, { ...UNTIL_FOUND, path: KNOWN_SCENES[mistake] ?? '0' });
     }).toThrow('Property failed');
   },
 );
