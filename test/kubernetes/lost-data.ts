@@ -1,4 +1,5 @@
 import { appendFile, readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
 import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
@@ -16,7 +17,6 @@ import {
   isApiReady,
   kubectl,
   loseEtcdData,
-  loseEtcdDataUnseen,
   MANIFESTS,
   saveSnapshot,
 } from './on-nodes.ts';
@@ -25,6 +25,8 @@ import { Workload } from './workload.ts';
 
 /** The survivor may not have applied what the others acknowledged last. */
 const MAY_BE_LOST_MS = 2000;
+/** The agent of a wiped node is paused for at least this time. */
+const PAUSE_MS = 15_000;
 
 /** Two nodes lose etcd's data under a workload. Returns the time from the first command to three ready API servers. */
 export async function restoreLostQuorum(site: KubeadmSite): Promise<number> {
@@ -101,19 +103,28 @@ async function adviceOn({ operator }: KubeadmSite, node: Host): Promise<string> 
 }
 
 /**
- * The manifest of the last node lists all members, so its etcd gets as far as a log. That log stays
- * blank under the old leader, and a new leader fills it. Returns the nodes that count as wiped.
+ * Wipes nodes while their agents are paused, and returns those that then count as wiped. The manifest
+ * of the last node lists all members, so its etcd gets as far as a log. That log stays blank under
+ * the old leader, and a new leader fills it.
  */
 export async function wipeUnseen(
   { nodes, transcript }: KubeadmSite,
   lost: readonly Host[],
 ): Promise<string[]> {
   const [first, , last] = nodes;
-  await Promise.all(lost.map(loseEtcdDataUnseen));
+  const signalAgents = (name: string) =>
+    Promise.all(
+      lost.map(async (node) => await node.run('kill', name, await node.unit('lifeboat', 'MainPID'))),
+    );
+  await signalAgents('-STOP');
+  await Promise.all(lost.map(loseEtcdData));
+  await sleep(PAUSE_MS);
+  // A kubelet can delay the restart. With two wiped nodes, only a refilled member brings the API back.
+  await expect.poll(() => last.shell('ls /var/lib/etcd/member/wal'), EVENTUALLY).toContain('.wal');
+  await expect.poll(() => isApiReady(first), EVENTUALLY).toBe(true);
+  await signalAgents('-CONT');
   await Promise.all(lost.map(expectFenced));
-  transcript.push(
-    await last.shell("ls /var/lib/etcd/member/*; journalctl -u lifeboat -g 'stays stopped' -n 1"),
-  );
+  transcript.push(await last.shell("journalctl -u lifeboat -g 'stays stopped' -n 1"));
   const { hosts } = JSON.parse(
     (await first.lifeboat('status', '--all', '-o', 'json')).stdout,
   ) as ClusterStatus;

@@ -79,14 +79,6 @@ export async function loseEtcdData(node: Host): Promise<void> {
     kill -KILL $etcd`);
 }
 
-/** Like `loseEtcdData`, while the agent is paused for 15 s. The kubelet then always acts first. */
-export async function loseEtcdDataUnseen(node: Host): Promise<void> {
-  const agent = await node.unit('lifeboat', 'MainPID');
-  await node.run('kill', '-STOP', agent);
-  await loseEtcdData(node);
-  await node.shell(`sleep 15; kill -CONT ${agent}`);
-}
-
 /** The agent keeps etcd and the control plane stopped. */
 export async function expectFenced(node: Host): Promise<void> {
   await expect.poll(() => controlPlaneOn(node), EVENTUALLY).toEqual([]);
