@@ -63,7 +63,7 @@ async function restartOnFullDisk(
   disk: string,
   whileStopped: () => Promise<void>,
 ): Promise<void> {
-  await lab.stopAgent(lab.host(0), 'SIGTERM');
+  await lab.stopAgent(lab.host(0), 'SIGKILL');
   await whileStopped();
   await fill(disk);
   await lab.startAgent(lab.host(0));
@@ -89,7 +89,9 @@ describe.skipIf(process.getuid?.() !== 0)('an agent with a full disk (only root 
       .poll(() => whileFull(disk, () => lab.agentLog(host)), PATIENT)
       .toContain('cannot record the members');
     await expectProtection(scene);
-    expect(await outputOf(scene, 'status')).toMatch(/NOT READY[^]*state .*no space left/);
+    await expect
+      .poll(() => whileFull(disk, () => outputOf(scene, 'status')), PATIENT)
+      .toMatch(/NOT READY[^]*state .*no space left/);
     expect(await outputOf(scene, 'doctor')).toMatch(/fail +agent\.state .*no space left/);
     expect((await lab.agentLog(host)).match(/cannot record the members/g)).toHaveLength(1);
 

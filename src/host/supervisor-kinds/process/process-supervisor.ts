@@ -1,4 +1,4 @@
-import { AgentError, asAgentError, messageOf } from '../../../base/agent-error.ts';
+import { AgentError, asAgentError, ignoreFullDisk, messageOf } from '../../../base/agent-error.ts';
 import { backoffMs } from '../../../base/backoff.ts';
 import { spawnDetached } from '../../../base/spawn-detached.ts';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
@@ -190,7 +190,8 @@ class ProcessSupervisor extends SupervisorWithHold implements Supervisor {
 
   async #adopt(identity: RecordedProcess): Promise<void> {
     const { clock, log } = this.context;
-    await this.#record.keepProcess(identity);
+    // The agent must start on a full disk. Without the record, it finds etcd by its open files.
+    await this.#record.keepProcess(identity).catch(ignoreFullDisk);
     this.#watch({
       identity,
       startedAtMs: Date.parse(await startTimeOf(identity)),
