@@ -98,7 +98,7 @@ export const ERROR_CODES = {
   DIRECTORY_UNRESPONSIVE: {
     retryable: true,
     exitStatus: 1,
-    hint: 'Find the file server of the directory: `findmnt --target PATH`. Start the server again, or mount the directory again. The agent continues by itself.',
+    hint: 'Find the file system of the directory: `findmnt --target PATH`. For a local disk, check its load and `dmesg`. For a file server, start it again, or mount the directory again. The agent continues by itself.',
   },
   OUTPUT_UNWRITABLE: {
     retryable: false,
