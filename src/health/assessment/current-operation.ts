@@ -23,12 +23,12 @@ export function newestOperation(views: readonly OperationView[], nowMs: number):
 
 /** Each quote is closed. After an open one, a shell would not take the note for a comment. */
 const WORD = String.raw`(?:[\w@.:=-]+|'[\w@ .:=\\-]+')`;
-const DIRECTORY = String.raw`(?:/[\w@%+=:,./-]*|'/(?:[^'\p{Cc}]|'\\'')*')`;
+const ABSOLUTE_WORD = String.raw`(?:/[\w@%+=:,./-]*|'/(?:[^'\p{Cc}]|'\\'')*')`;
 const OWN_COMMANDS = [
   `lifeboat(?: ${WORD})+`,
   `systemctl enable ${WORD}`,
   'systemctl restart kubelet',
-  String.raw`cd ${DIRECTORY} && mv member\.before-[\w-]+ member && lifeboat restore release [\w-]+`,
+  String.raw`cd ${ABSOLUTE_WORD} && mv member\.before-[\w-]+ member && lifeboat restore release [\w-]+`,
 ];
 const COMMAND = new RegExp(String.raw`^(?:${OWN_COMMANDS.join('|')})(?: {2}# \P{Cc}*)?$`, 'u');
 
