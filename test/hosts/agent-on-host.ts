@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { copyFile, readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
-import { deb } from '../package/package-files.ts';
+import { deb, uncompressed } from '../package/package-files.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { onAll, type HostScene } from './host-scene.ts';
 import { PATIENT, type Host } from './host.ts';
@@ -16,11 +16,16 @@ export function builtPackage(): string {
   return path;
 }
 
+/** See `uncompressed`. */
+export async function quickPackage(): Promise<string> {
+  return await uncompressed(builtPackage());
+}
+
 /** The package, and twice the same with a higher version, as paths on the hosts. */
 export async function offerPackages({
   lab,
 }: Pick<HostScene, 'lab'>): Promise<readonly [string, string, string]> {
-  const built = builtPackage();
+  const built = await quickPackage();
   await copyFile(built, join(lab.packages, basename(built)));
   const newer = await withVersionSuffix(built, '+newer', lab.packages);
   const newest = await withVersionSuffix(built, '+newest', lab.packages);
@@ -37,7 +42,7 @@ async function withVersionSuffix(file: string, suffix: string, directory: string
   const control = join(scratch.path, 'DEBIAN/control');
   const text = await readFile(control, 'utf8');
   await writeFile(control, text.replace(/^Version: .*$/m, `$&${suffix}`));
-  await execa('dpkg-deb', ['--root-owner-group', '-Zgzip', '-z1', '--build', scratch.path, target]);
+  await execa('dpkg-deb', ['--root-owner-group', '-Znone', '--build', scratch.path, target]);
   return target;
 }
 

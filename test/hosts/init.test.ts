@@ -1,7 +1,7 @@
 import { copyFile, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { builtPackage } from './agent-on-host.ts';
+import { builtPackage, quickPackage } from './agent-on-host.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
 import type { Host, Outcome } from './host.ts';
@@ -17,7 +17,7 @@ let host: Host;
 describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () => {
   beforeAll(async () => {
     lab = await openHostLab(1);
-    await copyFile(builtPackage(), join(lab.packages, basename(builtPackage())));
+    await copyFile(await quickPackage(), join(lab.packages, basename(builtPackage())));
     [host] = lab.hosts as [Host];
   });
   beforeEach(async () => {

@@ -2,7 +2,7 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { VERSION } from '../package/package-files.ts';
-import { builtPackage } from './agent-on-host.ts';
+import { quickPackage } from './agent-on-host.ts';
 import { documentedCommands } from './documented-commands.ts';
 import type { HostLab } from './host-lab.ts';
 import type { HostScene } from './host-scene.ts';
@@ -13,7 +13,7 @@ export const HAS_SNAPSHOT = /^(Took and verified|There is a verified snapshot:) 
 
 /** Puts the package where `installPackage` finds it, under its name in docs/install.md. */
 export async function offerPackage(lab: HostLab): Promise<void> {
-  await copyFile(builtPackage(), join(lab.packages, `etcd-lifeboat_${VERSION}_amd64.deb`));
+  await copyFile(await quickPackage(), join(lab.packages, `etcd-lifeboat_${VERSION}_amd64.deb`));
 }
 
 /** An operator who types what the pages say, and nothing else. */

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { builtPackage } from './agent-on-host.ts';
+import { quickPackage } from './agent-on-host.ts';
 import { openHostLab } from './host-lab.ts';
 import { PATIENT, type Host, type Outcome } from './host.ts';
 
@@ -30,7 +30,7 @@ export async function openSingleHost(): Promise<SingleHost> {
     if (host === undefined) throw new Error('the lab has no host');
     await host.install();
     await host.boot();
-    const file = builtPackage();
+    const file = await quickPackage();
     await copyFile(file, join(lab.packages, basename(file)));
     await host.run('systemctl', 'enable', '--now', 'etcd');
     await host.run('dpkg', '-i', `/srv/packages/${basename(file)}`);

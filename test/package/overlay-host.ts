@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { tarball, deb } from './package-files.ts';
+import { tarball, deb, uncompressed } from './package-files.ts';
 
 export interface HostResult {
   readonly exitCode?: number;
@@ -43,7 +43,18 @@ export async function overlayHost(): Promise<OverlayHost> {
   await mkdir(root);
   const keeper = execa(
     'unshare',
-    ['--mount', '--propagation', 'private', 'sh', '-c', SETUP, 'sh', root, deb(), tarball()],
+    [
+      '--mount',
+      '--propagation',
+      'private',
+      'sh',
+      '-c',
+      SETUP,
+      'sh',
+      root,
+      await uncompressed(deb()),
+      tarball(),
+    ],
     { stdin: 'pipe', buffer: false, reject: false },
   );
   const lines = createInterface(keeper.stdout);

@@ -1,7 +1,10 @@
 import { execa } from 'execa';
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { mkdir, rename, stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { sourceRelease } from '../../packaging/source-release.mjs';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 export const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 export const { version: VERSION, release: RELEASE } = sourceRelease(CHECKOUT);
@@ -20,6 +23,23 @@ export function tarball(processor: 'x64' | 'arm64' = 'x64', directory = PACKAGES
 
 export function deb(architecture: 'amd64' | 'arm64' = 'amd64', directory = PACKAGES): string {
   return join(directory, `etcd-lifeboat_${VERSION}_${architecture}.deb`);
+}
+
+/**
+ * Returns a .deb with the same name, files and scripts, but without compression. xz is most of the
+ * time of an installation. `systemd.test.ts` and `installers.test.ts` install the compressed one.
+ */
+export async function uncompressed(file: string): Promise<string> {
+  const directory = join(PACKAGES, '..', 'package-for-tests');
+  const target = join(directory, basename(file));
+  if (existsSync(target) && (await stat(target)).mtimeMs > (await stat(file)).mtimeMs) return target;
+  await mkdir(directory, { recursive: true });
+  await using scratch = await temporaryDirectory(directory);
+  const [tree, partial] = [join(scratch.path, 'tree'), join(scratch.path, 'partial.deb')];
+  await execa('dpkg-deb', ['--raw-extract', file, tree]);
+  await execa('dpkg-deb', ['--root-owner-group', '-Znone', '--build', tree, partial]);
+  await rename(partial, target);
+  return target;
 }
 
 const listings = new Map<string, Promise<string[]>>();

@@ -13,8 +13,8 @@ const FILES = listTestFiles();
 const JOBS = withBuild(listJobs(FILES));
 
 test('each test file that `npm test` leaves out is in one job on the etcd of the system', () => {
-  const inJobs = JOBS.flatMap(({ kind, etcd, words }) =>
-    kind === 'vitest' && etcd === undefined ? words : [],
+  const inJobs = JOBS.flatMap(({ runner, etcd, words }) =>
+    runner === 'vitest' && etcd === undefined ? words : [],
   );
   expect(inJobs.toSorted()).toEqual(
     FILES.filter((path) => !/^test\/(unit|docs|contract|scenes|disasters\/unit)\//.test(path)),
@@ -55,7 +55,7 @@ test('a command that fails keeps its output', async () => {
   await using directory = await temporaryDirectory();
   const log = join(directory.path, 'log');
   const words = ['sh', '-c', 'echo out; echo error >&2; exit 3'];
-  const outcome = await runJob({ stage: 'lint', name: 'a', kind: 'command', words, after: [] }, log);
+  const outcome = await runJob({ stage: 'lint', name: 'a', runner: 'command', words, after: [] }, log);
   expect([outcome.error, await readFile(log, 'utf8')]).toEqual(['exit status 3', 'out\nerror\n']);
 });
 

@@ -24,7 +24,7 @@ export interface Job {
   /** Unique. */
   readonly name: string;
   /** A command, the arguments of vitest, or a command that starts vitest and passes its arguments on. */
-  readonly kind: 'command' | 'vitest' | 'wrapper';
+  readonly runner: 'command' | 'vitest' | 'wrapper';
   readonly words: readonly string[];
   /** The minor release of etcd. Default: that of the system. */
   readonly etcd?: string;
@@ -39,7 +39,7 @@ export const REQUIRED: readonly Stage[] = ['format', 'types', 'build'];
 
 const CHECKED: readonly Stage[] = ['format', 'types', 'npm-test'];
 const BUILT: readonly Stage[] = [...CHECKED, 'build'];
-const PACKAGED: readonly Stage[] = [...BUILT, 'package'];
+const NEED_PACKAGES: readonly Stage[] = ['package', 'kubernetes', 'hosts'];
 
 /** They read and write the files of etcd, whose content depends on its release. */
 const FORMATS = ['test/integration/etcd/data-directory/', 'test/integration/health/member-data/'];
@@ -56,10 +56,10 @@ export const SKIPPED_BY_NPM_TEST = 'skipped by npm test';
 export function listJobs(testFiles: readonly string[]): Job[] {
   const below = (...folders: string[]): string[] =>
     testFiles.filter((path) => folders.some((folder) => path.startsWith(folder)));
-  const eachFile = (stage: Stage, after: readonly Stage[]): Job[] =>
+  const eachFile = (stage: Stage): Job[] =>
     below(`test/${stage}/`)
       .filter((path) => !path.includes('/unit/'))
-      .map((path) => ({ ...tests(stage, path, [path]), after }));
+      .map((path) => tests(stage, path, [path]));
   // Most clusters use 3.6.
   const onMainRelease = below('test/scenes/', ...FORMATS).filter((path) => ![UPGRADE, NAMES].includes(path));
   return [
@@ -68,17 +68,17 @@ export function listJobs(testFiles: readonly string[]): Job[] {
     {
       stage: 'npm-test',
       name: 'npm test',
-      kind: 'wrapper',
+      runner: 'wrapper',
       words: ['.ci/fresh-test'],
       after: ['format', 'types'],
     },
-    tests('package', 'test/package', below('test/package/')),
     // Its control plane gives up if it waits too long for a core.
-    ...eachFile('kubernetes', PACKAGED).map((job) => ({ ...job, slots: 3 })),
+    ...eachFile('kubernetes').map((job) => ({ ...job, slots: 3 })),
     ...['lint', 'layers', 'dead', 'proto:check', 'docs:check'].map((name) => script('lint', name, CHECKED)),
-    ...eachFile('hosts', PACKAGED),
-    ...eachFile('disasters', BUILT),
-    ...eachFile('cluster', BUILT),
+    ...eachFile('hosts'),
+    ...eachFile('disasters'),
+    ...eachFile('package'),
+    ...eachFile('cluster'),
     ...onRelease('3.6', onMainRelease),
     ...eachFolder('integration', below('test/integration/', 'test/tools/')),
     tests('integration', SKIPPED_BY_NPM_TEST, []),
@@ -88,23 +88,27 @@ export function listJobs(testFiles: readonly string[]): Job[] {
 
 /** Adds the jobs that make the programs and the packages, if the chosen ones need them. */
 export function withBuild(jobs: readonly Job[]): Job[] {
-  const isNeeded = (stage: Stage): boolean => jobs.some(({ after }) => after.includes(stage));
   const has = (wanted: Stage): boolean => jobs.some(({ stage }) => stage === wanted);
   const scripts = [
-    ...(isNeeded('build') ? ['build', 'etcd:build', 's3:build'] : []),
+    ...(NEED_PACKAGES.some(has) ? ['package'] : []),
+    ...(jobs.some(({ after }) => after.includes('build')) ? ['build', 'etcd:build', 's3:build'] : []),
     ...(has('kubernetes') ? ['kubernetes:install'] : []),
-    // The tests of the packages make them, too.
-    ...(isNeeded('package') && !has('package') ? ['package'] : []),
   ];
   return [...scripts.map((name) => script('build', name, CHECKED)), ...jobs];
 }
 
 function script(stage: Stage, name: string, after: readonly Stage[]): Job {
-  return { stage, name: `npm run ${name}`, kind: 'command', words: ['npm', 'run', '--silent', name], after };
+  return {
+    stage,
+    name: `npm run ${name}`,
+    runner: 'command',
+    words: ['npm', 'run', '--silent', name],
+    after,
+  };
 }
 
 function tests(stage: Stage, name: string, files: readonly string[]): Job {
-  return { stage, name, kind: 'vitest', words: files, after: BUILT };
+  return { stage, name, runner: 'vitest', words: files, after: BUILT };
 }
 
 /** Small files share a process, because it takes seconds to import the source. */

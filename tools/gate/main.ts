@@ -133,7 +133,7 @@ async function main({ only, failed }: Options): Promise<void> {
 
 /** The whole gate asks git, so that it also notices a file that is in no stage. */
 async function expectedFiles(part: readonly Job[] | undefined): Promise<string[]> {
-  if (part !== undefined) return part.flatMap(({ kind, words }) => (kind === 'vitest' ? words : []));
+  if (part !== undefined) return part.flatMap(({ runner, words }) => (runner === 'vitest' ? words : []));
   return (await execa('git', ['ls-files', '*.test.ts'], { cwd: ROOT, lines: true })).stdout;
 }
 

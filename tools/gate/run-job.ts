@@ -31,6 +31,7 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
         ...(await etcdVariableOf(job)),
         LIFEBOAT_CPU_GROUP: group,
         LIFEBOAT_LAB_CPU_FILE: labFile,
+        LIFEBOAT_PACKAGES_BUILT: 'yes',
         VITEST_JSON_REPORT: report,
       },
       stdio: 'ignore',
@@ -38,7 +39,7 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
     });
     const ofCommand = { files: [], ...(exitCode === 0 ? {} : { error: `exit status ${exitCode}` }) };
     return {
-      ...(job.kind === 'command' ? ofCommand : await readReport(report, exitCode)),
+      ...(job.runner === 'command' ? ofCommand : await readReport(report, exitCode)),
       seconds: (performance.now() - startedMs) / 1000,
       cpuSeconds: group === undefined ? undefined : cpuSecondsOf(group, labFile),
     };
@@ -48,11 +49,11 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
   }
 }
 
-function commandOf({ kind, words }: Job): string[] {
-  if (kind === 'command') return [...words];
+function commandOf({ runner, words }: Job): string[] {
+  if (runner === 'command') return [...words];
   return [
     ...(process.getuid?.() === 0 ? IN_PID_NAMESPACE : []),
-    ...(kind === 'vitest' ? [process.execPath, VITEST, 'run', '--no-file-parallelism'] : []),
+    ...(runner === 'vitest' ? [process.execPath, VITEST, 'run', '--no-file-parallelism'] : []),
     ...words,
     ...REPEAT_LAB_FAILURES,
   ];

@@ -4,7 +4,7 @@ import { relative, resolve } from 'node:path/posix';
 /** A line of /proc/PID/mountinfo (proc(5)). */
 export interface MountEntry {
   /** As `mnt_id` in /proc/PID/fdinfo. */
-  readonly id: string;
+  readonly id: number;
   /** `major:minor`. */
   readonly device: string;
   /** The directory of the file system that is mounted. Not `/` for a bind mount. */
@@ -73,13 +73,13 @@ export function isAbove(directory: string, path: string): boolean {
 
 function parseMount(line: string): MountEntry | undefined {
   const [before = '', after = ''] = line.split(' - ');
-  const [id = '', , device = '', root = '', mountPoint, options = ''] = before.split(' ');
+  const [id, , device = '', root = '', mountPoint, options = ''] = before.split(' ');
   const [type, source = '', superOptions = ''] = after.split(' ');
   if (mountPoint === undefined || type === undefined) return undefined;
   const readOnly = [options, superOptions].some((list) => list.split(',').includes('ro'));
   // The kernel appends `//deleted` if the source of a bind mount was removed.
   const paths = { root: unescape(root).replace(/\/\/deleted$/, ''), mountPoint: unescape(mountPoint) };
-  return { id, device, ...paths, type, source: unescape(source), readOnly };
+  return { id: Number(id), device, ...paths, type, source: unescape(source), readOnly };
 }
 
 /** Decodes the octal escapes for spaces and other special characters. */

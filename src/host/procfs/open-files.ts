@@ -130,7 +130,7 @@ async function isInDirectories(
 ): Promise<boolean> {
   if (view === 'as this process' || locations.length === 0) return isBelow(path, roots);
   const mountId = /^mnt_id:\s*(\d+)$/m.exec(await readFile(link.replace('/fd/', '/fdinfo/'), 'utf8'))?.[1];
-  const ownMount = view.mounts.filter(({ id }) => id === mountId);
+  const ownMount = view.mounts.filter(({ id }) => id === Number(mountId));
   // After chroot(2), the path of a file begins with the new root, and the mount points do not.
   const location = locationOf(ownMount, join('/', relative(view.root, path)));
   return location === undefined ? isBelow(path, roots) : locations.some((own) => isLocatedIn(location, own));

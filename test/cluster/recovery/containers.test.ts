@@ -27,10 +27,9 @@ describe.skipIf(process.getuid?.() !== 0)('etcd in a mount namespace of its own 
     const command = await etcdCommand(host.dataDir);
     const url = command[command.indexOf('--listen-client-urls') + 1] ?? '';
     // The scene ends each process that names its directory.
-    void execa('unshare', [...withVolume(volume, host.dataDir), ...command], {
-      reject: false,
-      stdio: 'ignore',
-    });
+    execa('unshare', [...withVolume(volume, host.dataDir), ...command], { stdio: 'ignore' }).catch(
+      () => undefined,
+    );
     await until('the neighbour', async () => (await etcdctl(url, ['put', 'key', 'theirs'])) === 'OK');
 
     expect(await lab.cli(host, '--config', host.configFile, 'doctor')).toMatchObject({ exitCode: 0 });

@@ -3,6 +3,7 @@
 // Node 22 has NODE_COMPILE_CACHE for this. Node 20 has a cache only for scripts, so the module runs as one.
 const { fstatSync, openSync, closeSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
 const { createRequire } = require('node:module');
+const { setTimeout } = require('node:timers');
 const { pathToFileURL } = require('node:url');
 const v8 = require('node:v8');
 const { Script } = require('node:vm');
