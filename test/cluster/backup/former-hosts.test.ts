@@ -8,7 +8,6 @@ import { formerAgentsIn, recoveryText } from '../../../src/host/identity/recover
 import { readSigners } from '../../../src/host/identity/signers-file.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { buildRelease, programIn } from '../../../tools/release/build-release.ts';
-import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
@@ -199,8 +198,9 @@ test('with a CA, a removed host stays trusted and cannot connect, and a distrust
   await expectTrust(site, h1, { [id]: 'trusted' });
 });
 
-test('with a secret, a distrust names the host with the previous release, which can read the audit log', async () => {
-  const previous = programIn(await buildRelease(recordedReleases().at(-1)?.commit ?? ''));
+test('with a secret, a distrust names the host with an earlier release, which can read the audit log', async () => {
+  // The last release that knows no distrust.
+  const previous = programIn(await buildRelease('dcf06fc'));
   let outdated = 'h2';
   const site = await openSite({ program: ({ name }) => (name === outdated ? previous : LIFEBOAT) });
   const { lab } = site;
