@@ -17,6 +17,9 @@ const IN_PID_NAMESPACE = [
   ...['sh', '-c', '"$@"; exit $?', 'sh'],
 ];
 
+/** The gate decides what runs at once. With the cache, only the first job transforms a source file. */
+const VITEST_OPTIONS = ['run', '--no-file-parallelism', '--experimental.fsModuleCache'];
+
 /** Runs a job, and appends its output to `logFile`. */
 export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
   const scratch = await mkdtemp(join(tmpdir(), 'lifeboat-gate-'));
@@ -53,7 +56,7 @@ function commandOf({ runner, words }: Job): string[] {
   if (runner === 'command') return [...words];
   return [
     ...(process.getuid?.() === 0 ? IN_PID_NAMESPACE : []),
-    ...(runner === 'vitest' ? [process.execPath, VITEST, 'run', '--no-file-parallelism'] : []),
+    ...(runner === 'vitest' ? [process.execPath, VITEST, ...VITEST_OPTIONS] : []),
     ...words,
     ...REPEAT_LAB_FAILURES,
   ];
