@@ -114,7 +114,7 @@ async function main({ only, failed }: Options): Promise<void> {
   for (const { name } of jobs) results.delete(name);
   writeResults([...results.values()]);
   await mkdir(LOGS, { recursive: true });
-  say(`Running ${jobs.length} jobs, up to ${SLOTS} at once.`);
+  say(`Jobs to run: ${jobs.length}, up to ${SLOTS} at once.`);
   let begun = 0;
   await runQueue(jobs, SLOTS, async (job) => {
     begun += 1;

@@ -129,7 +129,7 @@ async function askCluster(session: Session): Promise<ClusterStatus | { readonly 
   const signal = AbortSignal.timeout(CLUSTER_TIMEOUT_MS);
   return await session.call('cluster.status', {}, { signal }).catch((error: unknown) => ({
     unknown: signal.aborted
-      ? `${noAnswerText(CLUSTER_TIMEOUT_MS)}. This command waits longer`
+      ? `${noAnswerText(CLUSTER_TIMEOUT_MS)}. The next command waits longer`
       : messageOf(error),
   }));
 }

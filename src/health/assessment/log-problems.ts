@@ -28,15 +28,19 @@ export function logProblems(all: readonly Host[]): KnownProblem[] {
 
 function notFollowed({ agent, log }: Host): KnownProblem[] {
   if (log?.notFollowed === undefined) return [];
+  // A snapshot needs the same disk as the pieces.
+  const isFull = /not enough space|no space left/.test(log.notFollowed);
+  const save = {
+    what: 'Until then, protect the newest writes with a snapshot',
+    host: agent,
+    command: SAVE_COMMAND,
+  };
   return [
     {
       ...{ id: 'log-not-followed', severity: 'warning', title: `The log is not followed on ${agent}` },
       found: `The agent gets no new entries: ${log.notFollowed}`,
       hosts: [agent],
-      steps: [
-        { what: 'Fix the cause. The agent then goes on by itself' },
-        { what: 'Until then, protect the newest writes with a snapshot', host: agent, command: SAVE_COMMAND },
-      ],
+      steps: [{ what: 'Fix the cause. The agent then goes on by itself' }, ...(isFull ? [] : [save])],
     },
   ];
 }

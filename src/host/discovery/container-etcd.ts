@@ -29,7 +29,7 @@ export async function etcdOfContainer(
     settings: isOnHost ? settings : { ...settings, dataDir: undefined },
     contained: true,
     unknown: [
-      `process ${pid} runs in a container: its ports can differ on the host, and the agent cannot start it`,
+      `process ${pid} runs in a container: its ports can differ on the host, and it needs \`supervisor.kind: command\``,
       ...unmapped.map((path) => `the container of process ${pid} has ${path} on no volume of this host`),
     ],
   };

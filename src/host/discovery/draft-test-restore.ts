@@ -26,7 +26,7 @@ export function draftTestRestore(
   const minute = spread < 128 ? 10 : 40;
   const cron = `${minute} ${1 + (spread % NIGHT_HOURS)} * * ${place % WEEK_DAYS}`;
   // The agent keeps a copy of the program of a static pod.
-  if (contained || (program === undefined && staticPod === undefined))
+  if (program === undefined && (contained || staticPod === undefined))
     return { cron, obstacle: 'no etcd program was found on this host. Set etcd.binary first' };
   // The scratch directory, a snapshot, and the next one.
   if (disk !== undefined && disk.freeBytes < 3 * (disk.databaseBytes ?? 0) + WAL_BYTES)

@@ -119,3 +119,11 @@ test('without the log, the doctor suggests it, and does not warn', () => {
     { status: 'skipped', hint: expect.stringContaining('`log: {}`') as string },
   ]);
 });
+
+test.each([
+  ['not enough space in /snapshots on h1', []],
+  ['cannot read the log', ['lifeboat snapshot save']],
+])('a snapshot is advised only if it can work: %s', (notFollowed, commands) => {
+  const [problem] = logProblems([{ agent: 'h1', log: { notFollowed } }]);
+  expect(problem?.steps.flatMap(({ command }) => command ?? [])).toEqual(commands);
+});

@@ -225,7 +225,7 @@ test('each host runs its weekly test restore on another day', () => {
 
 test.each([
   ['no etcd program', { program: undefined }, 100],
-  ['no etcd program', { contained: true }, 100],
+  ['no etcd program', { contained: true, program: undefined }, 100],
   ['the disk has no space', {}, 2],
 ])('a host that cannot run a test restore schedules none: %s', (why, changes, freeGib) => {
   const disk = { databaseBytes: GIB, freeBytes: freeGib * GIB, isSharedWithEtcd: true };
