@@ -6,7 +6,10 @@ import { create, EVENTUALLY } from './on-nodes.ts';
 const DIRECTORY = '/opt/false-etcd';
 const PROGRAMS = '/var/lib/etcd-lifeboat/etcd-programs';
 
-/** Starts an ordinary pod on the first node. It runs its own `etcd` as root, on its own /var/lib/etcd. */
+/**
+ * Starts an ordinary pod on the first node. It runs its own `etcd` as root, on its own
+ * /var/lib/etcd.
+ */
 export async function startFalseEtcd({ nodes: [node] }: KubeadmSite): Promise<void> {
   // The added bytes tell a copy of this program from one of the real etcd.
   await node.shell(`mkdir -p ${DIRECTORY}; cd ${DIRECTORY}

@@ -94,7 +94,10 @@ export async function rejoinFirstNode(site: KubeadmSite): Promise<void> {
   await expect.poll(() => configMapsOn(first), EVENTUALLY).toEqual(before);
 }
 
-/** Types `lifeboat status`. If the other hosts answer too late for it, types the command that it names. */
+/**
+ * Types `lifeboat status`. If the other hosts answer too late for it, types the command that it
+ * names.
+ */
 async function adviceOn({ operator }: KubeadmSite, node: Host): Promise<string> {
   const { stdout } = await operator.try(node, 'lifeboat status');
   if (!/no answer within \d+ s/.test(stdout)) return stdout;
@@ -103,9 +106,9 @@ async function adviceOn({ operator }: KubeadmSite, node: Host): Promise<string> 
 }
 
 /**
- * Wipes nodes while their agents are paused, and returns those that then count as wiped. The manifest
- * of the last node lists all members, so its etcd gets as far as a log. That log stays blank under
- * the old leader, and a new leader fills it.
+ * Wipes nodes while their agents are paused, and returns those that then count as wiped. The
+ * manifest of the last node lists all members, so its etcd gets as far as a log. That log stays
+ * blank under the old leader, and a new leader fills it.
  */
 export async function wipeUnseen(
   { nodes, transcript }: KubeadmSite,
@@ -119,7 +122,8 @@ export async function wipeUnseen(
   await signalAgents('-STOP');
   await Promise.all(lost.map(loseEtcdData));
   await sleep(PAUSE_MS);
-  // A kubelet can delay the restart. With two wiped nodes, only a refilled member brings the API back.
+  // A kubelet can delay the restart. With two wiped nodes, only a refilled member brings the API
+  // back.
   await expect.poll(() => last.shell('ls /var/lib/etcd/member/wal'), EVENTUALLY).toContain('.wal');
   await expect.poll(() => isApiReady(first), EVENTUALLY).toBe(true);
   await signalAgents('-CONT');

@@ -34,7 +34,8 @@ interface Upgraded extends AsyncDisposable {
 }
 
 /**
- * Starts today's agent on the files of a release. Its etcd has lost its data, and its peers are gone.
+ * Starts today's agent on the files of a release. Its etcd has lost its data, and its peers are
+ * gone.
  *
  * @param lost - A directory below `name` that is gone, too.
  */

@@ -23,7 +23,10 @@ export interface Job {
   readonly stage: Stage;
   /** Unique. */
   readonly name: string;
-  /** A command, the arguments of vitest, or a command that starts vitest and passes its arguments on. */
+  /**
+   * A command, the arguments of vitest, or a command that starts vitest and passes its arguments
+   * on.
+   */
   readonly runner: 'command' | 'vitest' | 'wrapper';
   readonly words: readonly string[];
   /** The minor release of etcd. Default: that of the system. */
@@ -52,7 +55,9 @@ const RESTORE = 'test/scenes/lost-quorum.test.ts';
 /** The job for the files in which `npm test` skipped a test, because a program was missing. */
 export const SKIPPED_BY_NPM_TEST = 'skipped by npm test';
 
-/** Returns the jobs of all stages. The long ones come first, so that the short ones fill the end. */
+/**
+ * Returns the jobs of all stages. The long ones come first, so that the short ones fill the end.
+ */
 export function listJobs(testFiles: readonly string[]): Job[] {
   const below = (...folders: string[]): string[] =>
     testFiles.filter((path) => folders.some((folder) => path.startsWith(folder)));

@@ -17,7 +17,9 @@ const IN_PID_NAMESPACE = [
   ...['sh', '-c', '"$@"; exit $?', 'sh'],
 ];
 
-/** The gate decides what runs at once. With the cache, only the first job transforms a source file. */
+/**
+ * The gate decides what runs at once. With the cache, only the first job transforms a source file.
+ */
 const VITEST_OPTIONS = ['run', '--no-file-parallelism', '--experimental.fsModuleCache'];
 
 /** Runs a job, and appends its output to `logFile`. */

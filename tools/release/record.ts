@@ -23,8 +23,8 @@ interface Release {
 }
 
 /**
- * `cluster/` is a cluster with a shared secret. `keys/` is a single host with its own key. `log/` is
- * a single host with the log and an included file.
+ * `cluster/` is a cluster with a shared secret. `keys/` is a single host with its own key. `log/`
+ * is a single host with the log and an included file.
  */
 const KEPT = [
   'cluster/h1',

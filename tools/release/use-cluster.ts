@@ -71,7 +71,9 @@ export function sectionsFor({ testRestoreSection }: Names): Record<string, Recor
   return { snapshots: scheduled, [testRestoreSection]: scheduled, supervisor: { onAgentStop: 'leave' } };
 }
 
-/** Returns a function that runs a command on the first host, and adds its JSON fields to `outputs`. */
+/**
+ * Returns a function that runs a command on the first host, and adds its JSON fields to `outputs`.
+ */
 export function recordingOutputs(
   lab: LabCluster,
   outputs: Used['outputs'],
@@ -87,7 +89,10 @@ export function recordingOutputs(
   };
 }
 
-/** Types on the first host what a user does in a week. Ends with a finished restore, and a plan to undo it. */
+/**
+ * Types on the first host what a user does in a week. Ends with a finished restore, and a plan to
+ * undo it.
+ */
 export async function useCluster(lab: LabCluster, names: Names): Promise<Used> {
   const host = lab.host(0);
   const outputs: Used['outputs'] = {};

@@ -13,7 +13,10 @@ export const COUNTER = 'counter';
 export const POINT_REVISION = 3;
 export const LAST_REVISION = 6;
 
-/** Writes the included file into `directory`, and returns the keys of `snapshots` for it and the log. */
+/**
+ * Writes the included file into `directory`, and returns the keys of `snapshots` for it and the
+ * log.
+ */
 export async function logSettings(directory: string): Promise<Record<string, unknown>> {
   const included = join(directory, INCLUDED.name);
   await writeFile(included, INCLUDED.text, { mode: 0o600 });

@@ -21,7 +21,10 @@ export interface FileResult {
   /** Full names. */
   readonly skipped: readonly string[];
   readonly failed: readonly FailedTest[];
-  /** The tests that passed when they were repeated after a failure of the lab. They also count as passed. */
+  /**
+   * The tests that passed when they were repeated after a failure of the lab. They also count as
+   * passed.
+   */
   readonly repeated: readonly FailedTest[];
 }
 
@@ -46,7 +49,8 @@ function resultOf(file: TestModule): FileResult {
   const outsideOfTests = [file, ...file.children.allSuites()].flatMap((suite) => suite.errors());
   const unfinished = testsIn('pending').map(({ fullName }) => ({ name: fullName, error: 'did not end' }));
   const repeated = testsIn('passed').filter((test) => test.diagnostic()?.flaky);
-  // vitest decides by the last error of an attempt, which can be that of a hook after a wrong result.
+  // vitest decides by the last error of an attempt, which can be that of a hook after a wrong
+  // result.
   const wrong = repeated.filter((test) =>
     test.result().errors?.some(({ message }) => !message.startsWith(LAB_FAILURE)),
   );

@@ -57,7 +57,10 @@ async function readUntilFilled(
   return { term, isAtEnd: false };
 }
 
-/** A founder writes its members with term 1, and the first leader has term 2. A restore writes a snapshot. */
+/**
+ * A founder writes its members with term 1, and the first leader has term 2. A restore writes a
+ * snapshot.
+ */
 function isFilled({ last, snapshotIndex }: LogSummary): boolean {
   return last.term > 1 || snapshotIndex > 0;
 }

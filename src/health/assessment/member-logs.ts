@@ -57,7 +57,10 @@ export function findWiped(logs: readonly MemberLog[], snapshots: readonly Snapsh
   );
 }
 
-/** Whether a log is refilled, and a log that was never lost has its writes. Otherwise it is the best that is left. */
+/**
+ * Whether a log is refilled, and a log that was never lost has its writes. Otherwise it is the best
+ * that is left.
+ */
 function isSpareCopy(log: Data, others: readonly Data[]): boolean {
   const revision = log.committedRevision ?? log.revision;
   return (
@@ -74,7 +77,10 @@ function isIntact(log: Data, { clusterId }: Data): boolean {
   );
 }
 
-/** Whether an agent may stop its refilled member without the operator: a member that was never wiped has its data. */
+/**
+ * Whether an agent may stop its refilled member without the operator: a member that was never wiped
+ * has its data.
+ */
 export function mayFenceRefilled(
   agent: string,
   hosts: readonly Pick<HostFacts, 'agent' | 'data' | 'etcd'>[],

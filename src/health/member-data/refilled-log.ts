@@ -13,7 +13,9 @@ export async function findLogStart(walDir: string, signal: AbortSignal): Promise
   });
 }
 
-/** False for restored data, for a copy of the recorded log, for a new member, and without a record. */
+/**
+ * False for restored data, for a copy of the recorded log, for a new member, and without a record.
+ */
 export function isRefilled(
   found: LogStart | undefined,
   { logStart: known }: Pick<LineageRecord, 'logStart'>,

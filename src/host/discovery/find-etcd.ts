@@ -73,7 +73,9 @@ async function onlyEtcd(options: DiscoveryOptions): Promise<FoundEtcd> {
   throw new AgentError('ETCD_NOT_FOUND', `process ${only} is the etcd of a static pod, but ${why}`);
 }
 
-/** Any program can call itself etcd. A member has its database open. Unreadable files count as one. */
+/**
+ * Any program can call itself etcd. A member has its database open. Unreadable files count as one.
+ */
 function mayBeMember(pid: number): boolean {
   return hasOpenFile(openLinksOf(pid), '/db') ?? true;
 }

@@ -16,7 +16,10 @@ import { withProgramOfImage } from './image-program.ts';
 export interface ProgramOfPod {
   readonly stateDir: string;
   readonly dataDir: string;
-  /** Lists the processes of the configured pod. The one that writes to `dataDir` is the running etcd. */
+  /**
+   * Lists the processes of the configured pod. The one that writes to `dataDir` is the running
+   * etcd.
+   */
   readonly listPids: () => Promise<readonly number[]>;
   /** The image that the next start runs. */
   readonly image: string;

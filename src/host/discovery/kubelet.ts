@@ -67,7 +67,9 @@ async function readKubeletSettings(
   };
 }
 
-/** A kubelet in a container, as kind runs it, does not belong to this host. Nor does one in a pod. */
+/**
+ * A kubelet in a container, as kind runs it, does not belong to this host. Nor does one in a pod.
+ */
 async function findProcess(): Promise<EtcdProcess | undefined> {
   for (const pid of await listPrograms(([program = '']) => basename(program) === 'kubelet')) {
     const seen = await readEtcdProcess(pid);

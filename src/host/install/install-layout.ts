@@ -81,12 +81,15 @@ const NODE_FLAGS = ['--max-semi-space-size=2'];
  */
 const MALLOC_SETTING = 'MALLOC_MMAP_THRESHOLD_=262144';
 
-/** Node's compiled code of the program. The dot keeps the name apart from the caches of the agents. */
+/**
+ * Node's compiled code of the program. The dot keeps the name apart from the caches of the agents.
+ */
 export const COMPILE_CACHE = '/var/cache/etcd-lifeboat.code';
 
 /**
  * Root runs the code in the cache, so only root uses it, in a directory that only root can write.
- * Node 22 and later compare checksums of the program and of the cache, and compile anew if one differs.
+ * Node 22 and later compare checksums of the program and of the cache, and compile anew if one
+ * differs.
  */
 const USE_COMPILE_CACHE = [
   '# Only root owns /var/cache. Compiled code makes its commands start faster.',

@@ -22,7 +22,9 @@ export class OpenFileScan {
   }
 }
 
-/** Synchronous, because a host has thousands of these links and the kernel reads them from memory. */
+/**
+ * Synchronous, because a host has thousands of these links and the kernel reads them from memory.
+ */
 export function openLinksOf(pid: number): OpenLinks {
   try {
     return (unlessClosed(() => readdirSync(`/proc/${pid}/fd`)) ?? []).flatMap((descriptor) => {
@@ -37,7 +39,10 @@ export function openLinksOf(pid: number): OpenLinks {
   }
 }
 
-/** Whether a file is open whose path has this end, or had it before its deletion. `undefined` if that is unknown. */
+/**
+ * Whether a file is open whose path has this end, or had it before its deletion. `undefined` if
+ * that is unknown.
+ */
 export function hasOpenFile(links: OpenLinks, pathEnd: string): boolean | undefined {
   if (links === 'unreadable') return undefined;
   return links.some(({ path }) => path.endsWith(pathEnd) || path.endsWith(`${pathEnd} (deleted)`));

@@ -94,7 +94,10 @@ async function findOpenFile(
   return read;
 }
 
-/** Whether a path is inside the directories, has the name of a file there, or is a deleted file of an etcd. */
+/**
+ * Whether a path is inside the directories, has the name of a file there, or is a deleted file of
+ * an etcd.
+ */
 function isCandidate(path: string, { roots, names }: FilesBelow): boolean {
   return isBelow(path, roots) || names.has(basename(path)) || DELETED_OF_ETCD.test(path);
 }

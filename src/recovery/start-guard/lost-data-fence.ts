@@ -96,11 +96,15 @@ export class LostDataFence {
     return KUBELET_MS;
   }
 
-  /** An etcd whose files were removed can still serve the last copy of the data. One with a blank log has none. */
+  /**
+   * An etcd whose files were removed can still serve the last copy of the data. One with a blank
+   * log has none.
+   */
   async #mustKeepRunning({ peer }: { readonly peer?: string }, signal: AbortSignal): Promise<boolean> {
     const { supervisor, ownLog } = this.#options;
     if ((await supervisor.fencedBy()) !== undefined) return false;
-    // On a new host, the member that a peer knows can be this blank one, which waits for its first leader.
+    // On a new host, the member that a peer knows can be this blank one, which waits for its first
+    // leader.
     if (peer === undefined && (await ownLog?.isBlank()) === true) return false;
     return hasProcess(await supervisor.state(signal));
   }

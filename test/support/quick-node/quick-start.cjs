@@ -37,7 +37,10 @@ function readCache() {
   }
 }
 
-/** V8 rejects a cache that was made with other flags than it starts with, and the agent changes three. */
+/**
+ * V8 rejects a cache that was made with other flags than it starts with, and the agent changes
+ * three.
+ */
 function writeCacheLater() {
   const setFlag = v8.setFlagsFromString;
   const changed = new Set();

@@ -13,7 +13,9 @@ export interface PodName {
   readonly others: readonly string[];
 }
 
-/** A pod can outlive its manifest. Without a readable one, the names are those that kubeadm gives. */
+/**
+ * A pod can outlive its manifest. Without a readable one, the names are those that kubeadm gives.
+ */
 export async function nameOfPod(path: string): Promise<PodName> {
   const pods = await listStaticPods(dirname(path));
   const own = pods.find(({ manifest }) => manifest === path);

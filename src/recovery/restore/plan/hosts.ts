@@ -93,7 +93,10 @@ export function toleranceOf(
   );
 }
 
-/** An etcd can run on deleted files. Then nothing can be set aside, and a rollback has nothing to start. */
+/**
+ * An etcd can run on deleted files. Then nothing can be set aside, and a rollback has nothing to
+ * start.
+ */
 export function plannedState({ found, isWiped }: HostFacts): PlanHost['found'] {
   return found === 'running' && isWiped === true ? 'absent' : found;
 }

@@ -27,9 +27,13 @@ test(
   },
 );
 
-// The rarest mistake shows in one of thousands of scenes. With a random seed, the search can take minutes.
+// The rarest mistake shows in one of thousands of scenes. With a random seed, the search can take
+// minutes.
 const UNTIL_FOUND = { numRuns: 200_000, endOnFailure: true, seed: 1 };
-/** The search begins at this scene, which shows the mistake. After a change of the generator, it goes on from there. */
+/**
+ * The search begins at this scene, which shows the mistake. After a change of the generator, it
+ * goes on from there.
+ */
 const KNOWN_SCENES: Readonly<Record<string, string>> = {
   'forgets the newest verified copy': '5615',
   'believes that a list has all pins': '44851',
