@@ -1,7 +1,10 @@
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { bundleThread } from '../../packaging/bundle-agent.ts';
 import { openVerifier } from '../../src/backup/catalog/verifier.ts';
 import type { ThreadProgram } from '../../src/base/threads/run-in-thread.ts';
+
+createRequire(import.meta.url)('./quick-node/quick-threads.cjs');
 
 /**
  * Returns a thread program from TypeScript source. Starts slowly, because tsx compiles it in each

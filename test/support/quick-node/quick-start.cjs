@@ -14,6 +14,8 @@ const url = pathToFileURL(program).href;
 // The cache has the functions that ran, and those of an agent would slow down a command.
 const cacheFile = `${program}.${firstWord === 'agent' ? 'agent' : 'command'}.cache`;
 
+if (firstWord === 'agent') require('./quick-threads.cjs');
+
 const descriptor = openSync(program, 'r');
 // V8 takes a cache for any source of the same length.
 const stamp = Buffer.from(`${process.version} ${fstatSync(descriptor).ctimeMs}\n`);
