@@ -38,7 +38,7 @@ const AT_REMOVAL = 'log/after remove piece';
 describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => {
   const begin = shareScene(1);
 
-  test('goes on, on the host and in the bucket, after the agent was killed at each step', async () => {
+  test('goes on, on the host and in the bucket, after the agent was killed at its steps', async () => {
     const { run, inBucket, onHost, writers } = await begin();
     const host = run.site.lab.host(0);
     await untilFollowed(run, host);
@@ -57,7 +57,9 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
       await writers.write(20);
       await untilFollowed(run, host);
     };
-    for (const point of points) if (point !== AT_REMOVAL) await crashAt(point);
+    // The gate takes every third step, and the matrix all.
+    const chosen = [...points].filter((_, index) => RUNS_ALL || index % 3 === 0);
+    for (const point of chosen) if (point !== AT_REMOVAL) await crashAt(point);
     const revision = await writers.write();
     await expectEqual(writers, onHost(host), { revision });
     await expectEqualSoon(writers, inBucket, { revision });

@@ -149,6 +149,9 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await expectGreen(site);
   });
 
+  // Each of these takes one more restore. Their features also have tests without Kubernetes, which the gate runs.
+  if (!RUNS_ALL) return;
+
   test('two wiped nodes end fenced although one has voted, and the plan counts neither as data', async () => {
     await site.once(setUp);
     const [survivor, ...lost] = site.nodes;
@@ -160,9 +163,6 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     for (const node of site.nodes) expect(await configMapsOn(node)).toEqual(before);
     await expectGreen(site);
   });
-
-  // Each of these takes one more restore. Their features also have tests without Kubernetes, which the gate runs.
-  if (!RUNS_ALL) return;
 
   test('the bucket and the kit bring the cluster and its encrypted Secrets back on new nodes', async () => {
     await site.once(setUp);
