@@ -13,14 +13,14 @@ const PREPARED = 'test/support/prepare-once.ts';
 const POLL = { poll: { timeout: 20_000 } };
 /** No test mocks a module, so files share what they import: half of the time of small ones went into that. */
 const SHARED = { isolate: false, setupFiles: ['tools/test-run/measure-file.ts'] };
-const SLOW = { ...SHARED, testTimeout: 60_000, hookTimeout: 60_000, expect: POLL };
+const SLOW = { ...SHARED, testTimeout: 180_000, hookTimeout: 180_000, expect: POLL };
 
 /** Each file runs three members and three agents, which mostly wait for one another. */
 const CLUSTER = {
   ...SHARED,
   globalSetup: PREPARED,
-  testTimeout: 240_000,
-  hookTimeout: 120_000,
+  testTimeout: 480_000,
+  hookTimeout: 240_000,
   maxWorkers: Math.max(3, Math.floor(CORES / 2)),
 };
 
@@ -104,8 +104,8 @@ export default defineConfig({
           ...SHARED,
           // Makes the packages, once.
           globalSetup: 'test/package/build-packages.ts',
-          testTimeout: 300_000,
-          hookTimeout: 300_000,
+          testTimeout: 600_000,
+          hookTimeout: 600_000,
           fileParallelism: false,
           sequence: { groupOrder: 6 },
         },
@@ -115,8 +115,9 @@ export default defineConfig({
           name: 'hosts',
           include: ['test/hosts/**/*.test.ts'],
           ...SHARED,
-          testTimeout: 240_000,
-          hookTimeout: 240_000,
+          // Some tests run `npm ci` twice, with a small share of a busy machine.
+          testTimeout: 600_000,
+          hookTimeout: 600_000,
           // Each file boots machines.
           fileParallelism: false,
           sequence: { groupOrder: 7 },

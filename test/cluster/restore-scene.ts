@@ -9,7 +9,7 @@ import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 /** For a busy machine. A status costs an agent 10 ms of CPU time, so a shorter interval slows all tests. */
-export const PATIENT = { timeout: 60_000, interval: 150 };
+export const PATIENT = { timeout: 60_000, interval: 300 };
 const KEYS_PER_TXN = 100;
 
 export interface Scene extends AsyncDisposable {

@@ -9,7 +9,7 @@ import { until } from '../support/until.ts';
 import type { LabPlace } from './host-lab.ts';
 
 /** For a busy machine. Each poll starts a command on a host, so a shorter interval slows all tests. */
-export const PATIENT = { timeout: 60_000, interval: 250 };
+export const PATIENT = { timeout: 60_000, interval: 500 };
 const ASK_TIMEOUT_MS = 60_000;
 /** nspawn's word for "boot me again". */
 const REBOOT_REQUESTED = 133;

@@ -1,7 +1,7 @@
 import { REQUIRED, type Job } from './jobs.ts';
 
-/** Each boots three machines, and keeps their disks in memory. */
-const MOST_LABS_OF_HOSTS = 2;
+/** Linux shares the CPU among sessions, and each service is one. Two labs would starve the other jobs. */
+const MOST_LABS_OF_HOSTS = 1;
 
 /**
  * Runs jobs in their order, as many at once as fit into the slots. After the failure of a required
