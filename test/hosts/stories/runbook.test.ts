@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { isBuilt, pinnedReleases, programsOf } from '../../../tools/programs/etcd-releases.ts';
 import { systemEtcd } from '../../../tools/programs/provide-etcd.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { etcdctl, onAll, statusOf } from '../host-scene.ts';
 import { PATIENT, type Host } from '../host.ts';
@@ -117,10 +118,12 @@ describe.skipIf(reason !== undefined)(
       },
     );
 
-    test.for([
+    const losses = [
       ['their whole disks', (host: Host) => site.installHost(host), false],
       ['all but /etc', (host: Host) => site.installHostWithOldEtc(host), true],
-    ] as const)(
+    ] as const;
+
+    test.for(losses.slice(0, RUNS_ALL ? 2 : 1))(
       'two hosts that lost %s need one command each, and the survivor three',
       async ([what, install, hasEtcdStarted]) => {
         const [survivor, ...lost] = await loseTwoHosts(what);
