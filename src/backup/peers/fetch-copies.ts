@@ -143,8 +143,34 @@ async function fetchMissingCopy(
   return id;
 }
 
-/** @returns The host that sent the file. */
+/** The running fetches, by the path of their partial file. */
+const fetches = new Map<string, Promise<string>>();
+
+/**
+ * A plan can need a snapshot that the agent is just copying. It then takes the result of that fetch,
+ * because both would write to one file. If that fetch fails, it tries its own.
+ *
+ * @returns The host that sent the file.
+ */
 export async function fetchFromHolders(
+  options: Pick<PeerCopyOptions, 'catalog' | 'mesh'>,
+  missing: MissingCopy,
+  signal: AbortSignal,
+): Promise<string> {
+  const path = options.catalog.incomingPath(missing.manifest.id);
+  while (fetches.has(path)) {
+    const peer = await fetches.get(path)?.catch(() => undefined);
+    signal.throwIfAborted();
+    if (peer !== undefined) return peer;
+  }
+  const fetching = tryEachHolder(options, missing, signal).finally(() => {
+    fetches.delete(path);
+  });
+  fetches.set(path, fetching);
+  return await fetching;
+}
+
+async function tryEachHolder(
   { catalog, mesh }: Pick<PeerCopyOptions, 'catalog' | 'mesh'>,
   { manifest, holders }: MissingCopy,
   signal: AbortSignal,
