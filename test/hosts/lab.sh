@@ -27,8 +27,8 @@ cgroup_trees() {
 remove_lab() {
   local scratch=$1 tree
   # For the gate's table of CPU seconds.
-  [ -z "${LIFEBOAT_LAB_CPU_FILE:-}" ] ||
-    cat "$(cgroup_trees | sed -n 1p)/$(basename "$scratch")/cpu.stat" >>"$LIFEBOAT_LAB_CPU_FILE" || true
+  [ -z "${GATE_LAB_CPU_FILE:-}" ] ||
+    cat "$(cgroup_trees | sed -n 1p)/$(basename "$scratch")/cpu.stat" >>"$GATE_LAB_CPU_FILE" || true
   # A group stays busy until its last process is reaped, hence the turns.
   for _ in $(seq 250); do
     local left=

@@ -34,9 +34,9 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
       cwd: ROOT,
       env: {
         ...(await etcdVariableOf(job)),
-        LIFEBOAT_CPU_GROUP: group,
-        LIFEBOAT_LAB_CPU_FILE: labFile,
-        LIFEBOAT_PACKAGES_BUILT: 'yes',
+        GATE_CPU_GROUP: group,
+        GATE_LAB_CPU_FILE: labFile,
+        GATE_PACKAGES_BUILT: 'yes',
         VITEST_JSON_REPORT: report,
       },
       stdio: 'ignore',

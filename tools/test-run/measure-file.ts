@@ -12,7 +12,7 @@ declare module 'vitest' {
   }
 }
 
-const { LIFEBOAT_CPU_GROUP: parent, LIFEBOAT_LAB_CPU_FILE: labFile = '' } = process.env;
+const { GATE_CPU_GROUP: parent, GATE_LAB_CPU_FILE: labFile = '' } = process.env;
 
 if (parent !== undefined) {
   const group = join(parent, `worker-${process.pid}`);
