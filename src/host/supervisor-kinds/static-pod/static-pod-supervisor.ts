@@ -1,5 +1,6 @@
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
-import { directoriesOf, memberDirOf } from '../../../etcd/data-directory/paths.ts';
+import { directoriesOf, memberDirOf, walDirOf } from '../../../etcd/data-directory/paths.ts';
+import { hasLog } from '../../../etcd/wal/wal-entries.ts';
 import { etcdOfManifest } from '../../discovery/pod-etcd.ts';
 import { readStaticPod } from '../../discovery/static-pods.ts';
 import { describeUsers, processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
@@ -113,7 +114,10 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
 
   async start(signal: AbortSignal, options?: { readonly mayFoundCluster: boolean }): Promise<void> {
     await this.queue.run(async () => {
-      if ((await this.#etcd.file.isInPlace()) && (await this.#etcd.processes()).length > 0) return;
+      const state = options?.mayFoundCluster === true ? 'new' : 'existing';
+      const isRunning = (await this.#etcd.file.isInPlace()) && (await this.#etcd.processes()).length > 0;
+      // The kubelet restarts an etcd without data again and again. Its process founds no cluster.
+      if (isRunning && (state === 'existing' || (await hasLog(walDirOf(this.#options))))) return;
       if ((await this.#etcd.file.read()) === undefined)
         throw new AgentError(
           'ETCD_START_FAILED',
@@ -121,7 +125,7 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
         );
       this.#isStarting = true;
       try {
-        await this.#launch(options?.mayFoundCluster === true ? 'new' : 'existing', signal);
+        await this.#launch(state, signal);
       } catch (error) {
         // After a cancellation, etcd may run. The next call completes the hold.
         if (!signal.aborted && (await this.#isHeld())) await this.#stopEtcd(signal);
