@@ -225,7 +225,7 @@ function openJoins(
     supervisor,
     etcd,
     decide: (input, signal) =>
-      planJoin({ self: config.agent.name, peers, own, call: methods.call, log }, input, signal),
+      planJoin({ self: config.agent.name, peers, own, call: methods.call, clock, log }, input, signal),
     insteadOfJoin: { stopped: kind.startCommand, failed: kind.logCommand },
     joinEtcd: async (signal) => ({
       ...(await kind.launchForJoin(signal)),

@@ -1,7 +1,9 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { EtcdRun } from './assess-etcd.ts';
 import { decideJoin, type JoinCircumstances, type JoinInput } from './decide-join.ts';
@@ -15,6 +17,7 @@ interface Looking {
   /** Returns the facts about this host. */
   readonly own: (signal: AbortSignal) => Promise<Omit<JoinCircumstances, 'peers'>>;
   readonly call: CallAgent;
+  readonly clock: Clock;
   readonly log: Log;
 }
 
@@ -25,6 +28,8 @@ export interface PlannedJoin {
 }
 
 const FACTS_TIMEOUT_MS = 15_000;
+/** A removed member exits after ten heartbeats. If it was the leader, an election follows. */
+const REMOVAL = { longestMs: 15_000, pollMs: 500 };
 
 /**
  * Collects facts from all peers and decides how this host joins. Also checks that a member to be
@@ -38,19 +43,13 @@ export async function planJoin(
   input: JoinInput,
   signal: AbortSignal,
 ): Promise<PlannedJoin> {
-  // The facts of this host can take a while. The facts of the peers must not be older.
-  const own = await looking.own(signal);
-  const [answers, recorded] = await Promise.all([
-    factsOfPeers(looking, signal),
-    recordsOfPeers(looking, own, signal),
-  ]);
-  const formerMembers = [...(own.formerMembers ?? []), ...recorded];
+  const { peers: answers, ...own } = await settledFacts(looking, signal);
   // This host never forgets itself.
   const peers = answers.map((facts) => ({
     ...facts,
     peerMembers: facts.peerMembers?.filter(({ agent }) => agent !== looking.self),
   }));
-  const seen = { ...own, formerMembers, peers, peerNames: looking.peers };
+  const seen = { ...own, peers, peerNames: looking.peers };
   const decided = decideJoin(input, seen);
   if (isUnaskedEnlargement(input, decided, seen)) await refuseBesideDead(looking.call, decided, seen, signal);
   await requireRoom(looking.call, decided, peers, signal);
@@ -71,6 +70,33 @@ export async function planJoin(
     }),
   );
   return planned;
+}
+
+/** Returns the facts of this host and of its peers, when a removal of its member has taken effect. */
+async function settledFacts(looking: Looking, signal: AbortSignal): Promise<JoinCircumstances> {
+  const { clock } = looking;
+  const deadlineMs = clock.now() + REMOVAL.longestMs;
+  for (;;) {
+    // The facts of this host can take a while. The facts of the peers must not be older.
+    const own = await looking.own(signal);
+    const [peers, recorded] = await Promise.all([
+      factsOfPeers(looking, signal),
+      recordsOfPeers(looking, own, signal),
+    ]);
+    const seen = { ...own, peers, formerMembers: [...(own.formerMembers ?? []), ...recorded] };
+    if (!isBeingRemoved(seen) || clock.now() >= deadlineMs) return seen;
+    await clock.sleep(REMOVAL.pollMs, signal);
+  }
+}
+
+function isBeingRemoved({ identity, localEtcd, peers }: JoinCircumstances): boolean {
+  const others = peers
+    .flatMap(({ etcd }) => etcd ?? [])
+    .filter(({ clusterId }) => clusterId === identity?.clusterId);
+  const isRemoved = others.some(
+    ({ members }) => members.length > 0 && members.every(({ id }) => id !== identity?.memberId),
+  );
+  return isRemoved && (localEtcd.runs === 'yes' || others.some((etcd) => quorumOfMember(etcd) !== 'yes'));
 }
 
 /** Whether a rejoin adds a host that the cluster never had, although the operator did not ask for that. */
@@ -119,7 +145,7 @@ async function recordsOfPeers(
 
 /** Returns the facts of the peers that respond. */
 export async function factsOfPeers(
-  { peers, call, log }: Omit<Looking, 'own' | 'self'>,
+  { peers, call, log }: Pick<Looking, 'peers' | 'call' | 'log'>,
   signal: AbortSignal,
 ): Promise<MemberFacts[]> {
   const found = await Promise.all(

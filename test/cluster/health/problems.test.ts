@@ -98,11 +98,17 @@ test('the printed commands replace the member that the alarm CORRUPT names', asy
   await using scene = await openHealthyScene({ hosts: 3 });
   const [h1, h2] = threeOf(scene);
   await putKeys(h1, 10);
+  const { memberId = '' } = (await scene.lab.ask(h2, 'status', {})).etcd;
+  const endpoints = scene.hosts.map(({ clientUrl }) => clientUrl).join();
+  await scene.lab.ctl(h1, '--endpoints', endpoints, 'move-leader', memberId);
   await raiseAlarm(scene, h2, 'CORRUPT');
 
   const { found, steps } = await expectProblem(scene, h1, 'alarm-corrupt', 'etcd.alarms');
   expect(found).toContain('member h2');
-  await follow(scene, steps);
+  await follow(scene, steps.slice(0, 2));
+  // A removed leader still answers for a second, and a script types the next command sooner.
+  expect((await scene.lab.ask(h2, 'member.plan', {})).plan.decided).toMatchObject({ remove: [], voters: 3 });
+  await follow(scene, steps.slice(2));
 
   await untilRepaired(scene);
 });
