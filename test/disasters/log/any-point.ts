@@ -6,6 +6,7 @@ import type { LogScenario } from '../scenario.ts';
 import type { Run } from '../terminal.ts';
 import { bringBack, leaderOf, moveLeader, othersOf, writeWithoutFollowers } from './leaders.ts';
 import { openLogSite, type Stage } from './log-site.ts';
+import { Outages } from './outages.ts';
 import {
   faultsOf,
   isRefusal,
@@ -30,8 +31,7 @@ interface Play {
   readonly run: Run;
   readonly writers: Writers;
   readonly random: SeededRandom;
-  /** The times around each loss of the leader. No agent can tell what was committed while its member had none. */
-  readonly outages: { readonly fromMs: number; readonly toMs: number }[];
+  readonly outages: Outages;
 }
 
 /** Writes with changes of the leader, and then goes back to random revisions and times. Makes check 7. */
@@ -42,7 +42,8 @@ export async function playAnyPoint(
   const run = await openLogSite(stage, { members: 3, login });
   const { hosts } = run.site.lab;
   await using writers = await Writers.open(run.site, seed);
-  const play: Play = { run, writers, random: SeededRandom.of(seed, 3), outages: [] };
+  await using outages = new Outages(run.site);
+  const play: Play = { run, writers, random: SeededRandom.of(seed, 3), outages };
   const { random } = play;
   await writers.write(50);
   const base = await saveBase(run, random.pick(hosts));
@@ -63,6 +64,7 @@ export async function playAnyPoint(
   }
   const toMs = Date.now();
   const last = await writers.write();
+  await outages[Symbol.asyncDispose]();
 
   const pointOf = (index: number): Point =>
     index % 2 === 0
@@ -83,13 +85,14 @@ async function changeLeader(
   const leader = await leaderOf(site);
   note(`the leader ${leader.name} ${isKilled ? 'is killed' : 'hands over'}`);
   if (!isKilled) {
+    outages.expectHandover();
     await moveLeader(site, random.pick(othersOf(site, leader)));
     return;
   }
   const fromMs = Date.now();
   await inflict(site, 'kill', [leader]);
   await writers.untilWritten(50);
-  outages.push({ fromMs, toMs: Date.now() });
+  outages.ranges.push({ fromMs, toMs: Date.now() });
   await bringBack(site, [leader]);
 }
 
@@ -105,7 +108,7 @@ async function replaceWrite(play: Play): Promise<void> {
   await inflict(site, 'kill', [leader]);
   await bringBack(site, othersOf(site, leader));
   await writers.write();
-  play.outages.push({ fromMs, toMs: Date.now() });
+  play.outages.ranges.push({ fromMs, toMs: Date.now() });
   await checkPoint(play, leader, 'now');
   await bringBack(site, [leader]);
   for (const point of [{ timeMs }, { revision: before + 1 }]) await checkPoint(play, leader, point);
@@ -113,7 +116,7 @@ async function replaceWrite(play: Play): Promise<void> {
 
 function isInOutage({ outages }: Play, point: Point): boolean {
   if (point === 'now' || 'revision' in point) return false;
-  return outages.some(
+  return outages.ranges.some(
     ({ fromMs, toMs }) => fromMs - LOOK_MS <= point.timeMs && point.timeMs <= toMs + LOOK_MS,
   );
 }
@@ -135,6 +138,7 @@ async function checkPoint(play: Play, host: LabHost, wanted: Point): Promise<voi
   const faults = faultsOf(writers.record, point, seen);
   if (point === 'now' && !isRefusal(seen) && seen.state.revision < acknowledged)
     faults.push(`--at now has revision ${seen.state.revision}, but the hosts have ${acknowledged}`);
+  if (faults.length > 0) run.note(`outages: ${JSON.stringify(play.outages.ranges)}`);
   run.violations.push(...faults.map((message) => ({ check: 7 as const, message })));
 }
 
