@@ -121,7 +121,8 @@ async function openUnjoined(hosts: number, offsite: object | undefined): Promise
     configure: ({ mesh = {}, ...config }) => ({
       ...config,
       mesh: { listen: mesh['listen'] },
-      snapshots: { offsite },
+      // A host with a copy from its peer can store it before that peer does.
+      snapshots: { offsite, copies: 0 },
     }),
   });
 }
