@@ -106,7 +106,7 @@ test('only a failure of the lab is repeated, and the report also has failed hook
     { path: 'test/hook.test.js', passed: 0, failed: [{ error: 'no cluster' }] },
     {
       ...{ path: 'test/tests.test.js', passed: 2, skipped: ['is skipped'] },
-      failed: [{ name: 'fails', error: 'always' }],
+      failed: [{ name: 'fails', error: 'always', details: ['tests.test.js:4', 'more'] }],
       repeated: [{ name: 'is flaky', error: 'LAB FAILURE: first' }],
     },
     { path: 'test/unloadable.test.js', passed: 0, failed: [{ error: 'cannot load' }] },

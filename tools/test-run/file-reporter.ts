@@ -1,12 +1,18 @@
 import { writeFile } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import type { Reporter, TestCase, TestModule } from 'vitest/node';
 import { LAB_FAILURE } from './lab-failure.ts';
+
+const DETAILS = { lines: 6, columns: 240 };
 
 export interface FailedTest {
   /** The full name of the test, or the path of the file if the error is outside of a test. */
   readonly name: string;
   /** The first line of its first error. */
   readonly error: string;
+  /** Its place in the test, and how it goes on. A CI service often shows only the end of a run. */
+  readonly details?: readonly string[];
 }
 
 /** What happened in one test file. */
@@ -70,7 +76,16 @@ function resultOf(file: TestModule): FileResult {
 }
 
 function withError(test: TestCase): FailedTest {
-  return { name: test.fullName, error: firstLine(test.result().errors?.[0]?.message) };
+  const [{ message, diff = '', stacks = [] } = { message: '' }] = test.result().errors ?? [];
+  const places = stacks.slice(0, 3).map(({ file, line }) => `${basename(file)}:${line}`);
+  const changed = stripVTControlCharacters(diff)
+    .split('\n')
+    .filter((line) => /^[-+] (?!Expected$|Received$)/.test(line));
+  const lines = [places.join(' < '), ...changed, ...message.split('\n').slice(1)].filter(
+    (line) => line.trim() !== '',
+  );
+  const details = lines.slice(0, DETAILS.lines).map((line) => line.slice(0, DETAILS.columns));
+  return { name: test.fullName, error: firstLine(message), details };
 }
 
 function firstLine(text = ''): string {

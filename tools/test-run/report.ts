@@ -72,8 +72,8 @@ export function formatFailures(rows: readonly Row[]): string {
     .join('');
 }
 
-function formatFailure(what: string, { name, error }: FailedTest): string {
-  return `${what}: ${name}\n    ${error}\n`;
+function formatFailure(what: string, { name, error, details = [] }: FailedTest): string {
+  return `${what}: ${[name, error, ...details].join('\n    ')}\n`;
 }
 
 export function formatSlowest(rows: readonly Row[]): string {
