@@ -22,13 +22,13 @@ export const LAYERS = {
     ['peers', 'offsite', 'points'],
     ['changes'],
   ],
-  health: [['history', 'member-data'], ['assessment'], ['survey'], ['doctor']],
+  health: [['history', 'member-data'], ['assessment'], ['advice'], ['survey'], ['doctor']],
   recovery: [
     ['restore', 'keys', 'start-guard', 'fence'],
     ['rejoin', 'test-restore', 'namespace'],
-    ['release'],
+    ['release', 'sources'],
   ],
-  agent: [],
+  agent: [['http', 'reload', 'page'], ['parts'], ['status', 'background'], ['control', 'monitoring', 'open']],
   cli: [],
 };
 
@@ -82,15 +82,17 @@ const owns = (name, packages, path) => ({
   to: { path: `(^|/)node_modules/(${packages})/|^(node:)?(${packages})$` },
 });
 
-// The files that decide, by part. A decision has no effects.
+// The files that decide, by part. A decision has no effects. Only these files may say "Pure."
 const PURE = {
   'health/assessment': ['[a-z-]+'],
+  'health/advice': ['[a-z-]+'],
   'health/member-data': ['last-members'],
-  'backup/catalog': ['dates', 'keep-rules', 'ranking', 'retention'],
+  'backup/catalog': ['base-index', 'dates', 'keep-rules', 'ranking', 'retention'],
   'etcd/wal': ['encode-[a-z-]+', 'new-log', 'raft-snapshot', 'request-for-new-cluster', 'write-kind'],
   'etcd/bbolt': ['encode-page'],
   'health/history': ['ancestry', 'history-status', 'merge-generations', 'raised-revisions', 'successors'],
   'recovery/restore': [
+    'api-server-record',
     'epochs',
     'decide-clean',
     'expected-cluster',
@@ -98,7 +100,6 @@ const PURE = {
     'layout',
     'phases',
     'plan-versions',
-    'release-commands',
     'step-names',
     'gate/gate-verdict',
     'journal/journal-entries',
@@ -108,8 +109,30 @@ const PURE = {
     'report/(next-commands|operation-audit)',
   ],
   'host/audit': ['audit-tally'],
-  'backup/offsite': ['choose-copy', 'copy-names', 'upload-time'],
-  'recovery/rejoin': ['assess-etcd', 'decide-join'],
+  'backup/offsite': [
+    'choose-copy',
+    'clusters-in-store',
+    'copy-names',
+    'extend-trust',
+    'stored-window',
+    'upload-time',
+    'log/(expire-pieces|piece-names|stored-facts)',
+  ],
+  'backup/archive': ['choose-start', 'piece-retention'],
+  'backup/changes': ['choose-cluster'],
+  'backup/pieces': ['coverage'],
+  'backup/points': [
+    'choose-point',
+    'compare-replayed',
+    'log-chains',
+    'plan-proof',
+    'point-bases',
+    'point-manifest',
+  ],
+  'cli/changes': ['find-deletions', 'way-back'],
+  'host/config': ['find-kit-gap'],
+  'recovery/sources': ['choose-source'],
+  'recovery/rejoin': ['assess-etcd', 'decide-join', 'lost-hosts', 'may-add-member'],
   'recovery/release': ['decide-release'],
   'recovery/keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],
   'recovery/namespace': ['leave-out', 'order-writes'],
@@ -122,13 +145,13 @@ const PURE = {
     'launch',
     'unit-launch',
   ],
-  'host/temporary-etcd': ['activity', 'etcd-flags'],
+  'host/temporary-etcd': ['activity', 'etcd-flags', 'replay-round'],
   'recovery/test-restore': ['compare-served'],
   'host/supervisor': ['error-lines'],
   'host/supervisor-kinds': ['static-pod/pod-names'],
   'health/doctor': ['checks/[a-z]+'],
 };
-const pureFiles = Object.entries(PURE)
+export const pureFiles = Object.entries(PURE)
   .map(([part, files]) => `${part}/(${files.join('|')})`)
   .join('|');
 
@@ -169,7 +192,7 @@ export default {
       name: 'assessment-decides-loss',
       comment: 'Only assessment/ computes what a restore loses. Call lossOf() there.',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/health/assessment/' },
+      from: { path: '^src/', pathNot: '^src/health/(assessment|advice)/' },
       to: {
         path: '^src/health/history/raised-revisions[.]ts$|^src/health/assessment/(assess-loss|newest-data)[.]ts$',
       },
@@ -237,13 +260,6 @@ export default {
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/mesh/' },
       to: { path: '^src/mesh/(link|files)/' },
-    },
-    {
-      name: 'page-imports-no-agent',
-      comment: 'The page runs in browsers.',
-      severity: 'error',
-      from: { path: '^src/agent/page/' },
-      to: { path: '^src/agent/', pathNot: '^src/agent/page/' },
     },
     {
       name: 'no-barrels',

@@ -46,7 +46,7 @@ const hasQuorum = {
 const recommendedCommand = {
   selector:
     ':matches(Literal[value=/lifeboat (member (rejoin|replace|start)|restore (plan|run|undo))/], TemplateElement[value.raw=/lifeboat (member (rejoin|replace|start)|restore (plan|run|undo))/])',
-  message: 'Only assessment/ recommends a command that changes members or data. Use assessment/commands.ts.',
+  message: 'Only advice/ recommends a command that changes members or data. Use advice/commands.ts.',
 };
 const processEnv = {
   selector: "MemberExpression[object.name='process'][property.name='env']",
@@ -101,8 +101,8 @@ export default defineConfig(
     },
   },
   {
-    // The assessment itself, the text of the commands, and the hints of the public errors.
-    files: ['src/{health/assessment,cli}/**/*.ts', 'src/base/error-codes.ts'],
+    // The advice itself, the text of the commands, and the hints of the public errors.
+    files: ['src/{health/advice,cli}/**/*.ts', 'src/base/error-codes.ts'],
     rules: {
       'no-restricted-syntax': ['error', ...restrictedSyntax, dateNow, processExit, processEnv, hasQuorum],
     },

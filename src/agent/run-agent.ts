@@ -2,9 +2,9 @@ import { systemClock } from '../base/clock.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import { sleepUnlessAborted } from '../base/time-limit.ts';
 import { takeEnvironment } from '../host/config/environment.ts';
-import type { AgentOptions } from './agent-options.ts';
 import { startAgent, type Agent } from './agent.ts';
 import { disableIncrementalMarking } from './garbage-collection.ts';
+import type { AgentOptions } from './parts/agent-options.ts';
 import { ConfigInForce } from './reload/config-in-force.ts';
 
 interface RunAgentOptions {

@@ -82,7 +82,7 @@ const BREACHES: readonly [breach: string, file: string, rule: string][] = [
   ['a part that imports its neighbour', 'src/etcd/mvcc/sideways.ts', 'layer-etcd/mvcc'],
   ['the subfolder of another part', 'src/recovery/rejoin/private.ts', 'subfolders-of-a-part-are-private'],
   ['a link outside mesh', 'src/agent/link.ts', 'mesh-internals-are-private'],
-  ['a page that imports the agent', 'src/agent/page/agent.ts', 'page-imports-no-agent'],
+  ['a page that imports the agent', 'src/agent/page/agent.ts', 'layer-agent/page'],
   ['two files that need each other', 'src/mesh/about.ts', 'no-cycles'],
   ['a page that needs Node', 'src/agent/page/disk.ts', 'page-runs-in-browsers'],
   ['gRPC outside etcd', 'src/mesh/grpc.ts', 'etcd-speaks-grpc'],
@@ -171,6 +171,12 @@ test('the repository keeps the rules, and was really read', async () => {
   const { summary } = await cruise(ROOT);
   expect(summary.totalCruised).toBeGreaterThan(50);
   expect(summary.violations.map(({ from, to, rule }) => `${rule.name}: ${from} -> ${to}`)).toEqual([]);
+});
+
+test('each file that says "Pure." is checked as a pure one', async () => {
+  const { pureFiles } = (await import(join(ROOT, '.dependency-cruiser.js'))) as { pureFiles: string };
+  const { stdout } = await execa('grep', ['-rlF', 'Pure.', 'src'], { cwd: ROOT, lines: true });
+  expect(stdout.filter((path) => !new RegExp(`^src/(${pureFiles})[.]ts$`).test(path))).toEqual([]);
 });
 
 async function cruise(directory: string): Promise<Cruise> {

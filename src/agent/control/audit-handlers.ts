@@ -1,5 +1,5 @@
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 /** Handles audit entries from commands that do their work without the agent. */
 export function auditHandlers({ audit }: Pick<AgentParts, 'audit'>): Pick<ControlHandlers, 'audit.note'> {

@@ -1,9 +1,10 @@
 import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { SaveResult } from '../../formats/snapshot-results.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlContext } from '../http/control-handlers.ts';
-import { saveResult, trackSnapshot } from './snapshot-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { trackSnapshot } from '../parts/track-snapshot.ts';
+import { saveResult } from './snapshot-handlers.ts';
 
 type Parts = Pick<AgentParts, 'backup' | 'catalog' | 'underWay' | 'activity' | 'tally' | 'log'>;
 

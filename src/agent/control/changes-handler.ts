@@ -20,9 +20,10 @@ import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { ChangeRecord, ChangesQuery, ChangesResult, KeyChange } from '../../formats/changes.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { AgentParts } from '../agent-parts.ts';
-import { gatherLog } from '../gather-log.ts';
+import { gatherLog } from '../../recovery/sources/gather-log.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { sourcesOf } from '../parts/planner.ts';
 
 const STATUS_TIMEOUT_MS = 3000;
 /** etcd writes puts to its database after 100 ms. */
@@ -141,7 +142,7 @@ async function findChains(
 ): Promise<Chain<Piece>[]> {
   const { archive } = parts;
   await archive?.lookNow(signal);
-  const { chains, silent } = await gatherLog(parts, {}, signal);
+  const { chains, silent } = await gatherLog(sourcesOf(parts), {}, signal);
   if (archive !== undefined)
     for (const { name, problem } of silent) onProblem(`cannot read the log of ${name}: ${problem}`);
   if (formerId !== undefined) return chains.filter(({ clusterId }) => clusterId === formerId).slice(0, 1);

@@ -5,9 +5,9 @@ import type { ControlParams, ControlResult } from '../../formats/control.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { decideClean, type CleanChoice, type SetAside } from '../../recovery/restore/decide-clean.ts';
 import { findSetAside, removeSetAside } from '../../recovery/restore/set-aside.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
-import { agentStatus } from '../status.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { agentStatus } from '../status/status.ts';
 
 type Input = ControlParams<'restore.clean'>;
 type Item = ControlResult<'restore.clean'>['items'][number];

@@ -5,9 +5,9 @@ import type { Signers } from '../../formats/signers.ts';
 import { fingerprintOf } from '../../host/identity/known-agents.ts';
 import { endOfTrust, isAbout, missingIn, type Signer } from '../../host/identity/signers.ts';
 import type { AgentList } from '../../mesh/invitation/agent-list.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
-import { exchangeSigners } from '../open-signers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { exchangeSigners } from '../parts/exchange-signers.ts';
 
 type Parts = Pick<AgentParts, 'config' | 'agentList' | 'signerList' | 'offsite' | 'call'>;
 type Request = ControlParams<'mesh.distrust'>;

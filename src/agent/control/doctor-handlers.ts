@@ -6,12 +6,12 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
 import { checkOfSilentAgent, examineHost } from '../../health/doctor/examine-host.ts';
 import type { Environment } from '../../host/config/environment.ts';
-import type { AgentParts } from '../agent-parts.ts';
-import { configReaders } from '../config-readers.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
-import { requireConfiguredEtcd } from '../require-configured-etcd.ts';
-import { staleAfterSeconds } from '../stale-snapshot.ts';
-import { readOwnVitals } from '../vitals.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { configReaders } from '../parts/config-readers.ts';
+import { requireConfiguredEtcd } from '../parts/require-configured-etcd.ts';
+import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
+import { readOwnVitals } from '../status/vitals.ts';
 import { examineSettings } from './examine-settings.ts';
 import { examineStore } from './examine-store.ts';
 

@@ -8,7 +8,7 @@ import { offsiteHashes } from '../../host/config/compare-offsite.ts';
 import { findKitGap } from '../../host/config/find-kit-gap.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
 import { recoveryPathOf } from '../../host/identity/recovery-file.ts';
-import type { AgentParts } from '../agent-parts.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 /** The check of the store needs most of the time. */
 const PEER_TIMEOUT_MS = 8000;

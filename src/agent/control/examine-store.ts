@@ -2,7 +2,7 @@ import { endorseAgents } from '../../backup/offsite/endorse-agents.ts';
 import { knowsRightToWrite, lookAtStore } from '../../backup/offsite/look-at-store.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import type { StoreFacts } from '../../health/doctor/context.ts';
-import type { Offsite } from '../agent-parts.ts';
+import type { Offsite } from '../parts/agent-parts.ts';
 
 /** The first list of a large store takes longer than a check may. */
 const LOOK_TIMEOUT_MS = 8000;

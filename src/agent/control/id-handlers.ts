@@ -2,10 +2,10 @@ import { listCopyIds } from '../../backup/offsite/list-copies.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { IdKind } from '../../formats/control.ts';
-import { fenceStatusOf } from '../../health/assessment/describe-fence.ts';
+import { fenceStatusOf } from '../../health/advice/describe-fence.ts';
 import { findSetAside } from '../../recovery/restore/set-aside.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 /** Handles `ids.list`, so that operators can shorten IDs and shells can complete them. */
 export function idHandlers(parts: AgentParts): Pick<ControlHandlers, 'ids.list'> {

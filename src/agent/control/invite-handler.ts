@@ -1,7 +1,7 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { AgentList } from '../../mesh/invitation/agent-list.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 type Method = 'mesh.invite' | 'mesh.forget';
 

@@ -1,10 +1,10 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
+import { LOST_DATA } from '../../health/advice/describe-fence.ts';
 import { strayText } from '../../health/assessment/find-strays.ts';
 import { hasProcess } from '../../host/supervisor/supervisor.ts';
 import { REFILLED_TEXT } from '../../recovery/start-guard/own-log.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 type MemberMethod = Extract<keyof ControlHandlers, `member.${string}`>;
 

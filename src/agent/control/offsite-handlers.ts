@@ -5,7 +5,6 @@ import { acceptClaim, claimToSend } from '../../backup/offsite/exchange-claims.t
 import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
 import { stateWith } from '../../backup/offsite/keep-copy-new.ts';
 import { isUsable, listCopies } from '../../backup/offsite/list-copies.ts';
-import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
 import {
   lookAtStore,
   recordClaim,
@@ -13,6 +12,7 @@ import {
   requireRightToWrite,
 } from '../../backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
 import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
 import {
   pruneCopies,
@@ -26,8 +26,8 @@ import type { ControlResult } from '../../formats/control.ts';
 import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
-import type { AgentParts, Offsite } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts, Offsite } from '../parts/agent-parts.ts';
 
 export type OffsiteMethod = keyof typeof OFFSITE_METHODS;
 

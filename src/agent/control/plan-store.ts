@@ -8,7 +8,7 @@ import type { Log } from '../../base/log/log.ts';
 import { formatDuration } from '../../base/units.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import { operationPlan, type OperationPlan } from '../../formats/restore-plan.ts';
-import { PLAN_COMMAND } from '../../health/assessment/commands.ts';
+import { PLAN_COMMAND } from '../../health/advice/commands.ts';
 
 /** Plans that the operator can confirm. Stored in `<stateDir>/plans/<hash>.json`. */
 export interface PlanStore {

@@ -1,14 +1,14 @@
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { fetchPointCommand } from '../../health/assessment/commands.ts';
+import { fetchPointCommand } from '../../health/advice/commands.ts';
 import { surveyHosts } from '../../recovery/restore/plan-operation.ts';
-import type { AgentParts } from '../agent-parts.ts';
+import { replayOwnLog } from '../../recovery/sources/member-end.ts';
+import { bringHere } from '../../recovery/sources/point-survey.ts';
+import { adviceForStore, reachPoint } from '../../recovery/sources/reach-point.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
-import { replayOwnLog } from '../points/member-end.ts';
-import { bringHere } from '../points/point-survey.ts';
-import { adviceForStore, reachPoint } from '../points/reach-point.ts';
-import { planner } from './restore-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { planner, sourcesOf } from '../parts/planner.ts';
 
 /** Handles `--at` and `--revision` of `lifeboat snapshot fetch` and `restore-keys`. */
 export function pointHandlers(
@@ -20,7 +20,7 @@ export function pointHandlers(
       refuseDuringRestore(parts);
       onProgress({ phase: 'collecting facts from all hosts' });
       const hosts = await surveyHosts(planner(parts), [], signal);
-      const task = { parts, points, identities, without: [], onProgress, signal };
+      const task = { ...sourcesOf(parts), points, identities, without: [], onProgress, signal };
       const wish = { wanted, hosts, keysOnly, mayBeForeign: true, commandFor: fetchPointCommand };
       const { point, ...reached } = await reachPoint(task, wish);
       const manifest = await bringHere(task, reached.manifest, reached.holders);
@@ -40,7 +40,14 @@ export function pointMethods(parts: AgentParts, points: PointContext): Pick<Peer
   return {
     'log.replay': async (_peer, request, signal) => {
       refuseDuringRestore(parts);
-      const task = { parts, points, identities: [], without: [], onProgress: () => undefined, signal };
+      const task = {
+        ...sourcesOf(parts),
+        points,
+        identities: [],
+        without: [],
+        onProgress: () => undefined,
+        signal,
+      };
       return await replayOwnLog(task, request);
     },
   };

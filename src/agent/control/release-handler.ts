@@ -1,10 +1,10 @@
 import type { ControlResult } from '../../formats/control.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
-import { commandsAfterRelease } from '../../health/assessment/commands-after-restore.ts';
-import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
+import { commandsAfterRelease } from '../../health/advice/commands-after-restore.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
 import { HostReleases } from '../../recovery/release/release-host.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 /** Handles `lifeboat restore release`. */
 export function releaseHandler(parts: AgentParts): Pick<ControlHandlers, 'restore.release'> {

@@ -1,7 +1,7 @@
 import type { KeepDecision } from '../../backup/catalog/keep-rules.ts';
 import type { ControlResult } from '../../formats/control.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 
 type PrunedSnapshot = ControlResult<'snapshot.prune'>['snapshots'][number];
 

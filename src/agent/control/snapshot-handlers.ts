@@ -2,15 +2,15 @@ import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
 import { findNewerElsewhere } from '../../backup/peers/choose-copy.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
-import { asAgentError, AgentError } from '../../base/agent-error.ts';
-import type { ErrorCode } from '../../base/error-codes.ts';
-import type { ControlResult, Progress } from '../../formats/control.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { ControlResult } from '../../formats/control.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SaveResult, TestRestoreResult } from '../../formats/snapshot-results.ts';
 import type { TestRestoreReport } from '../../recovery/test-restore/run-test-restore.ts';
-import type { AgentParts } from '../agent-parts.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { FAILED_VERIFICATIONS, trackSnapshot } from '../parts/track-snapshot.ts';
 import type { OffsiteMethod } from './offsite-handlers.ts';
 
 type SnapshotMethod = Exclude<
@@ -159,45 +159,6 @@ function verifiedOf(manifest: SnapshotManifest): Verified[number] {
   const earlier = manifest.verifications.find((verification) => verification.grade === 'failed');
   const message = `${id} is intact now, but an earlier verification failed (${earlier?.by ?? 'unknown'})`;
   return { id, ok: false, grade, failure: { code: 'SNAPSHOT_DAMAGED', message }, ...found };
-}
-
-/** The errors that mean that a file is not an intact database. */
-const FAILED_VERIFICATIONS: readonly ErrorCode[] = [
-  'SNAPSHOT_TRUNCATED',
-  'SNAPSHOT_HASH_MISMATCH',
-  'SNAPSHOT_NOT_A_DATABASE',
-  'SNAPSHOT_DAMAGED',
-];
-
-/** Failures that say nothing about the snapshots of this host. */
-const NOT_TRIED: readonly ErrorCode[] = ['CANCELLED', 'SNAPSHOT_RUNNING'];
-
-type Taken = TakenResult | SkippedResult | readonly TakenResult[];
-
-/** Runs a snapshot. `lifeboat status` also shows its progress and its outcome. */
-export async function trackSnapshot<T extends Taken>(
-  { underWay, activity, tally, log }: Pick<AgentParts, 'underWay' | 'activity' | 'tally' | 'log'>,
-  onProgress: (progress: Progress) => void,
-  take: (report: (progress: Progress) => void) => Promise<T>,
-): Promise<T> {
-  try {
-    const taken = await take((progress) => {
-      underWay.snapshot = progress;
-      onProgress(progress);
-    });
-    for (const each of [taken].flat()) if ('manifest' in each) await activity.add('snapshots');
-    return taken;
-  } catch (error) {
-    const { code, message } = asAgentError(error);
-    if (!NOT_TRIED.includes(code)) await activity.add('failed');
-    if (FAILED_VERIFICATIONS.includes(code)) {
-      tally.failedVerifications += 1;
-      log.error({ code, problem: message }, 'a new snapshot failed its verification and was not stored');
-    }
-    throw error;
-  } finally {
-    delete underWay.snapshot;
-  }
 }
 
 export function saveResult(

@@ -2,12 +2,13 @@ import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import { sleepUnlessAborted } from '../../base/time-limit.ts';
-import type { ClusterStatus, HostFingerprint } from '../../formats/cluster-status.ts';
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import { describeProtection, withOperation } from '../../health/advice/summarize-cluster.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
-import { describeProtection, withOperation } from '../../health/assessment/summarize-cluster.ts';
 import type { Subscribe } from '../http/event-stream.ts';
+import type { Fingerprints } from '../status/cluster-status.ts';
 
 const INTERVAL_MS = 5000;
 /** While a restore runs. */
@@ -18,14 +19,6 @@ const SHORTEST_INTERVAL_MS = 2000;
 const COMPLETE_INTERVAL_MS = 300_000;
 /** No fingerprint changes when a slow host or store answers in time again. */
 const DOUBT_INTERVAL_MS = 30_000;
-
-/** The cheap facts about all hosts. */
-export interface Fingerprints {
-  /** Changes with the state of any host. */
-  readonly fingerprint: string;
-  /** What changes all the time. */
-  readonly hosts: readonly Omit<HostFingerprint, 'fingerprint'>[];
-}
 
 interface ClusterWatchOptions {
   readonly readStatus: (signal: AbortSignal) => Promise<ClusterStatus>;

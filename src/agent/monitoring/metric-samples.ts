@@ -2,8 +2,8 @@ import type { AgentStatus } from '../../formats/control.ts';
 import { PROBLEM_IDS } from '../../formats/problem.ts';
 import { operationPhase } from '../../formats/restore-journal.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { MonitorFacts } from '../parts/monitor-facts.ts';
 import { sample, type Sample } from './metrics.ts';
-import type { MonitorFacts } from './monitor-facts.ts';
 
 const RUN_OUTCOMES = ['done', 'skipped', 'failed', 'interrupted'] as const;
 

@@ -1,12 +1,12 @@
 import { fileSystemSpace } from '../../base/free-space.ts';
+import { memoize } from '../../base/memoize.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { earlySteps, findEarlyProblems } from '../../health/doctor/early-checks.ts';
-import type { AgentParts } from '../agent-parts.ts';
-import { testRestoreStaleAfterSeconds, staleAfterSeconds } from '../stale-snapshot.ts';
-import { readCertificateExpiries } from './certificate-expiry.ts';
-import { memoize } from './memoize.ts';
-import type { Monitor, MonitorFacts } from './monitor-facts.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { readCertificateExpiries } from '../parts/certificate-expiry.ts';
+import type { Monitor, MonitorFacts } from '../parts/monitor-facts.ts';
+import { staleAfterSeconds, testRestoreStaleAfterSeconds } from '../parts/stale-snapshot.ts';
 import { Protection, type ProtectionParts } from './protection.ts';
 import { checkReadiness } from './readiness.ts';
 

@@ -1,18 +1,18 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { memoize } from '../../base/memoize.ts';
 import { sleepUnlessAborted, withTimeLimit } from '../../base/time-limit.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { ReadinessCheck } from '../../formats/control.ts';
-import type { AgentParts } from '../agent-parts.ts';
-import { readClusterStatus, readFingerprints, readOperation } from '../control/cluster-handlers.ts';
 import type { MonitoringView } from '../http/monitoring-request.ts';
 import { openMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
 import { readPageFiles } from '../http/page-files.ts';
-import { agentStatus } from '../status.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import type { ListenerState } from '../parts/monitor-facts.ts';
+import { readClusterStatus, readFingerprints, readOperation } from '../status/cluster-status.ts';
+import { agentStatus } from '../status/status.ts';
 import { ClusterWatch } from './cluster-watch.ts';
-import { memoize } from './memoize.ts';
 import { metricSamples } from './metric-samples.ts';
 import { METRICS_CONTENT_TYPE, renderMetrics } from './metrics.ts';
-import type { ListenerState } from './monitor-facts.ts';
 import { processSamples } from './process-samples.ts';
 
 /** Less than the default scrape timeout of Prometheus, 10 seconds. */

@@ -6,8 +6,8 @@ import { describeLog, type LogFacts } from '../../health/assessment/describe-log
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
 import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
-import type { AgentParts } from '../agent-parts.ts';
-import { staleAfterSeconds } from '../stale-snapshot.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
 
 export type ProtectionParts = Pick<
   AgentParts,

@@ -3,8 +3,8 @@ import { messageOf } from '../../base/agent-error.ts';
 import { formatDuration } from '../../base/units.ts';
 import { isUnanswered } from '../../base/within-time.ts';
 import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
-import { fenceText } from '../../health/assessment/describe-fence.ts';
-import type { CertificateExpiry } from './certificate-expiry.ts';
+import { fenceText } from '../../health/advice/describe-fence.ts';
+import type { CertificateExpiry } from '../parts/certificate-expiry.ts';
 
 /** The input of the checks. The functions run concurrently and throw if their check fails. */
 export interface ReadinessFacts {

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
+import { memoize } from '../../base/memoize.ts';
 import { withinTime } from '../../base/within-time.ts';
-import { memoize } from './memoize.ts';
 
 const CACHE_MS = 5000;
 const TIMEOUT_MS = 5000;

@@ -15,7 +15,7 @@ export interface DatedSources {
   readonly snapshots: readonly SnapshotManifest[];
 }
 
-/** Returns the snapshots that have the history of the present cluster. Pure. */
+/** Returns the snapshots that have the history of the present cluster. */
 export function snapshotsOfHistory(
   manifests: readonly SnapshotManifest[],
   clusterId: string | undefined,

@@ -19,7 +19,7 @@ export const SECOND_MS = 1000;
 
 /**
  * Returns the time of the writes of a look, in whole seconds. One second earlier, none of them was committed,
- * so that time is a state before them also by the marks of another host. Pure.
+ * so that time is a state before them also by the marks of another host.
  */
 export function timeOfMark({ afterMs, atMs }: Pick<Mark, 'afterMs' | 'atMs'>): number | undefined {
   if (afterMs === undefined || atMs - afterMs > MAX_LOOK_DISTANCE_MS) return undefined;

@@ -43,7 +43,7 @@ export interface HistoryToWalk {
 
 const BATCH_BYTES = 4 << 20;
 
-/** Returns the possible replays, the one with the newest base first. Pure. */
+/** Returns the possible replays, the one with the newest base first. */
 export function replaysOf(routes: readonly Route<Piece>[]): RouteToReplay[] {
   return routes
     .flatMap(({ bases, pieces, lastIndex, revisionAtMost }) =>

@@ -41,7 +41,7 @@ export async function* readPiece(
 /** What a summary says about the blocks of a piece. */
 export type PieceExtent = Omit<PieceSummary, 'name' | 'clusterId' | 'origin' | 'sizeBytes'>;
 
-/** Returns the extent of a piece after one more block. Pure. */
+/** Returns the extent of a piece after one more block. */
 export function extendedBy(extent: PieceExtent | undefined, block: LogBlock): PieceExtent {
   const { firstIndex, afterMs } = extent ?? block;
   const { lastIndex, revisionAtMost } = block;

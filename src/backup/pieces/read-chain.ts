@@ -52,7 +52,7 @@ export async function* readChain(
   }
 }
 
-/** Returns pieces that follow each other, as far as they reach. Pure. */
+/** Returns pieces that follow each other, as far as they reach. */
 function routeOf(pieces: readonly Piece[], afterIndex: number, lastIndex: number): Piece[] {
   const ranks = new Map(pieces.map((piece, rank) => [piece, rank]));
   const waiting = pieces.toSorted((a, b) => b.firstIndex - a.firstIndex);

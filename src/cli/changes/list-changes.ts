@@ -73,7 +73,7 @@ function printSummary(session: Session, found: Summary): void {
   else session.printText(summaryLines(summary, paintFor(session.surroundings.terminal.stdout)));
 }
 
-/** Turns the records of the agent into rows and a summary. Pure. */
+/** Turns the records of the agent into rows and a summary. */
 export class ChangeList {
   readonly #input: ChangesInput;
   readonly #etcdPrefix: string;

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { LookWithoutAgent } from '../../agent/examine-without-agent.ts';
+import type { LookWithoutAgent } from '../../agent/status/examine-without-agent.ts';
 import { asAgentError, type AgentError } from '../../base/agent-error.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { reportOf, type DoctorReport, type HostReport } from '../../formats/doctor-report.ts';
@@ -60,7 +60,7 @@ async function checkWithoutAgent(session: Session, agentProblem: AgentError): Pr
 
 /** Imports the agent on demand. A separate function for the reason given in agent.ts. */
 async function loadAndLook(look: LookWithoutAgent, signal: AbortSignal): Promise<HostReport> {
-  const { examineWithoutAgent } = await import('../../agent/examine-without-agent.ts');
+  const { examineWithoutAgent } = await import('../../agent/status/examine-without-agent.ts');
   return await examineWithoutAgent(look, signal);
 }
 

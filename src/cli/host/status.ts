@@ -1,20 +1,20 @@
 import type { Command } from 'commander';
-import { unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
 import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/dates.ts';
+import { unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
 import { formatAge } from '../../base/age.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import { noAnswerText } from '../../base/within-time.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
-import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
-import { coveredText, gapsOf, rangesOf, rangeText } from '../../health/assessment/covered-text.ts';
-import { isAboutLostData } from '../../health/assessment/describe-fence.ts';
+import { STATUS_COMMAND } from '../../health/advice/commands.ts';
+import { isAboutLostData } from '../../health/advice/describe-fence.ts';
 import {
   SNAPSHOT_AHEAD_COMMAND,
   snapshotAheadText,
   type SnapshotAhead,
-} from '../../health/assessment/find-snapshot-ahead.ts';
+} from '../../health/advice/find-snapshot-ahead.ts';
+import { coveredText, gapsOf, rangesOf, rangeText } from '../../health/assessment/covered-text.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { riskText } from '../../health/assessment/writes-at-risk.ts';
 import { shortIdOf } from '../ids/match-id.ts';

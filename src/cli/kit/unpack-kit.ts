@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { remoteSettingsOf } from '../../agent/parts/settings.ts';
 import type { RemoteSettings } from '../../backup/stores/remote-settings.ts';
 import { AgentError } from '../../base/agent-error.ts';
-import { remoteSettingsOf } from '../../agent/settings.ts';
 import type { Kit } from '../../host/config/parse-kit.ts';
 import type { MeshIdentity } from '../../mesh/agent-signature.ts';
 import type { Session } from '../session.ts';

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
-import { TAKE_OVER_STORE_COMMAND } from '../../health/assessment/commands.ts';
+import { TAKE_OVER_STORE_COMMAND } from '../../health/advice/commands.ts';
 import { callAgent } from '../control-client.ts';
 import {
   exitStatusOfError,

@@ -1,6 +1,6 @@
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { fetchPointCommand } from '../../health/assessment/commands.ts';
+import { fetchPointCommand } from '../../health/advice/commands.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
 import { formatAgents, FORMER_VERSION } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';

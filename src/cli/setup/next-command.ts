@@ -1,6 +1,6 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
-import { SAVE_COMMAND, START_COMMAND } from '../../health/assessment/commands.ts';
+import { SAVE_COMMAND, START_COMMAND } from '../../health/advice/commands.ts';
 import type { Session } from '../session.ts';
 
 /** The one command that a new or wiped host needs next. */

@@ -6,7 +6,7 @@ import { shellWord } from '../../base/shell-word.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
-import { otherClusterText } from '../../health/assessment/recommend-copy.ts';
+import { otherClusterText } from '../../health/advice/recommend-copy.ts';
 import { recoveryPathOf } from '../../host/identity/recovery-file.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';

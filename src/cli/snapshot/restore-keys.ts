@@ -1,4 +1,4 @@
-import { etcdOptions } from '../../agent/settings.ts';
+import { etcdOptions } from '../../agent/parts/settings.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';

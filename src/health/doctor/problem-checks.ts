@@ -1,5 +1,5 @@
-import { findOwnProblems } from '../assessment/find-problems.ts';
-import type { KnownProblem } from '../assessment/problem-facts.ts';
+import { findOwnProblems } from '../advice/find-problems.ts';
+import type { KnownProblem } from '../advice/problem-facts.ts';
 import { readVitals } from '../survey/read-vitals.ts';
 import type { Check } from './checks/check.ts';
 import { checkOfProblem, checkProblems, PROBLEM_CHECKS } from './checks/problems.ts';

@@ -1,14 +1,14 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { mismatchOf } from '../../base/key-mismatch.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { mismatchOf } from '../../base/key-mismatch.ts';
+import { findSnapshotAhead } from '../advice/find-snapshot-ahead.ts';
+import { findMemberAhead } from '../advice/restore-lost-data.ts';
 import type { SilentHost } from '../assessment/evidence.ts';
+import { quorumOfMember } from '../assessment/member-quorum.ts';
 import { urlsToProbe } from '../assessment/other-members.ts';
 import { withoutOperations } from '../history/merge-generations.ts';
-import { findSnapshotAhead } from '../assessment/find-snapshot-ahead.ts';
-import { quorumOfMember } from '../assessment/member-quorum.ts';
-import { findMemberAhead } from '../assessment/restore-lost-data.ts';
 
 export interface Planner {
   readonly coordinator: string;

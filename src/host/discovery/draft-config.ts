@@ -42,7 +42,7 @@ const MESH_PORT = 7400;
 const EVERY_HALF_HOUR = '*/30 * * * *';
 
 /**
- * Creates a first configuration from the discovered etcd. Unknown values become open keys. Pure.
+ * Creates a first configuration from the discovered etcd. Unknown values become open keys.
  */
 export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
   const { settings, launch } = etcd;

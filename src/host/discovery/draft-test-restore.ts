@@ -8,7 +8,7 @@ const WEEK_DAYS = 7;
 const NIGHT_HOURS = 4;
 
 /**
- * Schedules a weekly test restore, unless it could only fail on this host. Pure.
+ * Schedules a weekly test restore, unless it could only fail on this host.
  *
  * The place of the member among all names selects the day, so each of up to seven hosts has its own. A host that joins later
  * can get the day of another one, so the name also selects the time.

@@ -3,13 +3,13 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { Generation, MemberIdentity } from '../../formats/generation.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
-import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
-import { isRestoreConfirmed, LOST_DATA, type FenceView } from '../../health/assessment/describe-fence.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
+import { isRestoreConfirmed, LOST_DATA, type FenceView } from '../../health/advice/describe-fence.ts';
 import {
   clustersSince,
   historyStatus,
-  type HistoryStatus,
   type ClusterChange,
+  type HistoryStatus,
 } from '../../health/history/history-status.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';

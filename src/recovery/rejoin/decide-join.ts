@@ -2,7 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { majorityOf } from '../../base/majority.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
-import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
 import { listsAmongOthers } from '../../health/assessment/find-strays.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { requireQuorumWithout } from '../../health/assessment/remaining-quorum.ts';

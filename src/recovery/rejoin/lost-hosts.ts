@@ -2,7 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { MemberSeen } from '../../formats/host-facts.ts';
 import type { MemberFacts } from '../../formats/membership.ts';
-import { REJOIN_COMMAND, replaceCommand } from '../../health/assessment/commands.ts';
+import { REJOIN_COMMAND, replaceCommand } from '../../health/advice/commands.ts';
 import { isStartedVoter } from '../../health/assessment/find-replacements.ts';
 
 /** What the agents know about each other. */

@@ -1,7 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
-import { REJOIN_COMMAND } from '../../health/assessment/commands.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 
 const NO_RESPONSE = new Set<ErrorCode>(['PEER_UNREACHABLE', 'PEER_TIMEOUT', 'TIMED_OUT', 'CANCELLED']);

@@ -1,6 +1,6 @@
 import { shellCommand } from '../../base/shell-word.ts';
 import type { WantedPoint } from '../../formats/point.ts';
-import { PLAN_COMMAND, pointOptions } from '../../health/assessment/commands.ts';
+import { PLAN_COMMAND, pointOptions } from '../../health/advice/commands.ts';
 import type { PlanInput } from './plan/plan-request.ts';
 
 /** Returns the command for the same plan with this snapshot or point. Without the other options, it could be refused. */

@@ -6,31 +6,31 @@ import type { SetAsideFacts } from '../../formats/host-facts.ts';
 import type { LostKeys } from '../../formats/lost-keys.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import {
+  isUndo,
   type OperationPlan,
   type Proposal,
   type RestorePlan,
   type UndoPlan,
-  isUndo,
 } from '../../formats/restore-plan.ts';
+import { planCommandWithout, runCommandWithout } from '../../health/advice/commands.ts';
+import { recommendActions } from '../../health/advice/recommend-actions.ts';
+import { restoreFrom } from '../../health/advice/recommend-restore.ts';
 import type { ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
-import { planCommandWithout, runCommandWithout } from '../../health/assessment/commands.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
-import { recommendActions } from '../../health/assessment/recommend-actions.ts';
-import { restoreFrom } from '../../health/assessment/recommend-restore.ts';
 import {
-  type CollectedFacts,
   collectFacts,
   FACTS_TIMEOUT_MS,
-  type Planner,
   probeFrom,
+  type CollectedFacts,
+  type Planner,
 } from '../../health/survey/collect-facts.ts';
 import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
-import { planCommandFor } from './plan-command.ts';
 import { askForKeyWarnings } from './encryption/ask-for-keys.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
+import { planCommandFor } from './plan-command.ts';
 import { refuseCorruptUndo } from './plan/alarms.ts';
 import { chooseSnapshot, soundCandidates, type Candidate } from './plan/choose-snapshot.ts';
 import { kubernetesUndoWarnings, kubernetesWarnings, refuseReusedRevisions } from './plan/kubernetes.ts';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import { STATUS_COMMAND } from '../../health/advice/commands.ts';
+import { LOST_DATA } from '../../health/advice/describe-fence.ts';
 import type { EmptyStart } from '../../health/assessment/assess-empty-start.ts';
-import { STATUS_COMMAND } from '../../health/assessment/commands.ts';
-import { LOST_DATA } from '../../health/assessment/describe-fence.ts';
 import type { HostEvidence } from '../../health/assessment/evidence.ts';
 import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessment/find-strays.ts';
 import { mayFenceRefilled } from '../../health/assessment/member-logs.ts';

@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readCertificateExpiries } from '../../../src/agent/monitoring/certificate-expiry.ts';
 import { openStateProbe } from '../../../src/agent/monitoring/state-probe.ts';
+import { readCertificateExpiries } from '../../../src/agent/parts/certificate-expiry.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import { parseConfig } from '../../../src/host/config/load-config.ts';
 import { makeCertificates } from '../../support/certificates.ts';

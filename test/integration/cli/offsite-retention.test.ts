@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { AgentParts } from '../../../src/agent/agent-parts.ts';
 import { offsiteHandlers } from '../../../src/agent/control/offsite-handlers.ts';
+import type { AgentParts } from '../../../src/agent/parts/agent-parts.ts';
 import { listLiveCopies } from '../../../src/backup/offsite/list-copies.ts';
 import { markExpired } from '../../../src/backup/offsite/mark-expired.ts';
 import type { S3Credentials, S3Settings } from '../../../src/backup/stores/remote-settings.ts';
@@ -10,9 +10,9 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
-import { whyNoS3Server } from '../../support/stores/s3-server.ts';
-import { openClaim } from '../../support/stores/offsite-host.ts';
 import { silentLog } from '../../support/silent-log.ts';
+import { openClaim } from '../../support/stores/offsite-host.ts';
+import { whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   ageFiles,

@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import type { AgentParts } from '../../../src/agent/agent-parts.ts';
 import { retentionHandlers } from '../../../src/agent/control/retention-handlers.ts';
 import { snapshotHandlers } from '../../../src/agent/control/snapshot-handlers.ts';
+import type { AgentParts } from '../../../src/agent/parts/agent-parts.ts';
 import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';

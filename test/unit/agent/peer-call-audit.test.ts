@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest';
-import { PeerCallAudit } from '../../../src/agent/peer-call-audit.ts';
-import { PeerMethods } from '../../../src/agent/peer-methods.ts';
-import type { AuditEvent } from '../../../src/formats/audit-record.ts';
-import { auditEvent } from '../../../src/formats/audit-record.ts';
+import { PeerCallAudit } from '../../../src/agent/parts/peer-call-audit.ts';
+import { PeerMethods } from '../../../src/agent/parts/peer-methods.ts';
 import { systemClock } from '../../../src/base/clock.ts';
+import { auditEvent, type AuditEvent } from '../../../src/formats/audit-record.ts';
 
 const NEVER = new AbortController().signal;
 

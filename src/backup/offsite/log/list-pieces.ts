@@ -98,7 +98,7 @@ function pieceOf({ name, sizeBytes, storedAtMs, problem }: RemoteFile): StoredPi
 
 /**
  * Returns the pieces that do not fit exactly between two others of their chain, and `reach` more on each side. Each
- * other piece can at most fill a gap: it cannot move the end of the log, or claim the time of another piece. Pure.
+ * other piece can at most fill a gap: it cannot move the end of the log, or claim the time of another piece.
  */
 export function findDoubtful<P extends NamedPiece>(pieces: readonly P[], reach: number): P[] {
   const chainOf = ({ clusterId, origin = '' }: P): string => clusterId + origin;

@@ -1,12 +1,12 @@
 import type { MemberQuorum } from '../../../formats/running-member.ts';
 import type { EtcdState } from '../../../host/supervisor/supervisor.ts';
-import { HINTS } from '../../assessment/commands.ts';
-import type { StoppedEtcd } from '../../assessment/explain-stopped-etcd.ts';
+import { HINTS } from '../../advice/commands.ts';
+import type { StoppedEtcd } from '../../advice/explain-stopped-etcd.ts';
 import {
   SNAPSHOT_AHEAD_COMMAND,
   snapshotAheadText,
   type SnapshotAhead,
-} from '../../assessment/find-snapshot-ahead.ts';
+} from '../../advice/find-snapshot-ahead.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The status of the member, as read from `etcd.endpoint`. */

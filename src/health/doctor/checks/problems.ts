@@ -2,9 +2,9 @@ import { formatBytes } from '../../../base/units.ts';
 import { MAX_HINT_LENGTH } from '../../../formats/doctor-report.ts';
 import type { HostVitals } from '../../../formats/host-vitals.ts';
 import type { ProblemId, RepairStep } from '../../../formats/problem.ts';
+import type { KnownProblem } from '../../advice/problem-facts.ts';
 import { coveredText } from '../../assessment/covered-text.ts';
 import { quorumOfMember } from '../../assessment/member-quorum.ts';
-import type { KnownProblem } from '../../assessment/problem-facts.ts';
 import { ok, skipped, type Check, type CheckId } from './check.ts';
 
 const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {

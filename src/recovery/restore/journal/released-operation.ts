@@ -3,7 +3,7 @@ import { AgentError } from '../../../base/agent-error.ts';
 import type { ReleaseRecord } from '../../../formats/host-release.ts';
 import type { OperationView } from '../../../formats/operation-view.ts';
 import type { KnownOutcome } from '../../../formats/restore-messages.ts';
-import { commandsAfterRelease } from '../../../health/assessment/commands-after-restore.ts';
+import { commandsAfterRelease } from '../../../health/advice/commands-after-restore.ts';
 
 /**
  * An operation from which the operator released this host. The host takes no part in it any more,

@@ -2,7 +2,7 @@ import { AgentError } from '../../../base/agent-error.ts';
 import type { OperationView } from '../../../formats/operation-view.ts';
 import type { JournalEntry } from '../../../formats/restore-journal.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
-import { releaseCommand } from '../../../health/assessment/commands-after-restore.ts';
+import { releaseCommand } from '../../../health/advice/commands-after-restore.ts';
 import { sourceOf } from '../report/operation-source.ts';
 
 type Opening = Pick<Extract<JournalEntry, { type: 'opened' }>, 'at' | 'plan'>;

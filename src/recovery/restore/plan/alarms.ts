@@ -2,7 +2,7 @@ import { AgentError } from '../../../base/agent-error.ts';
 import { shellWord } from '../../../base/shell-word.ts';
 import type { SetAsideFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, UndoDecision } from '../../../formats/restore-plan.ts';
-import { PLAN_COMMAND } from '../../../health/assessment/commands.ts';
+import { PLAN_COMMAND } from '../../../health/advice/commands.ts';
 import { mostAdvanced } from './hosts.ts';
 
 type Alarms = PlanDecision['alarms'];

@@ -1,11 +1,11 @@
 import { majorityOf } from '../../../base/majority.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-plan.ts';
-import { type ClusterAssessment, lossOf } from '../../../health/assessment/assess-cluster.ts';
+import { addAgentsText, membersWithoutAgent } from '../../../health/advice/missing-agents.ts';
+import { lossOf, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
 import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
 import { homeOf } from '../../../health/assessment/member-homes.ts';
-import { addAgentsText, membersWithoutAgent } from '../../../health/assessment/missing-agents.ts';
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';

@@ -2,7 +2,7 @@ import { AgentError } from '../../../base/agent-error.ts';
 import { canonicalSha256 } from '../../../formats/canonical-json.ts';
 import type { HostFacts, SetAsideFacts } from '../../../formats/host-facts.ts';
 import type { UndoDecision, UndoHost, UndoPlan } from '../../../formats/restore-plan.ts';
-import { undoCommand } from '../../../health/assessment/commands.ts';
+import { undoCommand } from '../../../health/advice/commands.ts';
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { generationsOf } from '../../../health/history/merge-generations.ts';
 import { successorOf } from '../../../health/history/successors.ts';

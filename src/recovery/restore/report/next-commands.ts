@@ -5,7 +5,7 @@ import {
   commandAfterFailure,
   commandsAfterFinish,
   releaseCommand,
-} from '../../../health/assessment/commands-after-restore.ts';
+} from '../../../health/advice/commands-after-restore.ts';
 import type { Successor } from '../../../health/history/successors.ts';
 import { expectedHosts, follows, type CoordinatorState } from '../protocol/coordinator-state.ts';
 import { refusalOf } from '../protocol/operator-requests.ts';

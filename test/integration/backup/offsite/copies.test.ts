@@ -3,7 +3,6 @@ import { cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/pro
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
-import { withNewerCopy } from '../../../../src/agent/control/propose-copy.ts';
 import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/copy-names.ts';
 import { fetchCopy } from '../../../../src/backup/offsite/fetch-copy.ts';
 import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
@@ -19,10 +18,11 @@ import {
   type CopyManifest,
 } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { signText } from '../../../../src/mesh/agent-signature.ts';
+import { withNewerCopy } from '../../../../src/recovery/sources/propose-copy.ts';
 import { samplePlan } from '../../../support/control-samples.ts';
+import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
 import { openClaim } from '../../../support/stores/offsite-host.ts';
-import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
 
@@ -288,7 +288,7 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
     const made = { ...plan, decided: { ...decided, snapshot: { ...decided.snapshot, revision } } };
     return (
       await withNewerCopy(
-        { offsite: { context }, history: { record: { generations: [] } } },
+        { store: context, history: { record: { generations: [] } } },
         { makePlan: () => Promise.resolve(made), planCommand: (id) => `plan ${id}` },
         options.signal,
       )
@@ -306,7 +306,7 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   await writeFile(path, 'no directory');
   expect((await planWith(1)).warnings.at(-1)).toContain('could not be listed');
   const refusal = withNewerCopy(
-    { offsite: { context: empty }, history: { record: { generations: [] } } },
+    { store: empty, history: { record: { generations: [] } } },
     { makePlan: () => Promise.reject(new AgentError('NO_SNAPSHOT', 'none')), planCommand: String },
     options.signal,
   );

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
-import { examineWithoutAgent } from '../../../../src/agent/examine-without-agent.ts';
+import { examineWithoutAgent } from '../../../../src/agent/status/examine-without-agent.ts';
 import type { HostReport } from '../../../../src/formats/doctor-report.ts';
 import { loadConfig } from '../../../../src/host/config/load-config.ts';
 import { StartPermit } from '../../../../src/host/supervisor/start-permit.ts';

@@ -1,7 +1,7 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { PeerMethods } from '../../../../src/agent/peer-methods.ts';
+import { PeerMethods } from '../../../../src/agent/parts/peer-methods.ts';
 import { parkedPathOf } from '../../../../src/host/supervisor/parked-manifest.ts';
 import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
 import { askForKeyWarnings } from '../../../../src/recovery/restore/encryption/ask-for-keys.ts';

@@ -6,7 +6,7 @@ import {
   type PointSources,
 } from '../../../../src/backup/points/choose-point.ts';
 import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
-import { windowFor } from '../../../../src/backup/points/stored-window.ts';
+import { windowFor } from '../../../../src/backup/offsite/stored-window.ts';
 import { asAgentError, type AgentError } from '../../../../src/base/agent-error.ts';
 import type { Generation } from '../../../../src/formats/generation.ts';
 import type { PieceSummary } from '../../../../src/formats/log-piece.ts';

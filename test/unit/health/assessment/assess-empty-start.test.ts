@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { explainStoppedEtcd } from '../../../../src/health/advice/explain-stopped-etcd.ts';
 import {
   assessEmptyStart,
   emptyStartText,
   type PeerKnowledge,
 } from '../../../../src/health/assessment/assess-empty-start.ts';
-import { explainStoppedEtcd } from '../../../../src/health/assessment/explain-stopped-etcd.ts';
 import type { Answer } from '../../../../src/health/assessment/evidence.ts';
 
 const MEMBER = { clusterId: 'cdf818194e3a8c32', memberId: '8e9e05c52164694d' };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { OperationView } from '../../../../src/formats/operation-view.ts';
-import { commandsAfterRelease } from '../../../../src/health/assessment/commands-after-restore.ts';
+import { commandsAfterRelease } from '../../../../src/health/advice/commands-after-restore.ts';
 import { withOwnCommands } from '../../../../src/health/assessment/current-operation.ts';
 import { nextCommands } from '../../../../src/recovery/restore/report/next-commands.ts';
 import { OPERATION, samplePlan, sampleUndo } from '../../../support/control-samples.ts';

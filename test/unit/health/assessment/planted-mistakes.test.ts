@@ -68,13 +68,13 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
   ['compares revisions of different histories', 'assess-loss.ts', "relation === 'discarded'", 'false'],
   [
     'recommends a rejoin for a host that it could not ask',
-    'recommend-actions.ts',
+    '../advice/recommend-actions.ts',
     'problems.length > 0 || !isAsked',
     'problems.length > 0',
   ],
   [
     'restores without saving newer data first',
-    'recommend-actions.ts',
+    '../advice/recommend-actions.ts',
     '...saveFirst(evidence, assessment, plan), ',
     '',
   ],
@@ -99,7 +99,7 @@ test.each(MISTAKES)('finds an assessment that %s', { timeout: 60_000 }, async (_
   await writeFile(path, source.replace(from, to));
 
   const modules = await Promise.all(
-    ['assess-cluster.ts', 'recommend-actions.ts'].map(
+    ['assess-cluster.ts', '../advice/recommend-actions.ts'].map(
       (name) => import(join(directory.path, ASSESSMENT, name)) as Promise<Partial<Assessor>>,
     ),
   );

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { recommendActions } from '../../../../src/health/advice/recommend-actions.ts';
 import { assessCluster, lossOf } from '../../../../src/health/assessment/assess-cluster.ts';
-import { recommendActions } from '../../../../src/health/assessment/recommend-actions.ts';
 import { falseStatements } from '../../../simulation/clusters/false-statements.ts';
 import { randomCluster } from '../../../simulation/clusters/random-cluster.ts';
 import { SeededRandom } from '../../../simulation/seeded-random.ts';

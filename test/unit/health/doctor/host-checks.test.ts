@@ -1,8 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import {
-  explainStoppedEtcd,
-  stoppedEtcdText,
-} from '../../../../src/health/assessment/explain-stopped-etcd.ts';
+import { explainStoppedEtcd, stoppedEtcdText } from '../../../../src/health/advice/explain-stopped-etcd.ts';
 import { checkConfig, checkSocketGroup, checkState } from '../../../../src/health/doctor/checks/agent.ts';
 import { checkDirectory } from '../../../../src/health/doctor/checks/data.ts';
 import { checkMember, runningProcess, stoppedProcess } from '../../../../src/health/doctor/checks/member.ts';

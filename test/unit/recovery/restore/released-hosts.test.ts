@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ParticipantReport } from '../../../../src/formats/restore-messages.ts';
-import { commandsAfterRelease } from '../../../../src/health/assessment/commands-after-restore.ts';
+import { commandsAfterRelease } from '../../../../src/health/advice/commands-after-restore.ts';
 import {
   openCoordinator,
   openTakeover,

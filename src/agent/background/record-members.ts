@@ -1,0 +1,56 @@
+import { lookAt } from '../../base/directory-access.ts';
+import { FailureLog } from '../../base/log/failure-log.ts';
+import { readMembers } from '../../etcd/client/cluster-reads.ts';
+import { walDirOf } from '../../etcd/data-directory/paths.ts';
+import { readLogBeginning } from '../../etcd/wal/read-beginning.ts';
+import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+
+const READ_INTERVAL_MS = 15_000;
+/** Used until the first successful read, so that a host that fails soon after its installation is known too. */
+const FIRST_READ_INTERVAL_MS = 1000;
+const RETRY_MS = 3000;
+
+type Parts = Pick<AgentParts, 'config' | 'etcd' | 'history' | 'operations' | 'stray' | 'clock' | 'log'>;
+
+/** Records the cluster and its members, so that they are known after etcd fails. Never rejects. */
+export async function watchCluster(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { history, clock, log } = parts;
+  const failures = new FailureLog(log, 'record the members');
+  while (!signal.aborted) {
+    try {
+      if (await recordMembers(parts, signal)) failures.succeeded();
+    } catch (error) {
+      failures.failed(error);
+    }
+    const waitMs = history.record.clusterId === undefined ? FIRST_READ_INTERVAL_MS : READ_INTERVAL_MS;
+    await clock.sleep(failures.problem === undefined ? waitMs : RETRY_MS, signal).catch(() => undefined);
+  }
+}
+
+/** Returns false if the members are unknown. */
+async function recordMembers(
+  { config, etcd, history, operations, stray }: Parts,
+  signal: AbortSignal,
+): Promise<boolean> {
+  // During an operation the member can belong to the old or the new cluster. The operation records
+  // the result.
+  const seen =
+    operations.active === undefined ? await readMembers(etcd, signal).catch(() => undefined) : undefined;
+  // The record of the real cluster is the evidence against a stray.
+  const isReal = seen !== undefined && !(await stray.isStray(signal).catch(() => true));
+  if (!isReal || operations.active !== undefined) return false;
+  const log = await readLog(walDirOf(config.etcd), signal).catch(() => undefined);
+  if (log?.clusterId === seen.clusterId) await history.recordLog(log);
+  await history.recordCluster(seen.clusterId, seen.members);
+  return true;
+}
+
+async function readLog(walDir: string, signal: AbortSignal): Promise<LineageRecord['log']> {
+  const { clusterId, memberId } = await readLogIdentity(walDir, signal);
+  const { firstIndex, origin = firstIndex > 0 ? 'removed' : undefined } = await lookAt(walDir, () =>
+    readLogBeginning(walDir, signal),
+  );
+  return origin === undefined ? undefined : { clusterId, memberId, origin };
+}

@@ -1,0 +1,138 @@
+import { keepAgentsEndorsed } from '../../backup/offsite/endorse-agents.ts';
+import { exchangeClaims } from '../../backup/offsite/exchange-claims.ts';
+import { keepCopyNew, type CopyState } from '../../backup/offsite/keep-copy-new.ts';
+import type { OffsiteContext, OwnCluster } from '../../backup/offsite/offsite-context.ts';
+import { OwnClaim } from '../../backup/offsite/own-claim.ts';
+import { throttleDuringWrites } from '../../backup/offsite/throttle-during-writes.ts';
+import { RemoteCalls } from '../../backup/stores/remote-calls.ts';
+import { locationOf, type S3Credentials } from '../../backup/stores/remote-settings.ts';
+import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
+import { repeatWrite } from '../background/repeat-write.ts';
+import type { AgentParts, Offsite } from '../parts/agent-parts.ts';
+import { keepPolicyOf, remoteSettingsOf } from '../parts/settings.ts';
+import type { ShutdownStack } from '../parts/shutdown-stack.ts';
+
+type Parts = Pick<
+  AgentParts,
+  | 'config'
+  | 'catalog'
+  | 'clock'
+  | 'etcd'
+  | 'history'
+  | 'operations'
+  | 'agentList'
+  | 'signerList'
+  | 'call'
+  | 'log'
+>;
+
+/** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
+export async function openOffsite(
+  { config, catalog, clock, etcd, history, operations, agentList, signerList, call, log }: Parts,
+  { remoteProgram }: { readonly remoteProgram: ThreadProgram },
+  opened: ShutdownStack,
+): Promise<Offsite | undefined> {
+  const { agent, mesh, snapshots } = config;
+  // Also without a store: only the first start can tell a new host from one that an earlier release ran on.
+  const earlierClusterIds = clusterIdsOf(history.record);
+  const claim = await OwnClaim.open({ stateDir: agent.stateDir, earlierClusterIds, clock, log });
+  repeatWrite('the claim to the off-site store', claim, { clock, log }, opened);
+  const { offsite } = snapshots;
+  if (offsite === undefined) return undefined;
+  const settings = remoteSettingsOf(offsite);
+  const keep = keepPolicyOf(offsite.keep);
+  const openStore = (credentials: S3Credentials | undefined): RemoteCalls =>
+    new RemoteCalls(
+      remoteProgram,
+      credentials !== undefined && 's3' in settings ? { s3: { ...settings.s3, credentials } } : settings,
+    );
+  const context: OffsiteContext = {
+    store: openStore(undefined),
+    location: locationOf(settings),
+    isReader: offsite.readOnly === true,
+    claim,
+    tellPeers: (signal) => exchangeClaims(context, call, signal),
+    cluster: () => ownClusterOf(history.record),
+    findings: {},
+    identity: { self: agent.name, ...mesh, signers: () => signerList.signers },
+    lineage: (manifest) => history.relationOf(manifest),
+    recipients: offsite.encryptTo,
+    ...(offsite.throttle
+      ? { openThrottle: (isUrgent) => throttleDuringWrites({ etcd, clock, isUrgent }) }
+      : {}),
+    catalog,
+    clock,
+    threadProgram: remoteProgram,
+  };
+  const staleAfterSeconds = 2 * offsite.everyMinutes * 60;
+  const uploads = startUploads(
+    { ...context, log },
+    { everyMs: offsite.everyMinutes * 60_000, keep, operations },
+    opened,
+  );
+  if (agentList !== undefined) startEndorsing({ ...context, log }, () => agentList.text, opened);
+  const logWindowMs = snapshots.log && snapshots.log.windowHours * 3_600_000;
+  return { context, keep, logWindowMs, openStore, staleAfterSeconds, ...uploads };
+}
+
+function startEndorsing(
+  context: OffsiteContext & Pick<Parts, 'log'>,
+  agents: () => string,
+  opened: ShutdownStack,
+): void {
+  const stopping = new AbortController();
+  const ended = keepAgentsEndorsed(context, agents, stopping.signal);
+  opened.onClose('endorsements', async () => {
+    stopping.abort();
+    await ended;
+  });
+}
+
+function startUploads(
+  context: OffsiteContext & Pick<Parts, 'log'>,
+  {
+    operations,
+    ...settings
+  }: Pick<Parts, 'operations'> & Pick<Offsite, 'keep'> & { readonly everyMs: number },
+  opened: ShutdownStack,
+): Pick<Offsite, 'state' | 'lookNow'> {
+  const { self, peers } = context.identity;
+  const state: CopyState = {};
+  let wakeUp = new AbortController();
+  const schedule = {
+    ...settings,
+    place: [self, ...peers.map(({ name }) => name)].sort().indexOf(self),
+    isRestoring: () => operations.active !== undefined,
+    nextWakeUp: () => (wakeUp = new AbortController()).signal,
+  };
+  const stopping = new AbortController();
+  const ended = keepCopyNew(context, schedule, { state, signal: stopping.signal });
+  opened.onClose('off-site copies', async () => {
+    stopping.abort();
+    await ended;
+  });
+  const lookNow = (): void => {
+    wakeUp.abort();
+  };
+  return { state, lookNow };
+}
+
+/** Returns the clusters of which this host has been a member. */
+function clusterIdsOf({ clusterId, generations }: LineageRecord): string[] {
+  const restored = generations.flatMap((each) => [each.parentClusterId, each.clusterId]);
+  return [...restored, clusterId].filter((id) => id !== undefined);
+}
+
+function ownClusterOf({ clusterId: id, generations }: LineageRecord): OwnCluster {
+  return {
+    id,
+    undoneIds: generations
+      .filter(({ revokedBy }) => revokedBy !== undefined)
+      .map(({ clusterId }) => clusterId),
+    isSuperseded: generations.some(
+      ({ parentClusterId, clusterId, revokedBy }) =>
+        id !== undefined && id === (revokedBy === undefined ? parentClusterId : clusterId),
+    ),
+  };
+}

@@ -1,0 +1,30 @@
+import type { Planner } from '../../health/survey/collect-facts.ts';
+import type { Sources } from '../../recovery/sources/source-task.ts';
+import type { AgentParts } from './agent-parts.ts';
+
+/** What is needed to ask all hosts. */
+export function planner({
+  config,
+  call,
+  clock,
+  history,
+  agentList,
+}: Pick<AgentParts, 'config' | 'call' | 'clock' | 'history' | 'agentList'>): Planner {
+  const { name } = config.agent;
+  const { rejected = [] } = history.record;
+  // The configuration in force keeps a forgotten agent until running work has ended.
+  const peers = config.mesh.peers.filter(
+    (peer) => agentList === undefined || agentList.find(peer.name)?.url !== undefined,
+  );
+  return {
+    coordinator: name,
+    agents: [name, ...peers.map((peer) => peer.name)],
+    call,
+    clock,
+    rejected,
+  };
+}
+
+export function sourcesOf(parts: AgentParts): Sources {
+  return { ...parts, planner: planner(parts), directories: parts.config.etcd, store: parts.offsite?.context };
+}

@@ -1,0 +1,106 @@
+import { isUnanswered, noAnswerText } from '../../base/within-time.ts';
+import type { ClusterStatus, HostFingerprint } from '../../formats/cluster-status.ts';
+import type { OperationView } from '../../formats/operation-view.ts';
+import type { PeerResult } from '../../formats/peer-methods.ts';
+import { withCopyFirst } from '../../health/advice/recommend-copy.ts';
+import { summarizeCluster, withOperation, withReleases } from '../../health/advice/summarize-cluster.ts';
+import { mostInformed, withOwnCommands } from '../../health/assessment/current-operation.ts';
+import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
+import { collectFacts } from '../../health/survey/collect-facts.ts';
+import { proposeCopyForEmptyHosts } from '../../recovery/sources/propose-copy.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { planner } from '../parts/planner.ts';
+
+const TIMEOUT_MS = 15_000;
+
+/** Asks all hosts, and returns the state of the cluster with the next commands. */
+export async function readClusterStatus(parts: AgentParts, signal: AbortSignal): Promise<ClusterStatus> {
+  const asking = planner(parts);
+  const late = new Set<string>();
+  const [{ facts, silent, openUrls }, summaries, operation] = await Promise.all([
+    collectFacts(asking, asking.agents, signal),
+    askAll(parts, 'host.summary', signal, (agent) => {
+      late.add(agent);
+    }),
+    readOperation(parts, signal),
+  ]);
+  const evidence = { hosts: facts, silent, openUrls, declaredDead: [] };
+  const links = parts.mesh.links().filter(({ peer }) => silent.some(({ agent }) => agent === peer));
+  const silentSinceMs = Math.max(0, ...links.map(({ since }) => since));
+  const status = summarizeCluster(evidence, summaries, parts.clock.now(), silentSinceMs);
+  const copy = await proposeCopyForEmptyHosts(parts.offsite?.context, evidence, signal);
+  const doubts = facts
+    .filter(({ agent }) => late.has(agent))
+    .map(
+      ({ agent }) =>
+        `The problems of ${agent} are unknown: ${noAnswerText(TIMEOUT_MS)}. Run \`lifeboat status\` there.`,
+    );
+  const advised = withDoubts(withCopy(status, evidence, copy), doubts);
+  return withOperation(withReleases(advised, releasesOf(parts)), operation);
+}
+
+function withCopy(
+  status: ClusterStatus,
+  evidence: ClusterEvidence,
+  copy: Awaited<ReturnType<typeof proposeCopyForEmptyHosts>>,
+): ClusterStatus {
+  if (copy === undefined) return status;
+  if ('doubt' in copy) return withDoubts(status, [copy.doubt]);
+  return { ...status, proposals: withCopyFirst(evidence, status.proposals, copy) };
+}
+
+function withDoubts(status: ClusterStatus, doubts: readonly string[]): ClusterStatus {
+  return doubts.length === 0 ? status : { ...status, doubt: [status.doubt ?? [], doubts].flat().join(' ') };
+}
+
+/** Every release names itself in its greeting, also one whose other messages this agent cannot read. */
+function releasesOf({ config, mesh, release }: AgentParts): Map<string, string | undefined> {
+  const ofPeers = mesh.links().map((link) => [link.peer, link.release] as const);
+  return new Map([...ofPeers, [config.agent.name, release]]);
+}
+
+/** Asks all hosts for the restore or undo that runs or is stuck, or else for the newest one of the last day. */
+export async function readOperation(
+  parts: AgentParts,
+  signal: AbortSignal,
+): Promise<OperationView | undefined> {
+  const results = await askAll(parts, 'host.operation', signal);
+  const views = results.flatMap(({ operation }) => (operation ? [withOwnCommands(operation)] : []));
+  return mostInformed(views, parts.history.record.generations);
+}
+
+/** Returns what changes all the time, and a text that changes with the state of any host. */
+export async function readFingerprints(parts: AgentParts, signal: AbortSignal): Promise<Fingerprints> {
+  const results = await askAll(parts, 'host.fingerprint', signal);
+  return {
+    fingerprint: results.map(({ agent, fingerprint }) => `${agent} ${fingerprint}`).join('\n'),
+    hosts: results,
+  };
+}
+
+/** Returns the results of the hosts that respond. `collectFacts` reports why others do not. */
+async function askAll<M extends 'host.fingerprint' | 'host.operation' | 'host.summary'>(
+  parts: AgentParts,
+  method: M,
+  signal: AbortSignal,
+  onTimeout?: (agent: string) => void,
+): Promise<PeerResult<M>[]> {
+  const options = { timeoutMs: TIMEOUT_MS, signal };
+  const results = await Promise.all(
+    planner(parts).agents.map((agent) =>
+      parts.call(agent, method, {}, options).catch((error: unknown) => {
+        if (isUnanswered(error)) onTimeout?.(agent);
+        return undefined;
+      }),
+    ),
+  );
+  return results.filter((result) => result !== undefined);
+}
+
+/** The cheap facts about all hosts. */
+export interface Fingerprints {
+  /** Changes with the state of any host. */
+  readonly fingerprint: string;
+  /** What changes all the time. */
+  readonly hosts: readonly Omit<HostFingerprint, 'fingerprint'>[];
+}

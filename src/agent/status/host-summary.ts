@@ -1,0 +1,80 @@
+import { createHash } from 'node:crypto';
+import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
+import type { HostFingerprint, HostSummary } from '../../formats/cluster-status.ts';
+import type { AgentStatus } from '../../formats/control.ts';
+import type { HostVitals } from '../../formats/host-vitals.ts';
+import { findOwnProblems } from '../../health/advice/find-problems.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { readMember } from '../../health/survey/read-member.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
+import { readHost } from './status.ts';
+import { readOwnVitals } from './vitals.ts';
+
+/** Returns what a person wants to know first about this host. */
+export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Promise<HostSummary> {
+  const { status, vitals } = await readHost(parts, signal);
+  const { agent, etcd, fence, snapshots } = status;
+  const { newestVerifiedAt, newestBootedAt } = snapshots;
+  const undated = undatedOf(snapshots, parts.offsite?.state);
+  const offsiteDataAt = parts.offsite?.state.dataAt;
+  return {
+    agent,
+    member: fence?.state === 'superseded' ? 'fenced' : memberState(etcd),
+    ...(etcd.revision === undefined ? {} : { revision: etcd.revision }),
+    ...(newestVerifiedAt === undefined ? {} : { newestVerifiedAt }),
+    ...(newestBootedAt === undefined ? {} : { newestBootedAt }),
+    ...(undated.length === 0 ? {} : { undated }),
+    ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
+    ...protectionOf(vitals),
+    activity: [...parts.activity.periods],
+    vitals,
+  };
+}
+
+/** Returns which of the newest snapshots have data of unknown age. */
+function undatedOf(
+  snapshots: AgentStatus['snapshots'],
+  copy: CopyState = {},
+): NonNullable<HostSummary['undated']> {
+  const { newestVerified, newestVerifiedAt, newestBooted, newestBootedAt } = snapshots;
+  return [
+    ...(newestVerified !== undefined && newestVerifiedAt === undefined ? (['verified'] as const) : []),
+    ...(newestBooted !== undefined && newestBootedAt === undefined ? (['booted'] as const) : []),
+    ...(copy.newestAt !== undefined && copy.dataAt === undefined ? (['offsite'] as const) : []),
+  ];
+}
+
+/** Returns a text that changes with the state of this host. Reads much less than `summarizeHost`. */
+export async function fingerprintHost(parts: AgentParts, signal: AbortSignal): Promise<HostFingerprint> {
+  const { config, etcd, activity, fence, offsite, operations } = parts;
+  const reading = await readMember(etcd, signal).catch(() => undefined);
+  const status = reading?.status;
+  const vitals = await readOwnVitals(parts, reading, signal);
+  const problems = findOwnProblems(config, vitals);
+  const state = [
+    [status?.memberId, status?.leaderId, status?.isLearner, quorumOfMember(reading?.member)],
+    // The repair of an alarm goes on step by step. The other texts contain sizes and revisions, which always change.
+    problems.map(({ id, found }) => (id.startsWith('alarm-') ? found : id)),
+    [activity.periods, offsite?.state.dataAt ?? offsite?.state.newestAt],
+    [fence.view, operations.boundBy],
+  ];
+  return {
+    agent: config.agent.name,
+    fingerprint: createHash('sha256').update(JSON.stringify(state)).digest('hex'),
+    ...(status === undefined ? {} : { revision: status.revision }),
+    ...protectionOf(vitals),
+  };
+}
+
+function protectionOf({ atRisk, log }: HostVitals): Pick<HostSummary, 'atRisk' | 'covered'> {
+  return { atRisk, covered: log?.covered };
+}
+
+function memberState(etcd: AgentStatus['etcd']): HostSummary['member'] {
+  if (etcd.process !== 'running') return etcd.process;
+  if (etcd.isLearner === true) return 'learner';
+  const quorum = quorumOfMember(etcd);
+  if (quorum === 'unknown') return 'no answer';
+  if (quorum === 'no') return 'no quorum';
+  return etcd.leaderId === etcd.memberId ? 'leader' : 'follower';
+}

@@ -1,0 +1,132 @@
+import { shellWord } from '../../base/shell-word.ts';
+import type { HostVitals } from '../../formats/host-vitals.ts';
+import { PROBLEM_IDS, type RepairStep } from '../../formats/problem.ts';
+import { strayText } from '../assessment/find-strays.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
+import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
+import { isAboutLostData } from './describe-fence.ts';
+import { logProblems } from './log-problems.ts';
+import { offsiteProblems } from './offsite-problems.ts';
+import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
+import { spaceProblems, unknownQuotas } from './space-problems.ts';
+
+/**
+ * Returns what an operator must repair although all members may run, with the commands. `lifeboat status`, the page,
+ * `lifeboat doctor`, the metrics and the alerts all show this list. Pure.
+ */
+export function findProblems(facts: ProblemFacts): KnownProblem[] {
+  return mostUrgentFirst([
+    ...corruptAlarm(facts),
+    ...disagreeingMembers(facts),
+    ...spaceProblems(facts),
+    ...unknownQuotas(facts),
+    ...fork(facts),
+    ...twoClusters(facts),
+    ...servingStrays(facts),
+    ...facts.hosts.flatMap(auditProblems),
+    ...offsiteProblems(facts.hosts),
+    ...logProblems(facts.hosts),
+  ]);
+}
+
+/** Returns the problems that one host can see without its peers. */
+export function findOwnProblems(
+  {
+    agent,
+    mesh,
+  }: { readonly agent: { readonly name: string }; readonly mesh: { readonly peers: readonly unknown[] } },
+  vitals: HostVitals,
+): KnownProblem[] {
+  return findProblems({ hosts: [{ ...vitals, agent: agent.name }], isComplete: mesh.peers.length === 0 });
+}
+
+export function mostUrgentFirst(problems: readonly KnownProblem[]): KnownProblem[] {
+  return problems.toSorted((a, b) => PROBLEM_IDS.indexOf(a.id) - PROBLEM_IDS.indexOf(b.id));
+}
+
+function fork({ hosts }: ProblemFacts): KnownProblem[] {
+  const forked = hosts.filter(({ conflict }) => conflict?.state === 'fork');
+  if (forked.length === 0) return [];
+  const clusterOf = ({ conflict }: ReportingHost): string => conflict?.clusterId ?? 'unknown';
+  const choices = [...new Map(forked.toReversed().map((host) => [clusterOf(host), host])).values()];
+  const keep = (host: ReportingHost): RepairStep => ({
+    what: `To keep the data of ${host.agent} (cluster ${clusterOf(host)}), plan a restore of all hosts from it. This changes nothing yet`,
+    command: `${PLAN_COMMAND} --discard-current --allow-foreign --from-member ${shellWord(host.agent)} --skip-hash-check --reason 'end the fork'`,
+  });
+  return [
+    {
+      ...{ id: 'fork', severity: 'critical', title: 'The history of restores has forked' },
+      found: `Restores ${operationsOf(forked)} started from the same cluster, so the hosts have different data. Only you can decide which data to keep`,
+      hosts: agentsOf(forked),
+      steps: choices.toReversed().map(keep),
+    },
+  ];
+}
+
+function twoClusters({ hosts }: ProblemFacts): KnownProblem[] {
+  const rivals = hosts.filter(({ conflict }) => conflict?.state === 'rival' && !isAboutLostData(conflict));
+  if (rivals.length === 0) return [];
+  const what =
+    'To keep the restored cluster, rejoin this host. `lifeboat status` there shows how to keep the old one instead';
+  return [
+    {
+      ...{ id: 'two-clusters', severity: 'critical', title: 'Two clusters serve clients' },
+      found: `Restore ${operationsOf(rivals)} replaced the cluster on ${agentsOf(rivals).join(', ')}, but etcd still serves it there`,
+      hosts: agentsOf(rivals),
+      steps: rivals.map(({ agent }) => ({ what, host: agent, command: REJOIN_COMMAND })),
+    },
+  ];
+}
+
+function servingStrays({ hosts }: ProblemFacts): KnownProblem[] {
+  return hosts
+    .filter(({ conflict }) => conflict?.state === 'rival' && isAboutLostData(conflict))
+    .map(({ agent }) => ({
+      ...{
+        id: 'two-clusters',
+        severity: 'critical',
+        title: `etcd on ${agent} serves a cluster without your data`,
+      },
+      found: `${strayText(agent)}. The agent stops it as soon as a majority of the hosts confirms this`,
+      hosts: [agent],
+      steps: [
+        { what: 'Keep clients away from this host, and follow the next step', command: STATUS_COMMAND },
+      ],
+    }));
+}
+
+function operationsOf(hosts: readonly ReportingHost[]): string {
+  return [...new Set(hosts.flatMap(({ conflict }) => conflict?.operations ?? []))].join(' and ');
+}
+
+function auditProblems({ agent, audit }: ReportingHost): KnownProblem[] {
+  if (audit === undefined) return [];
+  const { path, problem, damage } = audit;
+  const quoted = shellWord(path.slice(0, path.lastIndexOf('/')));
+  const common = { severity: 'warning' as const, hosts: [agent] };
+  const step = (what: string, command: string): RepairStep => ({ what, host: agent, command });
+  if (problem !== undefined) {
+    const title = `The audit log on ${agent} cannot be written`;
+    const found = `${problem}. Restores still run, and the missing entries are in the log of the agent`;
+    const steps = [
+      step('Check the free space', `df -h ${quoted}`),
+      step(
+        "Check that the log is a file of the agent's user. The agent continues as soon as it can write",
+        `ls -la ${quoted}`,
+      ),
+    ];
+    return [{ id: 'audit-unwritable', title, found, steps, ...common }];
+  }
+  if (damage === undefined) return [];
+  const title = `The audit log on ${agent} is damaged`;
+  const steps = [
+    step('Find the changed lines, and find out who changed them', 'lifeboat audit verify'),
+    step(
+      'Set the log aside as evidence. The agent starts a new one',
+      `mv ${quoted}/audit* "$(mktemp -d ${quoted}/damaged-audit.XXXXXX)"`,
+    ),
+  ];
+  return [
+    { id: 'audit-damaged', title, found: `The audit log does not verify: ${damage}`, steps, ...common },
+  ];
+}

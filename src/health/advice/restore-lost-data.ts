@@ -1,0 +1,76 @@
+import type { Proposal } from '../../formats/restore-plan.ts';
+import type { ClusterEvidence, HostEvidence } from '../assessment/evidence.ts';
+import { isRival } from '../assessment/member-logs.ts';
+import { planCommandWithout, REJOIN_COMMAND } from './commands.ts';
+import { findSnapshotAhead, snapshotAheadText, type CurrentMember } from './find-snapshot-ahead.ts';
+
+/**
+ * Returns a restore if a snapshot or a stopped member has newer data than the running cluster. The cluster has then lost
+ * data: for example, wiped hosts formed an empty cluster with the old ID.
+ */
+export function restoreLostData(
+  serving: readonly HostEvidence[],
+  { hosts, silent }: Pick<ClusterEvidence, 'hosts' | 'silent'>,
+): Proposal | undefined {
+  const [{ etcd } = {}] = serving.toSorted((a, b) => (b.etcd?.revision ?? 0) - (a.etcd?.revision ?? 0));
+  if (etcd === undefined) return undefined;
+  const proposal: Omit<Proposal, 'what'> = {
+    action: 'restore',
+    hosts: hosts.map(({ agent }) => agent),
+    loss: 'the writes since the cluster lost its data',
+  };
+  const plan = `${planCommandWithout(silent.map(({ agent }) => agent))} --discard-current`;
+  // A member that founded the cluster anew and then caught up has another origin than the members beside which it serves.
+  const origins = serving.map(({ data }) => data).filter((log) => log?.origin !== undefined);
+  const rival = hosts.find(
+    ({ data }) =>
+      data?.clusterId === etcd.clusterId &&
+      data.isNewLog !== true &&
+      origins.length > 0 &&
+      origins.every((log) => isRival(data, log)),
+  );
+  const keep = (agent: string): string =>
+    `${plan} --from-member ${agent} --skip-hash-check --reason 'lost data'`;
+  const snapshots = hosts.flatMap((host) => host.snapshots);
+  const snapshot = findSnapshotAhead(etcd, snapshots);
+  const member = findMemberAhead(etcd, hosts);
+  if (member !== undefined && member.revision > (snapshot?.revision ?? 0)) {
+    const { agent, revision } = member;
+    return {
+      ...proposal,
+      what: `the cluster has lost data: it is at revision ${etcd.revision}, but the stopped member of ${agent} has revision ${revision} of the same cluster. Keep its data`,
+      command: keep(agent),
+    };
+  }
+  if (snapshot === undefined && rival !== undefined) {
+    const what = `the cluster has lost data: it began again on empty disks, and ${rival.agent} has its earlier data. To keep the present data instead, run \`${REJOIN_COMMAND}\` on ${rival.agent}`;
+    return { ...proposal, what, command: keep(rival.agent) };
+  }
+  return (
+    snapshot && {
+      ...proposal,
+      what: snapshotAheadText(snapshot, etcd.revision),
+      command: `${plan}${logOption(hosts)}`,
+    }
+  );
+}
+
+/** The log can continue a snapshot. */
+function logOption(hosts: readonly HostEvidence[]): string {
+  return hosts.every(({ followsLog }) => followsLog === true) ? ' --at now' : '';
+}
+
+/** Returns the stopped member with the highest committed revision, if the running cluster does not have it. */
+export function findMemberAhead(
+  { clusterId, revision }: CurrentMember,
+  hosts: readonly HostEvidence[],
+): { readonly agent: string; readonly revision: number } | undefined {
+  const [newest] = hosts
+    .flatMap(({ agent, etcd, data }) =>
+      etcd === undefined && data?.clusterId === clusterId
+        ? [{ agent, revision: data.committedRevision ?? 0 }]
+        : [],
+    )
+    .sort((a, b) => b.revision - a.revision);
+  return newest !== undefined && newest.revision > revision ? newest : undefined;
+}

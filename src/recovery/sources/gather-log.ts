@@ -1,0 +1,63 @@
+import { peerLog } from '../../backup/peers/peer-log.ts';
+import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
+import { chainsOf, type Chain } from '../../backup/points/log-chains.ts';
+import { asAgentError } from '../../base/agent-error.ts';
+import type { Sources } from './source-task.ts';
+
+/** A history, and how it relates to the cluster of this host. */
+export interface GatheredChain extends Chain<Piece> {
+  readonly relation: 'current' | 'other';
+}
+
+/** A host or the store, whose pieces are unknown. */
+export interface SilentSource {
+  readonly name: string;
+  readonly problem: string;
+}
+
+export interface GatheredLog {
+  /** The one with the highest revision first, so that a member that began again without data comes last. */
+  readonly chains: readonly GatheredChain[];
+  readonly silent: readonly SilentSource[];
+}
+
+export interface GatherOptions {
+  /** The off-site store. Its pieces come last, so a read prefers those of the hosts. */
+  readonly store?: LogSource | undefined;
+  /** Hosts that are not asked. */
+  readonly without?: readonly string[];
+}
+
+/** Lists the pieces of this host, of its peers and of the store. A source that fails is named, and left out. */
+export async function gatherLog(
+  { archive, localLog, planner: { call, agents, coordinator }, history }: Sources,
+  { store, without = [] }: GatherOptions,
+  signal: AbortSignal,
+): Promise<GatheredLog> {
+  const peers = agents.filter((name) => name !== coordinator && !without.includes(name));
+  const sources = [archive?.source ?? localLog, ...peers.map((peer) => peerLog(call, peer)), store];
+  const silent: SilentSource[] = [];
+  const lists = await Promise.all(
+    sources.map(async (source): Promise<Piece[]> => {
+      if (source === undefined) return [];
+      try {
+        return (await source.list({}, signal)).map((piece) => ({ ...piece, source }));
+      } catch (error) {
+        signal.throwIfAborted();
+        silent.push({ name: source.name, problem: silenceOf(error) });
+        return [];
+      }
+    }),
+  );
+  const chains = chainsOf(lists.flat()).map((chain): GatheredChain => {
+    const { clusterId = chain.clusterId } = history.record;
+    return { ...chain, relation: chain.clusterId === clusterId ? 'current' : 'other' };
+  });
+  return { chains, silent };
+}
+
+function silenceOf(error: unknown): string {
+  const { code, message } = asAgentError(error);
+  const isOlder = code === 'PEER_OUTDATED' || code === 'METHOD_UNKNOWN';
+  return isOlder ? 'it runs an older release, which keeps no log' : message;
+}

@@ -1,0 +1,135 @@
+import { digestOf } from '../../backup/pieces/log-block.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import { readChain } from '../../backup/pieces/read-chain.ts';
+import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
+import { lastTimeOf } from '../../backup/points/point-bases.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
+import type { MemberEndRequest } from '../../formats/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { MemberLog } from '../../health/assessment/member-logs.ts';
+import { readMemberLog } from '../../host/temporary-etcd/read-member-log.ts';
+import type { ReplayEntry, ReplayRun } from '../../host/temporary-etcd/replay-types.ts';
+import { scratchRoot } from '../../host/temporary-etcd/scratch.ts';
+import { gatherLog } from './gather-log.ts';
+import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
+import type { SourceTask } from './source-task.ts';
+
+// The pieces have only entries that were known to be committed. When a cluster dies, its last acknowledged writes are only in
+// the logs of its members.
+
+type Joint = NonNullable<MemberEndRequest['joint']>;
+
+/** Long, because a replay can take hours. A failed peer is detected by its link. */
+const REPLAY_TIMEOUT_MS = 24 * 3_600_000;
+
+/**
+ * Lets the host of a member store the end of its log as a snapshot. Returns `undefined` if that log is from a leader whose
+ * entries the cluster has replaced.
+ *
+ * @throws {AgentError} `POINT_UNAVAILABLE` if nothing connects the log with the base; the errors of `replayOwnLog`.
+ */
+export async function reachMemberEnd(
+  task: SourceTask,
+  survey: PointSurvey,
+  { reach, log }: { readonly reach: Reach<Piece>; readonly log: MemberLog },
+): Promise<SnapshotManifest | undefined> {
+  const { planner, signal } = task;
+  const base = reach.base.manifest;
+  const last = await lastEntryOf(reach, signal);
+  if (last !== undefined && last.term > log.lastTerm) return undefined;
+  if (last === undefined) requireSameHistory(survey, base, log);
+  const self = planner.coordinator;
+  const known = holdersOf(survey, base);
+  // Only this host has the key for the store.
+  if (known.length === 0) await bringHere(task, base, []);
+  const holders = known.length === 0 ? [self] : [...known];
+  const request = { base, holders, ...(last === undefined ? {} : { joint: jointOf(last) }) };
+  if (log.agent === self) return await replayOwnLog(task, request);
+  task.onProgress({ phase: `replaying the log on ${log.agent}, which has its end` });
+  return await planner.call(log.agent, 'log.replay', request, { timeoutMs: REPLAY_TIMEOUT_MS, signal });
+}
+
+/**
+ * Stores a snapshot with a base, the pieces after it, and the rest of the log of this host's member.
+ *
+ * @throws {AgentError} `REPLAY_MISMATCH` if that log has other entries than the pieces; the errors of `makePointSnapshot`.
+ */
+export async function replayOwnLog(task: SourceTask, request: MemberEndRequest): Promise<SnapshotManifest> {
+  const { directories, points, without, onProgress, signal } = task;
+  const own = await localIdentity(directories, signal);
+  const base = await bringHere(task, request.base, request.holders);
+  const { chains } = await gatherLog(task, { without }, signal);
+  const reach = chooseNewest({ chains, snapshots: [base] }, own?.clusterId);
+  if (reach === undefined)
+    throw new AgentError('POINT_UNAVAILABLE', `${base.id} is no base for the log of this host's member`);
+  const last = await lastEntryOf(reach, signal).catch(() => undefined);
+  const joints = [request.joint, last && jointOf(last)].filter((joint) => joint !== undefined);
+  const runs = runsToEnd(task, reach, joints);
+  const atMs = reach.route && lastTimeOf(reach.route);
+  return await makePointSnapshot(points, { base, runs, target: 'end', atMs, onProgress }, signal);
+}
+
+/** The log of the member also stands in for a damaged piece. */
+async function* runsToEnd(
+  { directories, catalog, points, signal }: SourceTask,
+  { base, route, lastIndex }: Reach<Piece>,
+  joints: readonly Joint[],
+): AsyncGenerator<ReplayRun> {
+  let reached = base.index;
+  try {
+    for await (const run of readChain(route?.pieces ?? [], { afterIndex: reached, lastIndex }, signal)) {
+      reached += run.entries.length;
+      yield run;
+    }
+  } catch (error) {
+    if (asAgentError(error).code !== 'LOG_GAP') throw error;
+  }
+  // Reads the last committed entry again, to compare it.
+  const afterIndex = joints.some(({ index }) => index === reached) ? reached - 1 : reached;
+  const directory = memberPathsOf(directories).wal;
+  const unapplied = { directory, afterIndex, scratchRoot: scratchRoot(catalog.directory) };
+  for await (const run of readMemberLog(points, unapplied, signal)) {
+    requireJoints(run.entries, joints);
+    const entries = run.entries.filter(({ index }) => index > reached);
+    if (entries.length > 0) yield { ...run, entries };
+  }
+}
+
+/** Returns the last committed entry. `undefined` without pieces. @throws {AgentError} `LOG_GAP` */
+export async function lastEntryOf(
+  { route, lastIndex }: Reach<Piece>,
+  signal: AbortSignal,
+): Promise<ReplayEntry | undefined> {
+  if (route === undefined) return undefined;
+  for await (const { entries } of readChain(route.pieces, { afterIndex: lastIndex - 1, lastIndex }, signal))
+    return entries[0];
+  return undefined;
+}
+
+/** Leaves out the term, which `readMemberLog` does not tell. */
+function jointOf({ index, request }: ReplayEntry): Joint {
+  return { index, digest: digestOf({ index, term: 0, request }) };
+}
+
+function requireJoints(entries: readonly ReplayEntry[], joints: readonly Joint[]): void {
+  for (const { index, digest } of joints) {
+    const entry = entries[index - (entries[0]?.index ?? 0)];
+    if (entry !== undefined && jointOf(entry).digest !== digest)
+      throw new AgentError(
+        'REPLAY_MISMATCH',
+        `entry ${index} in the log of the member is not the committed one`,
+      );
+  }
+}
+
+/** A leader that was cut off can have other entries than those from which another member made the base. */
+function requireSameHistory(survey: PointSurvey, base: SnapshotManifest, log: MemberLog): void {
+  const isComplete = survey.hosts.assessment.newest?.decisiveLog !== undefined;
+  const hasBase = base.memberId === log.memberId || (log.committedRevision ?? 0) >= base.revision;
+  // Only for the snapshots on the hosts is it known that no member began again after them.
+  if (holdersOf(survey, base).length > 0 && (isComplete || hasBase)) return;
+  throw new AgentError('POINT_UNAVAILABLE', `nothing shows that it continues snapshot ${base.id}`);
+}

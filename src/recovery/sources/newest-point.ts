@@ -1,0 +1,201 @@
+import { rankCandidates } from '../../backup/catalog/ranking.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import { readChain } from '../../backup/pieces/read-chain.ts';
+import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import { highestRevisionOf } from '../../backup/points/log-chains.ts';
+import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
+import { lastTimeOf } from '../../backup/points/point-bases.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { momentText } from '../../base/moment-text.ts';
+import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
+import { lastEntryOf, reachMemberEnd } from './member-end.ts';
+import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
+import type { SourceTask } from './source-task.ts';
+import { usingBase, withOtherSources } from './with-other-sources.ts';
+
+/** A snapshot, and the hosts that have it. None if only the store has it. */
+export interface Found {
+  readonly manifest: SnapshotManifest;
+  readonly holders: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Makes the newest point that can be proved. If the log cannot be used, returns the newest snapshot, and says why.
+ *
+ * @throws {AgentError} `POINT_UNAVAILABLE` without a verified snapshot; `IDENTITY_REJECTED`.
+ */
+export async function reachNewest(
+  task: SourceTask,
+  survey: PointSurvey,
+  mayBeForeign: boolean,
+): Promise<Found> {
+  const floor = newestSnapshot(survey, mayBeForeign);
+  if (floor === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no verified snapshot was found');
+  const warnings: string[] = [];
+  const made = await replayAll(task, survey, { floor, warnings }).catch((error: unknown) => {
+    task.signal.throwIfAborted();
+    const { code, message } = asAgentError(error);
+    if (code === 'IDENTITY_REJECTED' && task.identities.length > 0) throw error;
+    warnings.push(`The log cannot be used, so this is the newest snapshot: ${message}.`);
+    return undefined;
+  });
+  // Never less than the newest snapshot has.
+  const { manifest, holders } =
+    made !== undefined && !isBehind(made, floor)
+      ? made
+      : { manifest: floor, holders: holdersOf(survey, floor) };
+  return { manifest, holders, warnings: [...warnings, ...successorWarnings(survey, manifest)] };
+}
+
+/** Returns an upper bound of the revision to which the log continues a snapshot. */
+export function revisionAfter(survey: PointSurvey, manifest: SnapshotManifest | undefined): number {
+  return manifest === undefined
+    ? 0
+    : Math.max(manifest.revision, reachOf(survey, manifest)?.revisionAtMost ?? 0);
+}
+
+/** Returns the snapshot with the newest data. After the loss of all hosts, it is from another cluster than theirs. */
+export function newestSnapshot(survey: PointSurvey, mayBeForeign: boolean): SnapshotManifest | undefined {
+  const { snapshots, lineage, newestCopy, hosts } = survey;
+  const isOffered = (manifest: SnapshotManifest): boolean =>
+    lineage(manifest) !== 'discarded' && (mayBeForeign || lineage(manifest) !== 'foreign');
+  const offered = snapshots.filter(isOffered).map((manifest) => ({ manifest }));
+  const best = rankCandidates(offered, lineage)[0]?.manifest;
+  if (best === undefined || newestCopy === undefined || !isOffered(newestCopy)) return best;
+  const isLost =
+    revisionAfter(survey, newestCopy) >
+    Math.max(revisionAfter(survey, best), hosts.assessment.newest?.revision ?? 0);
+  return isLost || (lineage(best) !== 'own' && holdersOf(survey, best).length === 0) ? newestCopy : best;
+}
+
+/** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
+function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
+  if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
+  return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
+}
+
+/** `term`: that of the last entry, if it is known. */
+type Made = Omit<Found, 'warnings'> & { readonly term?: number | undefined };
+
+interface Goal {
+  readonly floor: SnapshotManifest;
+  readonly warnings: string[];
+}
+
+async function replayAll(task: SourceTask, survey: PointSurvey, goal: Goal): Promise<Made | undefined> {
+  const { floor, warnings } = goal;
+  const hasAll = hasNewestLog(survey.hosts.assessment, floor);
+  const reachedIndex = reachOf(survey, floor)?.lastIndex ?? 0;
+  if (hasAll && (floor.logEnd?.index ?? 0) >= reachedIndex) return undefined;
+  return await withOtherSources(task, survey, async (left, problems) => {
+    const reach = reachOf(left, floor);
+    if (reach === undefined)
+      throw new AgentError(
+        'POINT_UNAVAILABLE',
+        'the cluster has no verified snapshot from which a replay can begin',
+      );
+    const ofMember = await fromMember(task, left, reach);
+    if ('manifest' in ofMember) return ofMember;
+    const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach));
+    warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, { problems, floor }));
+    return made;
+  });
+}
+
+/** With a leader, the end of a log can still change, and the pieces follow it within a second. */
+async function fromMember(
+  task: SourceTask,
+  survey: PointSurvey,
+  reach: Reach<Piece>,
+): Promise<Made | Pick<Found, 'warnings'>> {
+  const { newest, quorum } = survey.hosts.assessment;
+  const log = newest?.logEnd;
+  if (
+    log === undefined ||
+    log.clusterId !== reach.base.manifest.clusterId ||
+    log.lastIndex <= reach.lastIndex
+  )
+    return { warnings: [] };
+  if ('value' in quorum && quorum.value) return { warnings: unfollowedWarnings(task, reach) };
+  try {
+    const manifest = await reachMemberEnd(task, survey, { reach, log });
+    return manifest === undefined ? { warnings: [] } : { manifest, holders: [log.agent], term: log.lastTerm };
+  } catch (error) {
+    task.signal.throwIfAborted();
+    const { message } = asAgentError(error);
+    return { warnings: [`The end of the log of the member on ${log.agent} cannot be used: ${message}.`] };
+  }
+}
+
+function unfollowedWarnings({ archive }: SourceTask, { route }: Reach<Piece>): string[] {
+  const save = 'To have all writes of the running cluster, run `lifeboat snapshot save` first';
+  return route !== undefined && archive !== undefined
+    ? []
+    : [`No log continues the newest snapshot. ${save}.`];
+}
+
+async function fromPieces(task: SourceTask, survey: PointSurvey, reach: Reach<Piece>): Promise<Made> {
+  const { base, route, lastIndex } = reach;
+  const { planner, points, onProgress, signal } = task;
+  const holders = holdersOf(survey, base.manifest);
+  if (route === undefined || lastIndex === base.index) return { manifest: base.manifest, holders };
+  const point = {
+    base: await bringHere(task, base.manifest, holders),
+    runs: readChain(route.pieces, { afterIndex: base.index, lastIndex }, signal),
+    ...{ target: { index: lastIndex }, atMs: lastTimeOf(route), onProgress },
+  };
+  const manifest = await makePointSnapshot(points, point, signal);
+  const last = await lastEntryOf(reach, signal).catch(() => undefined);
+  return { manifest, holders: [planner.coordinator], term: last?.term };
+}
+
+function gapWarnings(
+  { chains, hosts }: PointSurvey,
+  { base, route, lastIndex }: Reach<Piece>,
+  { problems, floor }: { readonly problems: readonly string[]; readonly floor: SnapshotManifest },
+): string[] {
+  const chain = chains.find(({ clusterId }) => clusterId === base.manifest.clusterId);
+  const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
+  if (untilMs === undefined)
+    return route === undefined && isOnlySource(hosts, floor)
+      ? ['No log continues the newest snapshot, so this is that snapshot.']
+      : [];
+  const from = momentText((route && lastTimeOf(route)) ?? base.takenAtMs);
+  const why = problems.length === 0 ? '' : ` (${problems.join('; ')})`;
+  return [
+    `The log has a gap after ${from}${why}, and no snapshot follows it. The writes from there to ${momentText(untilMs)} are missing.`,
+  ];
+}
+
+/** A fetched point already has the log. */
+function isOnlySource({ assessment }: PointSurvey['hosts'], floor: SnapshotManifest): boolean {
+  return assessment.newest?.logEnd === undefined && !isPointSnapshot(floor);
+}
+
+/** New hosts have no history of restores. Only the log shows a cluster that has stored no copy yet. */
+function successorWarnings({ chains, lineage }: PointSurvey, manifest: SnapshotManifest): string[] {
+  return chains
+    .filter(
+      ({ clusterId }) =>
+        clusterId !== manifest.clusterId && lineage({ clusterId, revision: Infinity }) !== 'discarded',
+    )
+    .filter(
+      (chain) =>
+        highestRevisionOf(chain) > manifest.revision &&
+        (lastTimeOf(chain) ?? 0) > Date.parse(manifest.takenAt),
+    )
+    .map(
+      (chain) =>
+        `Cluster ${chain.clusterId} wrote later, until ${momentText(lastTimeOf(chain) ?? 0)}. This point lacks its writes.`,
+    );
+}
+
+/** An earlier plan can have left a point with the end of a log that a later leader has replaced. */
+function isBehind({ manifest, term = 0 }: Made, floor: SnapshotManifest): boolean {
+  const isReplaced = term > (floor.logEnd?.term ?? Infinity);
+  return manifest.revision < (isReplaced ? committedRevisionOf(floor) : floor.revision);
+}

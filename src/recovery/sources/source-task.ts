@@ -1,0 +1,39 @@
+import type { LogArchive } from '../../backup/archive/log-archive.ts';
+import type { Catalog } from '../../backup/catalog/catalog.ts';
+import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import type { LogSource } from '../../backup/pieces/log-source.ts';
+import type { PointContext, OnPointProgress } from '../../backup/points/point-context.ts';
+import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
+import type { Planner } from '../../health/survey/collect-facts.ts';
+import type { Mesh } from '../../mesh/mesh.ts';
+
+/** What this host can restore from: its snapshots, its log, its peers and the store. */
+export interface Sources {
+  /** `coordinator` is this host. */
+  readonly planner: Planner;
+  readonly directories: DataDirectories;
+  readonly catalog: Catalog;
+  readonly history: { readonly record: Pick<LineageRecord, 'clusterId' | 'generations'> };
+  readonly mesh: Pick<Mesh, 'download'>;
+  /** `undefined` without `snapshots.log`. */
+  readonly archive: LogArchive | undefined;
+  readonly localLog: LogSource;
+  readonly store: OffsiteContext | undefined;
+}
+
+/** One request for a plan or a point. */
+export interface SourceTask extends Sources {
+  readonly points: PointContext;
+  /** Secret keys for the store. */
+  readonly identities: readonly string[];
+  /** Hosts that are not asked. */
+  readonly without: readonly string[];
+  readonly onProgress: OnPointProgress;
+  readonly signal: AbortSignal;
+}
+
+/** Whether the task can only list the store, because it has no key to decrypt it. */
+export function lacksKey({ store, identities }: SourceTask): boolean {
+  return store !== undefined && store.recipients.length > 0 && identities.length === 0;
+}
