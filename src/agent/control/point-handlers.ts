@@ -6,6 +6,7 @@ import { surveyHosts } from '../../recovery/restore/plan-operation.ts';
 import { replayOwnLog } from '../../recovery/sources/member-end.ts';
 import { bringHere } from '../../recovery/sources/point-survey.ts';
 import { adviceForStore, reachPoint } from '../../recovery/sources/reach-point.ts';
+import { viewStore, type StoreView } from '../../recovery/sources/view-store.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { planner, sourcesOf } from '../parts/planner.ts';
@@ -21,7 +22,10 @@ export function pointHandlers(
       onProgress({ phase: 'collecting facts from all hosts' });
       const hosts = await surveyHosts(planner(parts), [], signal);
       const task = { ...sourcesOf(parts), points, identities, without: [], onProgress, signal };
-      const wish = { wanted, hosts, keysOnly, mayBeForeign: true, commandFor: fetchPointCommand };
+      // The later users and leases of a cut do no harm to a caller that reads only keys.
+      const mayCut = keysOnly === true || parts.archive === undefined;
+      const view = (): Promise<StoreView> => viewStore(task, wanted);
+      const wish = { wanted, hosts, view, mayCut, mayBeForeign: true, commandFor: fetchPointCommand };
       const { point, ...reached } = await reachPoint(task, wish);
       const manifest = await bringHere(task, reached.manifest, reached.holders);
       const advice = wanted.by === 'now' ? await adviceForStore(task, wish, manifest.revision) : [];

@@ -1,5 +1,4 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { onlyDisputed } from '../catalog/find-latest.ts';
@@ -8,8 +7,8 @@ import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import { findNewestData, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
-import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 
 interface Chooser extends Pick<OffsiteContext, 'lineage' | 'cluster' | 'recipients'> {
   readonly claim: Pick<OffsiteContext['claim'], 'file'>;
@@ -22,7 +21,7 @@ interface Chooser extends Pick<OffsiteContext, 'lineage' | 'cluster' | 'recipien
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `FORMAT_TOO_NEW`
  */
 export function chooseLatest(
-  { copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>,
+  { copies, unusable, pieces }: Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>,
   { lineage, recipients }: Pick<OffsiteContext, 'lineage' | 'recipients'>,
 ): OffsiteCopy['manifest'] {
   const usable = copies.filter(isUsable);
@@ -30,7 +29,7 @@ export function chooseLatest(
   if (first === undefined) refuseLatest({ copies, unusable });
   const relation = lineage(first.manifest);
   const others = relation === 'own' ? [] : usable.filter(({ manifest }) => lineage(manifest) === relation);
-  return preferRecipients(findNewestData(others)?.copy ?? first, usable, recipients).manifest;
+  return preferRecipients(findNewestData(others, pieces)?.copy ?? first, usable, recipients).manifest;
 }
 
 /**
@@ -38,7 +37,7 @@ export function chooseLatest(
  * before its first restore. So a host that has no claim to the store does not prefer the copies with its ID.
  */
 export function chooseLatestToFetch(
-  listed: Pick<OffsiteCopies, 'copies' | 'unusable'>,
+  listed: Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>,
   context: Chooser,
 ): OffsiteCopy['manifest'] {
   const latest = chooseLatest(listed, context);
@@ -92,13 +91,10 @@ export function fetchCommand(id: string): string {
 /**
  * Returns the newest data in the store, whatever cluster this host is in now. Leaves out what a restore
  * discarded. A cluster that began while this host owned the store is not its successor, but a rival.
- *
- * @param pieces - See `findNewestData`.
  */
 export function findNewestOfAll(
-  { copies }: Pick<OffsiteCopies, 'copies'>,
+  { copies, pieces }: Pick<OffsiteCopies, 'copies' | 'pieces'>,
   { lineage, claim, cluster, recipients }: Chooser,
-  pieces: readonly PieceSummary[] = [],
 ): Partial<NewestOfClusters> {
   const usable = copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded');
   const { clusterIds, createdAt } = claim.file;

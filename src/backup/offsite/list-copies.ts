@@ -1,4 +1,5 @@
 import { mapInBatches } from '../../base/batches.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
@@ -16,10 +17,12 @@ import { MANIFEST_NAME } from './copy-names.ts';
 import { CopyReader } from './copy-reader.ts';
 import { MARKED_MS } from './copy-retention.ts';
 import { readTrustInStore } from './copy-trust.ts';
+import { listPieces } from './log/list-pieces.ts';
 import { MarkedRuns, type MarkedRun } from './marked-runs.ts';
 import type { StoreContext } from './offsite-context.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 import { SeenFiles } from './seen-files.ts';
+import { windowFor } from './stored-window.ts';
 
 export interface OffsiteCopies {
   /** Best first, as for a restore. */
@@ -29,6 +32,8 @@ export interface OffsiteCopies {
    * `unreadable-mark`, only a pin, a mark or the record cannot be read, and the copy is also in `copies`.
    */
   readonly unusable: readonly UnusableSnapshot[];
+  /** The end of the log, if it was listed. It shows which cluster went on after an undo. */
+  readonly pieces?: readonly PieceSummary[] | undefined;
   /** The text of the `StoreMarker`. `undefined` if no cluster has used the store. */
   readonly marker?: string | undefined;
   /** Why the marker cannot be read. It exists then, but `marker` is `undefined`. */
@@ -109,8 +114,16 @@ export async function listLiveCopies(context: ListContext, signal: AbortSignal):
 export async function listCopiesForLatest(context: ListContext, signal: AbortSignal): Promise<OffsiteCopies> {
   const live = await list(context, { readsMarked: () => false, readsAgain: true }, signal);
   const bestId = live.copies.find(isUsable)?.manifest.id ?? '';
-  if ((live.lastSkippedId ?? '') <= bestId) return live;
-  return await list(context, { readsMarked: (id) => id > bestId, readsAgain: false }, signal);
+  const later = { readsMarked: (id: string) => id > bestId, readsAgain: false };
+  const listed = (live.lastSkippedId ?? '') <= bestId ? live : await list(context, later, signal);
+  const usable = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
+  if (new Set(usable.map(({ clusterId }) => clusterId)).size < 2) return listed;
+  const listing = context.store.inSession(signal, async (session) => {
+    const trust = await readTrustInStore(context, session);
+    return (await listPieces({ session, trust }, windowFor({ by: 'now' }, usable))).pieces;
+  });
+  // A log that cannot be listed must not prevent the fetch of a copy.
+  return { ...listed, pieces: await listing.catch(() => undefined) };
 }
 
 /**

@@ -31,6 +31,8 @@ export function openStoredLog(options: StoredLogOptions): StoredLog {
 /** The log in the store. Its thread ends by itself after some seconds without a call. */
 export class StoredLog implements LogSource {
   readonly name: string;
+  /** Set after a read with no fitting key, which `readChain` reports only as a gap. */
+  rejectedKey: AgentError | undefined;
   readonly #options: StoredLogOptions;
   readonly #session: KeptSession;
   readonly #refused = new Map<string, string>();
@@ -122,7 +124,7 @@ export class StoredLog implements LogSource {
 
   async #fileKeyOf(bytes: Buffer, signal: AbortSignal): Promise<Uint8Array> {
     const { context, identities } = this.#options;
-    if (identities.length === 0) throw keyRejected(`the log in ${this.name} is encrypted`);
+    if (identities.length === 0) throw this.#rejectKey(`the log in ${this.name} is encrypted`);
     const header = bytes.toString('latin1');
     // A copy, because a message to a thread takes all memory behind a part.
     const key =
@@ -133,14 +135,14 @@ export class StoredLog implements LogSource {
       return await key;
     } catch (error) {
       if (asAgentError(error).code === 'IDENTITY_REJECTED')
-        throw keyRejected(`none of the ${identities.length} secret key(s) opens the log in ${this.name}`);
+        throw this.#rejectKey(`none of the ${identities.length} secret key(s) opens the log in ${this.name}`);
       this.#fileKeys.delete(header);
       throw error;
     }
   }
-}
 
-function keyRejected(found: string): AgentError {
-  const advice = 'Give `lifeboat snapshot fetch` the secret key with `--identity-file`';
-  return new AgentError('IDENTITY_REJECTED', `${found}. ${advice}`);
+  #rejectKey(found: string): AgentError {
+    const advice = 'Give `lifeboat snapshot fetch` the secret key with `--identity-file`';
+    return (this.rejectedKey = new AgentError('IDENTITY_REJECTED', `${found}. ${advice}`));
+  }
 }

@@ -96,14 +96,6 @@ export function chooseRevision<P extends PieceSummary>(
   throw uncoveredRevision(revisionRanges(routes, sources, mayCut), revision);
 }
 
-/** Returns the later snapshot that a choice cuts back to a revision, if it does that. */
-export function snapshotToCut(
-  choice: RevisionChoice<PieceSummary>,
-  revision: number,
-): SnapshotManifest | undefined {
-  return 'snapshot' in choice && choice.snapshot.revision > revision ? choice.snapshot : undefined;
-}
-
 /**
  * Returns the way to the newest committed entry of a cluster, or `undefined` if it has no base.
  *

@@ -46,13 +46,15 @@ import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
  */
 export async function planOperation(
   planner: Planner,
-  input: PlanInput,
+  asked: PlanInput,
+  store: Promise<{ readonly highestRevision: number }>,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
   const seen: PlanCircumstances = {
-    ...(await collectCircumstances(planner, input.without, signal)),
+    ...(await collectCircumstances(planner, asked.without, signal)),
     clusterToken: `lifeboat-${randomBytes(12).toString('hex')}`,
   };
+  const input = { ...asked, offsiteRevision: (await store).highestRevision };
   const plan = await addLostKeys(
     planner.call,
     await decideOrPropose(planner, { input, seen, decide: () => decidePlan(input, seen) }, signal),

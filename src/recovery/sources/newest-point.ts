@@ -1,16 +1,15 @@
-import { rankCandidates } from '../../backup/catalog/ranking.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
-import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import type { Reach } from '../../backup/points/choose-point.ts';
 import { highestRevisionOf } from '../../backup/points/log-chains.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { asAgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
+import { chooseReplay, type LongestReplay, type Source } from './choose-source.ts';
 import { lastEntryOf, reachMemberEnd } from './member-end.ts';
 import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
@@ -26,17 +25,16 @@ export interface Found {
 /**
  * Makes the newest point that can be proved. If the log cannot be used, returns the newest snapshot, and says why.
  *
- * @throws {AgentError} `POINT_UNAVAILABLE` without a verified snapshot; `IDENTITY_REJECTED`.
+ * @throws {AgentError} `IDENTITY_REJECTED`.
  */
 export async function reachNewest(
   task: SourceTask,
   survey: PointSurvey,
-  mayBeForeign: boolean,
+  { snapshot: newest, hasAllWrites }: Extract<Source, { from: 'newest' }>,
 ): Promise<Found> {
-  const floor = newestSnapshot(survey, mayBeForeign);
-  if (floor === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no verified snapshot was found');
   const warnings: string[] = [];
-  const made = await replayAll(task, survey, { floor, warnings }).catch((error: unknown) => {
+  const replaying = hasAllWrites ? undefined : replayAll(task, survey, newest, warnings);
+  const made = await replaying?.catch((error: unknown) => {
     task.signal.throwIfAborted();
     const { code, message } = asAgentError(error);
     if (code === 'IDENTITY_REJECTED' && task.identities.length > 0) throw error;
@@ -45,63 +43,27 @@ export async function reachNewest(
   });
   // Never less than the newest snapshot has.
   const { manifest, holders } =
-    made !== undefined && !isBehind(made, floor)
+    made !== undefined && !isBehind(made, newest)
       ? made
-      : { manifest: floor, holders: holdersOf(survey, floor) };
+      : { manifest: newest, holders: holdersOf(survey, newest) };
   return { manifest, holders, warnings: [...warnings, ...successorWarnings(survey, manifest)] };
-}
-
-/** Returns an upper bound of the revision to which the log continues a snapshot. */
-export function revisionAfter(survey: PointSurvey, manifest: SnapshotManifest | undefined): number {
-  return manifest === undefined
-    ? 0
-    : Math.max(manifest.revision, reachOf(survey, manifest)?.revisionAtMost ?? 0);
-}
-
-/** Returns the snapshot with the newest data. After the loss of all hosts, it is from another cluster than theirs. */
-export function newestSnapshot(survey: PointSurvey, mayBeForeign: boolean): SnapshotManifest | undefined {
-  const { snapshots, lineage, newestCopy, hosts } = survey;
-  const isOffered = (manifest: SnapshotManifest): boolean =>
-    lineage(manifest) !== 'discarded' && (mayBeForeign || lineage(manifest) !== 'foreign');
-  const offered = snapshots.filter(isOffered).map((manifest) => ({ manifest }));
-  const best = rankCandidates(offered, lineage)[0]?.manifest;
-  if (best === undefined || newestCopy === undefined || !isOffered(newestCopy)) return best;
-  const isLost =
-    revisionAfter(survey, newestCopy) >
-    Math.max(revisionAfter(survey, best), hosts.assessment.newest?.revision ?? 0);
-  return isLost || (lineage(best) !== 'own' && holdersOf(survey, best).length === 0) ? newestCopy : best;
-}
-
-/** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
-function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
-  if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
-  return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
 }
 
 /** `term`: that of the last entry, if it is known. */
 type Made = Omit<Found, 'warnings'> & { readonly term?: number | undefined };
 
-interface Goal {
-  readonly floor: SnapshotManifest;
-  readonly warnings: string[];
-}
-
-async function replayAll(task: SourceTask, survey: PointSurvey, goal: Goal): Promise<Made | undefined> {
-  const { floor, warnings } = goal;
-  const hasAll = hasNewestLog(survey.hosts.assessment, floor);
-  const reachedIndex = reachOf(survey, floor)?.lastIndex ?? 0;
-  if (hasAll && (floor.logEnd?.index ?? 0) >= reachedIndex) return undefined;
+async function replayAll(
+  task: SourceTask,
+  survey: PointSurvey,
+  newest: SnapshotManifest,
+  warnings: string[],
+): Promise<Made> {
   return await withOtherSources(task, survey, async (left, problems) => {
-    const reach = reachOf(left, floor);
-    if (reach === undefined)
-      throw new AgentError(
-        'POINT_UNAVAILABLE',
-        'the cluster has no verified snapshot from which a replay can begin',
-      );
-    const ofMember = await fromMember(task, left, reach);
+    const { reach, log } = chooseReplay(left, newest);
+    const ofMember = await fromMember(task, left, { reach, log });
     if ('manifest' in ofMember) return ofMember;
     const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach));
-    warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, { problems, floor }));
+    warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, { problems, newest }));
     return made;
   });
 }
@@ -110,16 +72,10 @@ async function replayAll(task: SourceTask, survey: PointSurvey, goal: Goal): Pro
 async function fromMember(
   task: SourceTask,
   survey: PointSurvey,
-  reach: Reach<Piece>,
+  { reach, log }: LongestReplay,
 ): Promise<Made | Pick<Found, 'warnings'>> {
-  const { newest, quorum } = survey.hosts.assessment;
-  const log = newest?.logEnd;
-  if (
-    log === undefined ||
-    log.clusterId !== reach.base.manifest.clusterId ||
-    log.lastIndex <= reach.lastIndex
-  )
-    return { warnings: [] };
+  const { quorum } = survey.hosts.assessment;
+  if (log === undefined) return { warnings: [] };
   if ('value' in quorum && quorum.value) return { warnings: unfollowedWarnings(task, reach) };
   try {
     const manifest = await reachMemberEnd(task, survey, { reach, log });
@@ -156,12 +112,12 @@ async function fromPieces(task: SourceTask, survey: PointSurvey, reach: Reach<Pi
 function gapWarnings(
   { chains, hosts }: PointSurvey,
   { base, route, lastIndex }: Reach<Piece>,
-  { problems, floor }: { readonly problems: readonly string[]; readonly floor: SnapshotManifest },
+  { problems, newest }: { readonly problems: readonly string[]; readonly newest: SnapshotManifest },
 ): string[] {
   const chain = chains.find(({ clusterId }) => clusterId === base.manifest.clusterId);
   const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
   if (untilMs === undefined)
-    return route === undefined && isOnlySource(hosts, floor)
+    return route === undefined && isOnlySource(hosts, newest)
       ? ['No log continues the newest snapshot, so this is that snapshot.']
       : [];
   const from = momentText((route && lastTimeOf(route)) ?? base.takenAtMs);
@@ -172,8 +128,8 @@ function gapWarnings(
 }
 
 /** A fetched point already has the log. */
-function isOnlySource({ assessment }: PointSurvey['hosts'], floor: SnapshotManifest): boolean {
-  return assessment.newest?.logEnd === undefined && !isPointSnapshot(floor);
+function isOnlySource({ assessment }: PointSurvey['hosts'], newest: SnapshotManifest): boolean {
+  return assessment.newest?.logEnd === undefined && !isPointSnapshot(newest);
 }
 
 /** New hosts have no history of restores. Only the log shows a cluster that has stored no copy yet. */
@@ -195,7 +151,7 @@ function successorWarnings({ chains, lineage }: PointSurvey, manifest: SnapshotM
 }
 
 /** An earlier plan can have left a point with the end of a log that a later leader has replaced. */
-function isBehind({ manifest, term = 0 }: Made, floor: SnapshotManifest): boolean {
-  const isReplaced = term > (floor.logEnd?.term ?? Infinity);
-  return manifest.revision < (isReplaced ? committedRevisionOf(floor) : floor.revision);
+function isBehind({ manifest, term = 0 }: Made, newest: SnapshotManifest): boolean {
+  const isReplaced = term > (newest.logEnd?.term ?? Infinity);
+  return manifest.revision < (isReplaced ? committedRevisionOf(newest) : newest.revision);
 }

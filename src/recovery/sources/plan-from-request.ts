@@ -1,15 +1,18 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
+import { recommendCopy, type NewestCopy } from '../../health/advice/recommend-copy.ts';
 import { findNewestMember } from '../restore/find-newest-member.ts';
 import { planCommandFor } from '../restore/plan-command.ts';
-import { planOperation } from '../restore/plan-operation.ts';
-import { pointOfRequest, reachPointOfPlan } from './plan-point.ts';
-import { withNewerCopy } from './propose-copy.ts';
-import type { Reached } from './reach-point.ts';
-import type { SourceTask } from './source-task.ts';
+import { planOperation, surveyBeforePlan } from '../restore/plan-operation.ts';
+import type { PlanInput } from '../restore/plan/plan-request.ts';
+import { pointOfRequest } from './choose-source.ts';
+import { newestCopyIn, withFetchAdvice } from './propose-copy.ts';
+import { describePoint, reachPoint, type PointRequest, type Reached } from './reach-point.ts';
+import { lacksKey, type SourceTask } from './source-task.ts';
+import { viewStore, type StoreView } from './view-store.ts';
 
 /** Long, because a database copy can take hours. A failed peer is detected by its link. */
 const COPY_TIMEOUT_MS = 24 * 3_600_000;
@@ -17,50 +20,74 @@ const COPY_TIMEOUT_MS = 24 * 3_600_000;
 /** The limit in the plan's schema. */
 const MAX_WARNING_LENGTH = 8192;
 
+/**
+ * Makes the plan for `lifeboat restore plan`: look at the store and the hosts, choose a source,
+ * reach it, plan, and advise.
+ *
+ * @throws {AgentError} The errors of `reachPoint` and `planOperation`.
+ */
 export async function planFromRequest(
   task: SourceTask,
   request: PlanRequest,
 ): Promise<ControlResult<'restore.plan'>> {
-  const { signal, onProgress } = task;
-  const input = { ...inputOf(request), snapshot: await snapshotOf(task, request) };
-  const wanted = pointOfRequest(task, request);
-  const made: { reaching?: Promise<Reached | undefined> | undefined } = {};
-  const makePlan = async (offsiteRevision = 0): Promise<RestorePlan> => {
-    onProgress({ phase: 'collecting facts from all hosts' });
-    made.reaching ??= wanted && reachPointOfPlan(task, { input, wanted });
-    const reached = await made.reaching;
-    const snapshot = reached === undefined ? input.snapshot : { id: reached.manifest.id };
-    return await planOperation(task.planner, { ...input, snapshot, offsiteRevision }, signal);
-  };
-  const planCommand = (id: string, isForeign: boolean): string =>
-    planCommandFor({ ...input, allowForeign: input.allowForeign || isForeign }, id);
-  const goesBack = wanted !== undefined && wanted.by !== 'now';
-  const plan = await withNewerCopy(task, { makePlan, planCommand, goesBack }, signal);
-  const { point } = (await made.reaching) ?? {};
-  if (point === undefined) return plan;
-  const warnings = [
-    ...point.warnings.map((text) => text.slice(0, MAX_WARNING_LENGTH)),
-    ...plan.measured.warnings,
-  ];
-  return { ...plan, measured: { ...plan.measured, warnings }, point };
+  const { source, ...options } = request;
+  const named = source.from === 'point' ? source.point : undefined;
+  const input = { ...options, point: named, snapshot: await snapshotOf(task, request) };
+  const goesBack = named !== undefined && named.by !== 'now';
+  // A plan cannot read an encrypted store, so it lists an earlier part only to explain a refusal.
+  const viewing = viewStore(task, goesBack && !lacksKey(task) ? named : { by: 'now' });
+  const view = (): Promise<StoreView> => (goesBack && lacksKey(task) ? viewStore(task, named) : viewing);
+  const newestCopy = async (): Promise<NewestCopy> =>
+    await newestCopyIn(await viewing, task.store, (id, isForeign) =>
+      planCommandFor({ ...input, allowForeign: input.allowForeign || isForeign }, id),
+    );
+  task.onProgress({ phase: 'collecting facts from all hosts' });
+  try {
+    const wanted = pointOfRequest(request, task.archive !== undefined);
+    const reached = wanted && (await reachForPlan(task, input, { wanted, view }));
+    const plan = await planOperation(task.planner, withSnapshot(input, reached), viewing, task.signal);
+    // An operator who names an earlier point needs no advice about newer data.
+    const advised = goesBack
+      ? plan
+      : recommendCopy(plan, await newestCopy(), task.history.record.generations);
+    return withPoint(advised, reached);
+  } catch (error) {
+    throw await withFetchAdvice(error, newestCopy);
+  }
 }
 
-function inputOf(request: PlanRequest) {
-  const { skipHashCheck, reason, discardCurrent, allowForeign, disarmAlarms, bumpRevision, without } =
-    request;
-  return {
-    ...(request.source.from === 'point' ? { point: request.source.point } : {}),
-    skipHashCheck,
-    ...(reason === undefined ? {} : { reason }),
-    discardCurrent,
-    allowForeign,
-    disarmAlarms,
-    ...(bumpRevision === undefined ? {} : { bumpRevision }),
-    ...(request.testRestore === undefined ? {} : { testRestore: request.testRestore }),
-    ...(request.allowNewerSnapshot === undefined ? {} : { allowNewerSnapshot: request.allowNewerSnapshot }),
-    ...(request.allowUntestedEtcd === undefined ? {} : { allowUntestedEtcd: request.allowUntestedEtcd }),
-    without,
-  };
+/**
+ * Makes the snapshot for a plan, unless a guard would refuse any plan. Returns `undefined` if a plain
+ * restore finds no snapshot at all: a plan for `latest` then says why.
+ */
+async function reachForPlan(
+  task: SourceTask,
+  input: PlanInput,
+  { wanted, view }: Pick<PointRequest, 'wanted' | 'view'>,
+): Promise<Reached | undefined> {
+  const { hosts, latest } = await surveyBeforePlan(task.planner, input, task.signal);
+  const isDefault = input.point === undefined;
+  const wish = { wanted, mayBeForeign: !isDefault || input.allowForeign, mayCut: task.archive === undefined };
+  const commandFor = planCommandFor.bind(undefined, input);
+  try {
+    const reached = await reachPoint(task, { ...wish, hosts, view, commandFor });
+    return isDefault ? { ...reached, point: { ...reached.point, isDefault } } : reached;
+  } catch (error) {
+    task.signal.throwIfAborted();
+    if (!isDefault) throw error;
+    const warnings = [`The log cannot be used, so this is the newest snapshot: ${messageOf(error)}.`];
+    return latest && { ...latest, point: { ...describePoint(latest.manifest, wanted), isDefault, warnings } };
+  }
+}
+
+function withSnapshot(input: PlanInput, reached: Reached | undefined): PlanInput {
+  return reached === undefined ? input : { ...input, snapshot: { id: reached.manifest.id } };
+}
+
+function withPoint(plan: RestorePlan, { point }: Partial<Reached> = {}): ControlResult<'restore.plan'> {
+  if (point === undefined) return plan;
+  const own = point.warnings.map((text) => text.slice(0, MAX_WARNING_LENGTH));
+  return { ...plan, measured: { ...plan.measured, warnings: [...own, ...plan.measured.warnings] }, point };
 }
 
 /** Imports a file, or copies the database of a member, so that the agent on that host has a stored snapshot. */

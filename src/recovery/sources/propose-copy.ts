@@ -1,80 +1,66 @@
 import { isVerified } from '../../backup/catalog/grade.ts';
-import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
-import { isTrusted, listLiveCopies } from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
-import { openStoredLog } from '../../backup/offsite/stored-log.ts';
-import { chooseNewest } from '../../backup/points/choose-point.ts';
-import { chainsOf } from '../../backup/points/log-chains.ts';
-import { lastTimeOf, type Route } from '../../backup/points/point-bases.ts';
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { orTimeout } from '../../base/time-limit.ts';
-import { noAnswerText } from '../../base/within-time.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import type { Proposal } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import {
   fetchProposal,
   needsOffsiteCopy,
   planCommandForCopy,
-  recommendCopy,
   type LogAfterCopy,
   type NewestCopy,
 } from '../../health/advice/recommend-copy.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
 import { proposalText } from '../restore/plan-operation.ts';
-import type { Sources } from './source-task.ts';
-
-/** A store that does not respond must not hold up a restore. */
-const LOOK_TIMEOUT_MS = 10_000;
-
-interface Planning {
-  readonly makePlan: (offsiteRevision?: number) => Promise<RestorePlan>;
-  /** Returns the command for the same plan with this snapshot. */
-  readonly planCommand: (id: string, isForeign: boolean) => string;
-  /** Whether the operator named an earlier point. Newer data is then no advice. */
-  readonly goesBack?: boolean;
-}
+import { viewStore, type StoreView } from './view-store.ts';
 
 /**
- * Makes a restore plan, and looks for newer off-site data meanwhile. Adds the command that fetches it to
- * the plan, or to the error if no host has a snapshot.
+ * Returns the newest data in the store, for advice. If this host has fetched the end of the log,
+ * that snapshot takes the place of the copy and its log.
  *
- * @throws {AgentError} The error of `makePlan`.
+ * @param planCommandFor - Returns the command that plans a restore from a snapshot of this host.
  */
-export async function withNewerCopy(
-  { store, history }: Pick<Sources, 'store' | 'history'>,
-  { makePlan, planCommand, goesBack = false }: Planning,
-  signal: AbortSignal,
-): Promise<RestorePlan> {
-  if (store === undefined) return await makePlan();
-  const looking = findNewest(store, planCommand, signal);
-  try {
-    const first = await makePlan();
-    const found = await looking;
-    const { revisions } = first.decided;
-    // Only the store knows of a restore whose hosts are all gone.
-    const isPassed = revisions?.action !== 'bump' || revisions.to > found.highestRevision;
-    const plan = isPassed ? first : await makePlan(found.highestRevision);
-    return goesBack ? plan : recommendCopy(plan, found, history.record.generations);
-  } catch (cause) {
-    const error = asAgentError(cause);
-    if (error.code !== 'NO_SNAPSHOT' && !isAboutEmptyCluster(error)) throw cause;
-    throw withFetchAdvice(error, await looking);
-  }
+export async function newestCopyIn(
+  { problem, newest: copy, logAfterNewest: log, otherClusterId }: StoreView,
+  store: OffsiteContext | undefined,
+  planCommandFor: (id: string, isForeign: boolean) => string,
+): Promise<NewestCopy> {
+  if (problem !== undefined) return { problem: `${problem.code}: ${problem.message}` };
+  if (store === undefined || copy === undefined) return { newest: undefined, otherClusterId };
+  // A snapshot directory that hangs must not prevent a plan.
+  const stored = await store.catalog.list().catch(() => []);
+  const fetched = log && stored.find((one) => isEndOfLog(one, copy, log));
+  const newest = fetched ?? copy;
+  const here = stored.find(({ id, grade }) => id === newest.id && grade !== 'failed');
+  const planCommand = here && planCommandFor(here.id, store.lineage(here) === 'foreign');
+  return { newest, log: fetched ? undefined : log, planCommand, otherClusterId };
 }
 
-/** New hosts found an empty cluster by themselves. */
-function isAboutEmptyCluster({ code, details }: AgentError): boolean {
-  return code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
+function isEndOfLog(one: SnapshotManifest, copy: SnapshotManifest, log: LogAfterCopy): boolean {
+  if (!isPointSnapshot(one) || !isVerified(one) || one.clusterId !== copy.clusterId) return false;
+  const isAtEnd = one.revision >= copy.revision && Date.parse(one.takenAt) === log.untilMs;
+  return isAtEnd || one.revision >= log.revisionAtMost;
 }
 
-function withFetchAdvice(cause: AgentError, found: NewestCopy): AgentError {
+/** Adds the command that fetches off-site data, if a plan was refused because no host has data. */
+export async function withFetchAdvice(thrown: unknown, find: () => Promise<NewestCopy>): Promise<unknown> {
+  const cause = asAgentError(thrown);
   const { code, message, details } = cause;
-  const isEmpty = isAboutEmptyCluster(cause);
-  if ('problem' in found)
-    return new AgentError(code, `${message}\n${unlistedText(found.problem)}`, { cause, details });
+  // New hosts found an empty cluster by themselves.
+  const isEmpty = code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
+  if (code !== 'NO_SNAPSHOT' && !isEmpty) return thrown;
+  const found = await find();
+  if (!('problem' in found)) return withFetchProposal(cause, found, isEmpty);
+  return new AgentError(code, `${message}\n${unlistedText(found.problem)}`, { cause, details });
+}
+
+function withFetchProposal(
+  cause: AgentError,
+  found: Exclude<NewestCopy, { problem: string }>,
+  isEmpty: boolean,
+): AgentError {
+  const { code, message, details } = cause;
   if (found.newest === undefined) return cause;
   if (isEmpty && revisionOf(found.newest, found.log) <= 1) return cause;
   const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
@@ -97,7 +83,8 @@ export async function proposeCopyForEmptyHosts(
 ): Promise<Proposal | { readonly doubt: string } | undefined> {
   if (store === undefined || !needsOffsiteCopy(evidence)) return undefined;
   const commandFor = (id: string, isForeign: boolean): string => planCommandForCopy(evidence, id, isForeign);
-  const found = await findNewest(store, commandFor, signal);
+  const view = await viewStore({ store, identities: [], signal }, { by: 'now' });
+  const found = await newestCopyIn(view, store, commandFor);
   if ('problem' in found) return { doubt: unlistedText(found.problem) };
   if (found.newest === undefined) return undefined;
   const { id } = found.newest;
@@ -118,82 +105,4 @@ function unlistedText(problem: string): string {
 
 function revisionOf({ revision }: SnapshotManifest, log: LogAfterCopy | undefined): number {
   return log?.revisionAtMost ?? revision;
-}
-
-/** Returns the log after a copy. If this host has already fetched its end, returns that snapshot in the place of both. */
-async function withStoredLog(
-  context: OffsiteContext,
-  copy: SnapshotManifest | undefined,
-  signal: AbortSignal,
-): Promise<{ readonly newest: SnapshotManifest | undefined; readonly log?: LogAfterCopy }> {
-  // A restore discarded what such a cluster wrote later.
-  if (copy === undefined || context.lineage({ ...copy, revision: Infinity }) === 'discarded')
-    return { newest: copy };
-  // `--at now` never gives less than the copy, so it is also right if the log is unknown.
-  const unknown = { revisionAtMost: copy.revision, untilMs: Date.parse(copy.takenAt) };
-  const log = await findLogAfter(context, copy, signal).catch(() => unknown);
-  if (log === undefined) return { newest: copy };
-  const { revisionAtMost, untilMs } = log;
-  const fetched = (await context.catalog.list()).find(
-    (one) =>
-      isPointSnapshot(one) &&
-      isVerified(one) &&
-      one.clusterId === copy.clusterId &&
-      (one.revision >= revisionAtMost ||
-        (one.revision >= copy.revision && Date.parse(one.takenAt) === untilMs)),
-  );
-  return fetched ? { newest: fetched } : { newest: copy, log };
-}
-
-async function findLogAfter(
-  context: OffsiteContext,
-  copy: SnapshotManifest,
-  signal: AbortSignal,
-): Promise<LogAfterCopy | undefined> {
-  const store = openStoredLog({ context, identities: [] });
-  const routeIn = (pieces: readonly PieceSummary[]): Route | undefined =>
-    chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId)?.route;
-  try {
-    const recent = await store.list({ sinceMs: Date.parse(copy.takenAt) - MAX_CLOCK_DIFFERENCE_MS }, signal);
-    if (recent.length === 0) return undefined;
-    // The index in a snapshot of etcd 3.4 can be that of a much earlier write.
-    const route = routeIn(recent) ?? routeIn(await store.list({}, signal));
-    const untilMs = route && lastTimeOf(route);
-    if (route === undefined || untilMs === undefined || route.revisionAtMost <= copy.revision)
-      return undefined;
-    return { revisionAtMost: route.revisionAtMost, untilMs };
-  } finally {
-    await store.close();
-  }
-}
-
-/** Returns the copy with the newest data. After the loss of all hosts, its cluster is not the present one. */
-async function findNewest(
-  context: OffsiteContext,
-  commandFor: Planning['planCommand'],
-  signal: AbortSignal,
-): Promise<NewestCopy & { readonly highestRevision: number }> {
-  const limited = orTimeout(signal, LOOK_TIMEOUT_MS);
-  try {
-    const listed = await listLiveCopies(context, limited);
-    const highestRevision = listed.copies
-      .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)
-      .reduce((highest, { manifest }) => Math.max(highest, manifest.revision), 0);
-    const { copy, rival } = findNewestOfAll(listed, context);
-    const { newest, log } = await withStoredLog(context, copy?.manifest, limited);
-    const here = (await context.catalog.list()).find(
-      ({ id, grade }) => id === newest?.id && grade !== 'failed',
-    );
-    const planCommand = here && commandFor(here.id, context.lineage(here) === 'foreign');
-    return {
-      ...{ newest, log, planCommand },
-      otherClusterId: rival?.manifest.clusterId,
-      highestRevision: Math.max(highestRevision, log?.revisionAtMost ?? 0),
-    };
-  } catch (error) {
-    const { code, message } = asAgentError(error);
-    const isLate = limited.aborted && !signal.aborted;
-    const problem = isLate ? `TIMED_OUT: ${noAnswerText(LOOK_TIMEOUT_MS)}` : `${code}: ${message}`;
-    return { problem, highestRevision: 0 };
-  }
 }

@@ -24,8 +24,7 @@ export async function withOtherSources<T>(
     } catch (thrown) {
       signal.throwIfAborted();
       const error = asAgentError(thrown);
-      const [refusal] = survey.refusals;
-      if (refusal !== undefined) throw refusal;
+      requireFittingKey(survey);
       const next = problems.length < MAX_ATTEMPTS - 1 ? without(left, error) : undefined;
       if (next === undefined) throw problems.length === 0 ? error : withNotes(error, problems);
       problems.push(error.message);
@@ -75,4 +74,8 @@ function endedAt(piece: Piece, index: number): Piece[] {
   if (piece.lastIndex <= index || piece.firstIndex > index + 1) return [piece];
   const { firstMs: _, lastMs: __, ...rest } = piece;
   return piece.firstIndex > index ? [] : [{ ...rest, lastIndex: index }];
+}
+
+function requireFittingKey({ store: { log } }: PointSurvey): void {
+  if (log?.reader.rejectedKey !== undefined) throw log.reader.rejectedKey;
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import type { ControlResult } from '../../../src/formats/control.ts';
+import { REVISION_STEP } from '../../../src/formats/revision-step.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { killProcessesNaming, type LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
@@ -13,6 +14,7 @@ import {
   expectContentsEverywhere,
   openHealthyScene,
   PATIENT,
+  plan,
   putKeys,
   refused,
   run,
@@ -168,6 +170,10 @@ test('a gap on the host is refused with both ends, and the store alone has every
   const fetched = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', inGap.at, ...key);
   expect(fetched.manifest).toMatchObject({ revision: inGap.revision, keyCount: 12 });
   expect(fetched.next).toEqual([expect.stringContaining(`restore plan --snapshot ${fetched.manifest.id}`)]);
+  // Only the store knows the last revisions. The new one is a whole step above them.
+  const options = ['--snapshot', fetched.manifest.id, '--discard-current', '--allow-foreign'];
+  const { revisions: raised } = (await plan(scene, host, ...options)).decided;
+  expect(raised?.action === 'bump' && raised.to - REVISION_STEP).toBeGreaterThanOrEqual(last.revision);
   const newest = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now', ...key);
   expect(newest.manifest.revision).toBeGreaterThanOrEqual(last.revision);
 });

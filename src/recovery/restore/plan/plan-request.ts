@@ -1,4 +1,5 @@
 import type { HostFacts } from '../../../formats/host-facts.ts';
+import type { PlanRequest } from '../../../formats/plan-request.ts';
 import type { WantedPoint } from '../../../formats/point.ts';
 import type { SilentHost } from '../../../health/assessment/evidence.ts';
 
@@ -6,23 +7,12 @@ import type { SilentHost } from '../../../health/assessment/evidence.ts';
  * What the operator asked for, after a file or a member's database has become a snapshot of some
  * agent.
  */
-export interface PlanInput {
+export interface PlanInput extends Readonly<Omit<PlanRequest, 'source' | 'without'>> {
   readonly snapshot: { readonly id: string } | 'latest';
   /** `--at` or `--revision`, for the commands that are recommended. */
   readonly point?: WantedPoint | undefined;
-  readonly skipHashCheck: boolean;
-  readonly reason?: string;
-  readonly discardCurrent: boolean;
-  readonly allowForeign: boolean;
-  readonly allowNewerSnapshot?: boolean;
-  readonly allowUntestedEtcd?: boolean;
-  readonly disarmAlarms: boolean;
-  /** By how much to raise the revision, or `false` for not at all. */
-  readonly bumpRevision?: number | false;
-  /** The highest revision of an off-site copy. Clients have seen it, even if no host knows it. */
+  /** The highest revision in the off-site store. Clients have seen it, even if no host knows it. */
   readonly offsiteRevision?: number;
-  /** `false` skips the test restore before the old data is stopped. */
-  readonly testRestore?: boolean;
   readonly without: readonly string[];
 }
 

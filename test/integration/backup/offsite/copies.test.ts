@@ -17,8 +17,10 @@ import {
   textToSign,
   type CopyManifest,
 } from '../../../../src/formats/offsite/copy-manifest.ts';
+import { recommendCopy } from '../../../../src/health/advice/recommend-copy.ts';
 import { signText } from '../../../../src/mesh/agent-signature.ts';
-import { withNewerCopy } from '../../../../src/recovery/sources/propose-copy.ts';
+import { newestCopyIn, withFetchAdvice } from '../../../../src/recovery/sources/propose-copy.ts';
+import { viewStore } from '../../../../src/recovery/sources/view-store.ts';
 import { samplePlan } from '../../../support/control-samples.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
@@ -283,16 +285,16 @@ test('two uploads and two downloads of one copy at the same time are harmless', 
 test('a restore plan names a copy that is newer than all snapshots on the hosts', async () => {
   const { path, openHost, h1, copy } = await openStoreWithCopy();
   const empty = await openHost('h2');
+  const newestFor = async (store: OffsiteContext) =>
+    newestCopyIn(
+      await viewStore({ store, identities: [], ...options }, { by: 'now' }),
+      store,
+      (id) => `plan ${id}`,
+    );
   const planWith = async (revision: number, context = empty) => {
     const { decided, ...plan } = samplePlan();
     const made = { ...plan, decided: { ...decided, snapshot: { ...decided.snapshot, revision } } };
-    return (
-      await withNewerCopy(
-        { store: context, history: { record: { generations: [] } } },
-        { makePlan: () => Promise.resolve(made), planCommand: (id) => `plan ${id}` },
-        options.signal,
-      )
-    ).measured;
+    return recommendCopy(made, await newestFor(context), []).measured;
   };
   const command = `lifeboat snapshot fetch ${copy.id} --identity-file PATH`;
   const proposed = expect.objectContaining({ command }) as object;
@@ -305,10 +307,6 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   await rm(path, { recursive: true });
   await writeFile(path, 'no directory');
   expect((await planWith(1)).warnings.at(-1)).toContain('could not be listed');
-  const refusal = withNewerCopy(
-    { store: empty, history: { record: { generations: [] } } },
-    { makePlan: () => Promise.reject(new AgentError('NO_SNAPSHOT', 'none')), planCommand: String },
-    options.signal,
-  );
-  await expect(refusal).rejects.toThrow('It is unknown whether an off-site copy has data');
+  const refusal = await withFetchAdvice(new AgentError('NO_SNAPSHOT', 'none'), () => newestFor(empty));
+  expect(String(refusal)).toContain('It is unknown whether an off-site copy has data');
 });

@@ -90,7 +90,8 @@ function clustersUntilFound(assessor: Assessor): number {
 
 test.each(MISTAKES)('finds an assessment that %s', { timeout: 60_000 }, async (_, file, from, to) => {
   await using directory = await temporaryDirectory();
-  await cp(join(SOURCES, ASSESSMENT), join(directory.path, ASSESSMENT), { recursive: true });
+  for (const part of [ASSESSMENT, 'health/advice'])
+    await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
   for (const part of ['base', 'formats', 'backup', 'health/history'])
     await symlink(join(SOURCES, part), join(directory.path, part));
   const path = join(directory.path, ASSESSMENT, file);

@@ -1,0 +1,126 @@
+import { rankCandidates } from '../../backup/catalog/ranking.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
+import {
+  chooseNewest,
+  chooseRevision,
+  chooseTime,
+  type Reach,
+  type TimeChoice,
+} from '../../backup/points/choose-point.ts';
+import type { PointBase, Route } from '../../backup/points/point-bases.ts';
+import { AgentError } from '../../base/agent-error.ts';
+import type { PlanRequest } from '../../formats/plan-request.ts';
+import type { WantedPoint } from '../../formats/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
+import type { MemberLog } from '../../health/assessment/member-logs.ts';
+import { holdersOf, type PointSurvey } from './point-survey.ts';
+
+// Chooses what to restore: a snapshot alone, or a base with the log after it. Pure.
+
+export interface Wish {
+  readonly wanted: WantedPoint;
+  /** For `now`: whether the data of another cluster counts. */
+  readonly mayBeForeign: boolean;
+  /** For a revision: whether a later snapshot may be cut back, with its later users and leases. */
+  readonly mayCut: boolean;
+}
+
+export type Source =
+  | ({ readonly from: 'log to time'; readonly atMs: number } & TimeChoice<Piece>)
+  | {
+      readonly from: 'log to revision';
+      readonly revision: number;
+      readonly base: PointBase;
+      readonly route: Route<Piece>;
+    }
+  /** `refused cut`: the operator must name the snapshot, because the cluster never had that state. */
+  | {
+      readonly from: 'snapshot' | 'refused cut';
+      readonly revision: number;
+      readonly snapshot: SnapshotManifest;
+    }
+  /** The result has at least the data of `snapshot`. `chooseReplay` tells how to get more. */
+  | { readonly from: 'newest'; readonly snapshot: SnapshotManifest; readonly hasAllWrites: boolean };
+
+/** Returns the point that a plan restores. With the log, the plain restore takes the newest one. */
+export function pointOfRequest(
+  { source, discardCurrent }: Pick<PlanRequest, 'source' | 'discardCurrent'>,
+  followsLog: boolean,
+): WantedPoint | undefined {
+  if (source.from === 'point') return source.point;
+  return source.from === 'latest' && !discardCurrent && followsLog ? { by: 'now' } : undefined;
+}
+
+/** @throws {AgentError} `LOG_GAP` or `POINT_UNAVAILABLE`, with the nearest points. */
+export function chooseSource(survey: PointSurvey, { wanted, mayBeForeign, mayCut }: Wish): Source {
+  if (wanted.by === 'now') return newestSource(survey, mayBeForeign);
+  if (wanted.by === 'time')
+    return { from: 'log to time', atMs: wanted.atMs, ...chooseTime(survey, wanted.atMs) };
+  const { revision, snapshot: named } = wanted;
+  const allowsCut = mayCut || named !== undefined;
+  const choice = chooseRevision(inside(survey, named), revision, allowsCut);
+  if ('route' in choice) return { from: 'log to revision', revision, ...choice };
+  const isRefused = !allowsCut && choice.snapshot.revision > revision;
+  return { from: isRefused ? 'refused cut' : 'snapshot', revision, ...choice };
+}
+
+function newestSource(survey: PointSurvey, mayBeForeign: boolean): Source {
+  const snapshot = newestSnapshot(survey, mayBeForeign);
+  if (snapshot === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no verified snapshot was found');
+  const hasPieces = (snapshot.logEnd?.index ?? 0) >= (reachOf(survey, snapshot)?.lastIndex ?? 0);
+  const hasAllWrites = hasPieces && hasNewestLog(survey.hosts.assessment, snapshot);
+  return { from: 'newest', snapshot, hasAllWrites };
+}
+
+export interface LongestReplay {
+  readonly reach: Reach<Piece>;
+  /** The log of a member, if it goes on after the pieces. */
+  readonly log: MemberLog | undefined;
+}
+
+/** Returns the longest replay in the cluster of a snapshot. @throws {AgentError} `POINT_UNAVAILABLE` */
+export function chooseReplay(survey: PointSurvey, snapshot: SnapshotManifest): LongestReplay {
+  const reach = reachOf(survey, snapshot);
+  const noBase = 'the cluster has no verified snapshot from which a replay can begin';
+  if (reach === undefined) throw new AgentError('POINT_UNAVAILABLE', noBase);
+  const log = survey.hosts.assessment.newest?.logEnd;
+  const goesOn = log !== undefined && log.clusterId === snapshot.clusterId && log.lastIndex > reach.lastIndex;
+  return { reach, log: goesOn ? log : undefined };
+}
+
+/** Returns an upper bound of the revision to which the log continues a snapshot. */
+export function revisionAfter(survey: PointSurvey, manifest: SnapshotManifest | undefined): number {
+  return manifest === undefined
+    ? 0
+    : Math.max(manifest.revision, reachOf(survey, manifest)?.revisionAtMost ?? 0);
+}
+
+/** Returns the snapshot with the newest data. After the loss of all hosts, it is from another cluster than theirs. */
+export function newestSnapshot(survey: PointSurvey, mayBeForeign: boolean): SnapshotManifest | undefined {
+  const { snapshots, lineage, hosts } = survey;
+  const newestCopy = survey.store.newest;
+  const isOffered = (manifest: SnapshotManifest): boolean =>
+    lineage(manifest) !== 'discarded' && (mayBeForeign || lineage(manifest) !== 'foreign');
+  const offered = snapshots.filter(isOffered).map((manifest) => ({ manifest }));
+  const best = rankCandidates(offered, lineage)[0]?.manifest;
+  if (best === undefined || newestCopy === undefined || !isOffered(newestCopy)) return best;
+  const isLost =
+    revisionAfter(survey, newestCopy) >
+    Math.max(revisionAfter(survey, best), hosts.assessment.newest?.revision ?? 0);
+  return isLost || (lineage(best) !== 'own' && holdersOf(survey, best).length === 0) ? newestCopy : best;
+}
+
+/** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
+function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
+  if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
+  return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
+}
+
+/** Leaves only the snapshot that the operator named. */
+function inside(survey: PointSurvey, id: string | undefined): PointSurvey {
+  if (id === undefined) return survey;
+  const snapshots = survey.snapshots.filter((manifest) => manifest.id === id);
+  if (snapshots.length > 0) return { ...survey, chains: [], snapshots };
+  throw new AgentError('POINT_UNAVAILABLE', `no host has ${id} as a verified and undisputed snapshot`);
+}

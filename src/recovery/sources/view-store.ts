@@ -1,0 +1,110 @@
+import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
+import { isTrusted, isUsable, listCopies, listLiveCopies } from '../../backup/offsite/list-copies.ts';
+import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
+import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
+import { chooseNewest } from '../../backup/points/choose-point.ts';
+import { chainsOf, highestRevisionOf } from '../../backup/points/log-chains.ts';
+import { lastTimeOf } from '../../backup/points/point-bases.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { withTimeLimit } from '../../base/time-limit.ts';
+import { noAnswerText } from '../../base/within-time.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import type { WantedPoint } from '../../formats/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { LogAfterCopy } from '../../health/advice/recommend-copy.ts';
+import type { SourceTask } from './source-task.ts';
+
+/** A store that does not respond must not hold up a restore. */
+const LIST_TIMEOUT_MS = { now: 10_000, time: 30_000, revision: 30_000 };
+
+/** What the off-site store had when a request began. The choice and the advice share it. */
+export interface StoreView {
+  /** The usable copies. */
+  readonly copies: readonly SnapshotManifest[];
+  /** The copy with the newest data. After the loss of all hosts, it is of another cluster. */
+  readonly newest?: SnapshotManifest | undefined;
+  /** Present if the log continues `newest` with more writes, or could not be listed. */
+  readonly logAfterNewest?: LogAfterCopy | undefined;
+  /** Another cluster that stored copies at the same time. */
+  readonly otherClusterId?: string | undefined;
+  /** Of the log, and of all trusted copies that are not dated in the future. */
+  readonly highestRevision: number;
+  readonly log?: ViewedLog;
+  /** Why the copies could not be listed. */
+  readonly problem?: AgentError;
+}
+
+interface ViewedLog {
+  /** Its thread ends by itself. */
+  readonly reader: Pick<StoredLog, 'name' | 'read' | 'readAhead' | 'problems' | 'rejectedKey'>;
+  /** Returns the pieces near the wanted point, or all. Asks the store only once for each. */
+  readonly list: (part: 'near' | 'all') => Promise<PieceSummary[]>;
+}
+
+export const NO_STORE: StoreView = { copies: [], highestRevision: 0 };
+
+/** Lists the copies, and the log near a point. That needs no key. Never rejects. */
+export async function viewStore(
+  { store, identities, signal }: Pick<SourceTask, 'store' | 'identities' | 'signal'>,
+  wanted: WantedPoint,
+): Promise<StoreView> {
+  if (store === undefined) return NO_STORE;
+  const timeoutMs = LIST_TIMEOUT_MS[wanted.by];
+  const late = (): AgentError => new AgentError('TIMED_OUT', noAnswerText(timeoutMs));
+  // An operator who brings a key asks for the store, and waits for it.
+  const limited = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+    identities.length > 0
+      ? work(signal)
+      : withTimeLimit({ clock: store.clock, timeoutMs, signal, late }, work);
+  const reader = openStoredLog({ context: store, identities });
+  const lists: Record<string, Promise<PieceSummary[]>> = {};
+  const list: ListLog = (window) =>
+    (lists[JSON.stringify(window)] ??= limited((each) => reader.list(window, each)));
+  try {
+    // The base of an old point can be a copy that is marked as expired.
+    const listed = await limited((each) => (wanted.by === 'now' ? listLiveCopies : listCopies)(store, each));
+    const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
+    const pieces = await list(windowFor({ by: 'now' }, copies)).catch(() => undefined);
+    const { copy, rival } = findNewestOfAll({ ...listed, pieces }, store);
+    return {
+      copies,
+      newest: copy?.manifest,
+      logAfterNewest: copy && (await findLogAfter(copy.manifest, store, pieces, list)),
+      otherClusterId: rival?.manifest.clusterId,
+      highestRevision: listed.copies
+        .filter((each) => isTrusted(each) && each.isFutureDated !== true)
+        .reduce(
+          (most, { manifest }) => Math.max(most, manifest.revision),
+          highestRevisionOf({ pieces: pieces ?? [] }),
+        ),
+      log: { reader, list: (part) => list(part === 'all' ? {} : windowFor(wanted, copies)) },
+    };
+  } catch (error) {
+    const problem = asAgentError(error);
+    return { ...NO_STORE, problem, log: { reader, list: () => Promise.reject(problem) } };
+  }
+}
+
+type ListLog = (window: StoredWindow) => Promise<PieceSummary[]>;
+
+/** @param recent - `undefined` if the log could not be listed. */
+async function findLogAfter(
+  copy: SnapshotManifest,
+  { lineage }: OffsiteContext,
+  recent: readonly PieceSummary[] | undefined,
+  list: ListLog,
+): Promise<LogAfterCopy | undefined> {
+  if (lineage({ ...copy, revision: Infinity }) === 'discarded') return undefined;
+  // `--at now` never gives less than the copy, so that advice is also right if the log is unknown.
+  const unknown = { revisionAtMost: copy.revision, untilMs: Date.parse(copy.takenAt) };
+  if (recent === undefined) return unknown;
+  if (highestRevisionOf({ pieces: recent }) <= copy.revision) return undefined;
+  const endIn = (pieces: readonly PieceSummary[]): LogAfterCopy | undefined => {
+    const { route } = chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId) ?? {};
+    const [revisionAtMost, untilMs] = [route?.revisionAtMost ?? 0, route && lastTimeOf(route)];
+    return untilMs !== undefined && revisionAtMost > copy.revision ? { revisionAtMost, untilMs } : undefined;
+  };
+  // The index in a snapshot of etcd 3.4 can be that of a much earlier write.
+  return endIn(recent) ?? (await list({}).then(endIn, () => unknown));
+}
