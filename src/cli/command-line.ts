@@ -59,7 +59,7 @@ export async function runCommandLine(args: readonly string[], surroundings: Surr
     const failure = error instanceof CommanderError ? usageError(error) : asAgentError(error);
     const isJson = asksForJson(args);
     // Commander has already printed the help, which is enough in text mode.
-    if (isJson || !isHelp(error)) printFailure(failure, isJson, surroundings);
+    if (isJson || !isHelp(error)) printFailure(failure, isJson, new Session(program.opts(), surroundings));
     return exitStatusOfError(failure.code);
   }
 }
@@ -135,7 +135,11 @@ function usageError(error: CommanderError): AgentError {
   return new AgentError('USAGE', message, { cause: error });
 }
 
-function printFailure(error: AgentError, isJson: boolean, { terminal }: Surroundings): void {
+function printFailure(
+  error: AgentError,
+  isJson: boolean,
+  { surroundings: { terminal }, paint }: Session,
+): void {
   const { code, message, hint, details } = error;
   if (isJson) {
     terminal.stdout.write(printableLines([JSON.stringify({ error: { code, message, hint, details } })]));
@@ -143,7 +147,7 @@ function printFailure(error: AgentError, isJson: boolean, { terminal }: Surround
   }
   const stack =
     code === 'INTERNAL' && error.cause instanceof Error ? messageLines(error.cause.stack ?? '') : [];
-  terminal.stderr.write(printableLines([...errorText(error), ...stack], terminal.stderr));
+  terminal.stderr.write(printableLines([...errorText(error, paint), ...stack], terminal.stderr));
 }
 
 /** Reads the raw arguments, because the error to report can be that they cannot be parsed. */

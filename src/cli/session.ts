@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
-import { shellWord } from '../base/shell-word.ts';
+import { shellCommand } from '../base/shell-word.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../formats/control.ts';
 import { jsonWithFormerFields } from '../formats/former-fields.ts';
@@ -10,7 +10,7 @@ import type { Config } from '../host/config/config-schema.ts';
 import type { ConfigChecks } from '../host/config/load-config.ts';
 import { callAgent } from './control-client.ts';
 import { readConfig } from './read-config.ts';
-import { paintFor, type Paint } from './terminal/colour.ts';
+import { paintFor, plain, type Paint } from './terminal/colour.ts';
 import { printableLines } from './terminal/printable.ts';
 import { openProgressDisplay, type ProgressDisplay } from './terminal/progress.ts';
 import { messageLines } from './terminal/table.ts';
@@ -114,13 +114,16 @@ export class Session {
   /** The start of a command line for the same agent, for the next commands that are shown. */
   get commandPrefix(): string {
     const { socket, config } = this.#options;
-    if (socket !== undefined) return `lifeboat --socket ${shellWord(socket)}`;
-    return config === undefined ? 'lifeboat' : `lifeboat --config ${shellWord(config)}`;
+    const given = Object.entries({ '--socket': socket, '--config': config });
+    return shellCommand([
+      'lifeboat',
+      ...given.flatMap(([name, path]) => (path === undefined ? [] : [name, path])),
+    ]);
   }
 
-  /** Adapts a command that an agent recommends, so that it reaches the same agent. */
-  withPrefix(command: string): string {
-    return command.replace(/^lifeboat\b/, () => this.commandPrefix);
+  /** Formats text for stdout. */
+  get paint(): Paint {
+    return paintFor(this.surroundings.terminal.stdout, this.commandPrefix);
   }
 
   /** Returns the socket from `--socket`, the `--config` file, LIFEBOAT_SOCKET, or the default, in this order. */
@@ -163,7 +166,7 @@ export class Session {
   /** Prints a result as a JSON document, or as the lines that `text` returns. */
   print<T>(result: T, text: (result: T, paint: Paint) => readonly string[]): void {
     if (this.isJson) this.printJson(result);
-    else this.printText(text(result, paintFor(this.surroundings.terminal.stdout)));
+    else this.printText(text(result, this.paint));
   }
 
   printJson(value: unknown): void {
@@ -185,19 +188,22 @@ export class Session {
 
   /** Prints an error of a command that succeeded otherwise. JSON output contains it in the result. */
   noteError(error: AgentError): void {
-    this.note(errorText(error));
+    this.note(errorText(error, this.paint));
   }
 }
 
 /** Formats an error with its hint. */
-export function errorText(error: AgentError): string[] {
+export function errorText(error: AgentError, paint = plain): string[] {
   const { proposals } = error.details;
   return [
     ...messageLines(`error ${error.code}: ${error.message}`),
     `hint: ${error.hint}`,
     // A refused plan lists alternatives.
     ...(Array.isArray(proposals) && proposals.length > 0
-      ? ['alternatives, least destructive first:', ...proposals.map((proposal) => `  - ${String(proposal)}`)]
+      ? [
+          'alternatives, least destructive first:',
+          ...proposals.map((one) => paint('command', `  - ${String(one)}`)),
+        ]
       : []),
   ];
 }

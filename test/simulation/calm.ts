@@ -1,13 +1,14 @@
+import { commandTexts } from '../../src/formats/next-command.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
 import { isClosed, isEnded, isEnding } from '../../src/recovery/restore/phases.ts';
 import { nextCommands } from '../../src/recovery/restore/report/next-commands.ts';
 import { Breach } from './accidents.ts';
+import type { SimulatedAgent } from './host/simulated-agent.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
 import { request, resume, rollBack, takeOver } from './operator-acts.ts';
 import { breachAtEnd } from './restore-invariants.ts';
 import type { RestoreWorld } from './restore-world.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import type { SimulatedAgent } from './host/simulated-agent.ts';
-import type { SimulatedHost } from './host/simulated-host.ts';
 
 const ROUND_MS = 2000;
 /** The operator acts after this many rounds without a change. */
@@ -159,10 +160,12 @@ function commandsOn({ agent }: SimulatedHost, plan: RestorePlan): string[] {
   if (agent === undefined || state === undefined) return [];
   const { driving, coordinatorSilentMs } = agent;
   if (driving !== undefined)
-    return nextCommands({ phase: driving.phase, plan, coordinator: driving, noProgressMs: STILL_MS });
+    return commandTexts(
+      nextCommands({ phase: driving.phase, plan, coordinator: driving, noProgressMs: STILL_MS }),
+    );
   if (isClosed(state.phase)) return [];
   const isStuck = state.failure !== undefined && isEnding(state.phase);
-  return nextCommands({ phase: isStuck ? 'stuck' : 'verifying', plan, coordinatorSilentMs });
+  return commandTexts(nextCommands({ phase: isStuck ? 'stuck' : 'verifying', plan, coordinatorSilentMs }));
 }
 
 function runCommand(world: RestoreWorld, host: SimulatedHost, command: string): void {

@@ -1,7 +1,7 @@
 import type { ControlResult } from '../../formats/control.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
+import { commandText, commandTexts, parseCommand, type NextCommand } from '../../formats/next-command.ts';
 import { commandsAfterRelease } from '../../health/advice/commands-after-restore.ts';
-import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
 import { HostReleases } from '../../recovery/release/release-host.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -18,12 +18,12 @@ export function releaseHandler(parts: AgentParts): Pick<ControlHandlers, 'restor
         return { ...planned, next: otherCommands(parts, planned.release) };
       }
       const released = await releases.run({ ...request, confirmed });
-      return { ...released, next: nextCommands(released.release) };
+      return { ...released, next: commandTexts(nextCommands(released.release)) };
     },
   };
 }
 
-function nextCommands({ operation, kind, data, left }: HostRelease): string[] {
+function nextCommands({ operation, kind, data, left }: HostRelease): NextCommand[] {
   const missing = data.holds === 'none' ? data.path : undefined;
   return commandsAfterRelease(operation, { isDone: true, missing, left: kind === 'hold' ? [] : left });
 }
@@ -36,7 +36,12 @@ function viewOf({ operations }: AgentParts, { operation }: HostRelease) {
 
 /** Returns the commands that can end the operation on all hosts. */
 function otherCommands(parts: AgentParts, release: HostRelease): string[] {
-  if (release.kind === 'rejoin') return [`${REJOIN_COMMAND}  # continues the rejoin`];
+  if (release.kind === 'rejoin')
+    return [commandText({ name: 'member rejoin', note: 'continues the rejoin' })];
   const next = viewOf(parts, release)?.next ?? [];
-  return next.filter((command) => !command.startsWith('lifeboat restore release '));
+  return next.filter((command) => !isPlainRelease(parseCommand(command)));
+}
+
+function isPlainRelease(command: NextCommand | undefined): boolean {
+  return command?.name === 'restore release' && command.movesBack === undefined;
 }

@@ -1,4 +1,5 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import { parseCommand } from '../../formats/next-command.ts';
 import type { CopiedCommand } from './copy-command.ts';
 import { element } from './element.ts';
 import { nextSteps, type NextStep } from './next-steps.ts';
@@ -8,7 +9,7 @@ export function nextSection(status: ClusterStatus, copied: CopiedCommand | undef
   const [first, ...others] = nextSteps(status);
   if (first === undefined) return [];
   // A snapshot is no alternative to the repairs.
-  const link = first.command?.startsWith('lifeboat snapshot ') === true ? 'Then' : 'Or';
+  const link = parseCommand(first.command)?.name.startsWith('snapshot') === true ? 'Then' : 'Or';
   return [
     element('h2', {}, first.command === undefined ? 'Do this next' : 'Run this next'),
     stepBlock(first, copied),

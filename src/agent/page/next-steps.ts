@@ -1,5 +1,5 @@
-import { splitNote } from '../../base/command-note.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import { parseCommand, splitNote } from '../../formats/next-command.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { isOver } from '../../health/assessment/current-operation.ts';
 
@@ -32,7 +32,7 @@ export function nextSteps({ operation, proposals }: ClusterStatus): NextStep[] {
 
 /** Whether the operation cannot continue by itself. While it makes progress, its first command is to watch it. */
 export function needsOperator(operation: OperationView): boolean {
-  return !isOver(operation) && operation.next[0]?.startsWith('lifeboat restore watch') !== true;
+  return !isOver(operation) && parseCommand(operation.next[0])?.name !== 'restore watch';
 }
 
 /** The commands that the operator can run for an operation. */

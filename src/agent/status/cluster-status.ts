@@ -65,7 +65,9 @@ export async function readOperation(
   signal: AbortSignal,
 ): Promise<OperationView | undefined> {
   const results = await askAll(parts, 'host.operation', signal);
-  const views = results.flatMap(({ operation }) => (operation ? [withOwnCommands(operation)] : []));
+  const views = results.flatMap(({ operation, agent }) =>
+    operation ? [withOwnCommands(operation, agent)] : [],
+  );
   return mostInformed(views, parts.history.record.generations);
 }
 
@@ -84,14 +86,17 @@ async function askAll<M extends 'host.fingerprint' | 'host.operation' | 'host.su
   method: M,
   signal: AbortSignal,
   onTimeout?: (agent: string) => void,
-): Promise<PeerResult<M>[]> {
+): Promise<(PeerResult<M> & { readonly agent: string })[]> {
   const options = { timeoutMs: TIMEOUT_MS, signal };
   const results = await Promise.all(
     planner(parts).agents.map((agent) =>
-      parts.call(agent, method, {}, options).catch((error: unknown) => {
-        if (isUnanswered(error)) onTimeout?.(agent);
-        return undefined;
-      }),
+      parts.call(agent, method, {}, options).then(
+        (result) => ({ ...result, agent }),
+        (error: unknown) => {
+          if (isUnanswered(error)) onTimeout?.(agent);
+          return undefined;
+        },
+      ),
     ),
   );
   return results.filter((result) => result !== undefined);

@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { onlyDisputed } from '../catalog/find-latest.ts';
@@ -76,7 +77,7 @@ function refuseLatest({ copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unus
   const disputed = trusted.find(({ manifest }) => isDisputed(manifest))?.manifest;
   const future = trusted.find(({ isFutureDated }) => isFutureDated)?.manifest;
   const refuse = (found: string, id: string): AgentError =>
-    new AgentError('SNAPSHOT_UNKNOWN', `${found}. To fetch it anyway: \`${fetchCommand(id)}\``);
+    new AgentError('SNAPSHOT_UNKNOWN', `${found}. To fetch it anyway: \`${commandText(fetchCommand(id))}\``);
   if (disputed !== undefined) throw refuse(onlyDisputed(disputed, 'usable copies'), disputed.id);
   if (future !== undefined)
     throw refuse(`the best copy is dated in the future (${future.takenAt})`, future.id);
@@ -84,8 +85,8 @@ function refuseLatest({ copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unus
   throw new AgentError('SNAPSHOT_UNKNOWN', found);
 }
 
-export function fetchCommand(id: string): string {
-  return `lifeboat snapshot fetch ${id} --identity-file PATH`;
+export function fetchCommand(id: string): NextCommand {
+  return { name: 'snapshot fetch', arg: id, options: { '--identity-file': 'PATH' } };
 }
 
 /**

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { commandText } from '../../formats/next-command.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
@@ -16,8 +17,8 @@ import { openFiles } from './copy-files.ts';
 import { dataNameOf } from './copy-names.ts';
 import { isForRecipients, recipientsOf, shownRecipient } from './copy-recipients.ts';
 import { isUsable, listCopies, listCopiesForLatest, type OffsiteCopies } from './list-copies.ts';
-import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import { threadOptions, type TransferOptions } from './transfer-options.ts';
 
 export interface CopyToFetch {
@@ -154,7 +155,7 @@ function proposeOther(
   if (other === undefined) return undefined;
   const what = recipients === undefined ? 'the copy' : 'the copy for other keys,';
   return [
-    `fetch ${what} with revision ${other.revision}, taken at ${other.takenAt}: ${fetchCommand(other.id)}`,
+    `fetch ${what} with revision ${other.revision}, taken at ${other.takenAt}: ${commandText(fetchCommand(other.id))}`,
   ];
 }
 

@@ -67,10 +67,10 @@ export async function listChanges(session: Session, input: ChangesInput): Promis
 }
 
 function printSummary(session: Session, found: Summary): void {
-  const summary = { ...found, next: found.next.map((command) => session.withPrefix(command)) };
+  const summary = { ...found, next: found.next.map((command) => session.paint('command', command)) };
   session.note(notesOf(summary));
   if (session.isJson) session.printJson(summaryDocument(summary));
-  else session.printText(summaryLines(summary, paintFor(session.surroundings.terminal.stdout)));
+  else session.printText(summaryLines(summary, session.paint));
 }
 
 /** Turns the records of the agent into rows and a summary. */

@@ -1,7 +1,8 @@
-import { shellWord } from '../../base/shell-word.ts';
 import { DEFAULT_PREFIX, parseObjectKey } from '../../etcd/kubernetes/object-key.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import type { ChangesResult } from '../../formats/changes.ts';
+import { commandText } from '../../formats/next-command.ts';
+import { SAVE_COMMAND } from '../../health/advice/commands.ts';
 import type { DeletionRun } from './find-deletions.ts';
 
 export interface WayBackOptions extends Pick<ChangesResult, 'restorable'> {
@@ -22,20 +23,14 @@ export function namespaceOf(
 export function wayBack(run: DeletionRun, { restorable, etcdPrefix }: WayBackOptions): string[] {
   const revision = run.firstRevision - 1;
   const namespace = namespaceOf(run, etcdPrefix ?? DEFAULT_PREFIX);
-  const ownPrefix = etcdPrefix === undefined ? [] : ['--etcd-prefix', shownName(etcdPrefix)];
   const keys =
     namespace === undefined
-      ? ['--prefix', shownName(run.prefix)]
-      : ['--namespace', shownName(namespace), ...ownPrefix];
-  const command = (...snapshot: string[]): string =>
-    [
-      'lifeboat snapshot restore-keys',
-      ...snapshot,
-      ...keys.map(shellWord),
-      `--revision ${revision} --missing`,
-    ].join(' ');
+      ? { '--prefix': shownName(run.prefix) }
+      : { '--namespace': shownName(namespace), '--etcd-prefix': etcdPrefix && shownName(etcdPrefix) };
+  const options = { ...keys, '--revision': String(revision), '--missing': true };
+  const command = (arg: string | undefined): string =>
+    commandText({ name: 'snapshot restore-keys', arg, options });
   const source = restorable.find((each) => each.firstRevision <= revision && revision <= each.lastRevision);
   // Only the member has this revision, until etcd compacts it.
-  if (source === undefined) return ['lifeboat snapshot save', command('latest')];
-  return [source.snapshot === undefined ? command() : command(source.snapshot)];
+  return source === undefined ? [SAVE_COMMAND, command('latest')] : [command(source.snapshot)];
 }

@@ -69,7 +69,7 @@ function nextText(proposals: ClusterStatus['proposals'], paint: Paint): string[]
     ...indent(
       proposals.flatMap(({ what, loss, command }) => [
         loss === 'nothing' ? what : `${what}. Loses ${loss}`,
-        ...(command === undefined ? [] : commandLines([command], '  → ')),
+        ...(command === undefined ? [] : commandLines([command], paint, '  → ')),
       ]),
     ),
   ];

@@ -18,9 +18,9 @@ export function doctorText({ hosts }: DoctorReport, paint: Paint): string[] {
   const having = (wanted: CheckStatus): HostCheck[] => checks.filter(({ status }) => status === wanted);
   const skipped = having('skipped');
   const shown = [...having('fail'), ...having('warn'), ...skipped.filter(({ hint }) => hint !== undefined)];
-  const rows = groupBy(shown, (check) => [check.status, check.id, ...adviceLines(check)].join('\n')).flatMap(
-    (group) => problemRows(group, hosts.length),
-  );
+  const rows = groupBy(shown, (check) =>
+    [check.status, check.id, ...adviceLines(check, paint)].join('\n'),
+  ).flatMap((group) => problemRows(group, hosts.length));
   return [
     ...hosts.map((host) => headLine(host, paint)),
     ...(rows.length === 0 ? [] : ['', ...rowLines(rows, paint), '']),
@@ -83,13 +83,13 @@ function rowLines(checks: readonly DoctorCheck[], paint: Paint): string[] {
     const [first = '', ...more] = found.split('\n');
     return [
       `${paint(STYLES[status], status.padEnd(statusWidth))}  ${id.padEnd(idWidth)}  ${first}`,
-      ...indent([...more, ...adviceLines(check)], blank),
+      ...indent([...more, ...adviceLines(check, paint)], blank),
     ];
   });
 }
 
-function adviceLines({ hint, steps }: DoctorCheck): string[] {
-  if (steps !== undefined) return stepLines(steps);
+function adviceLines({ hint, steps }: DoctorCheck, paint: Paint): string[] {
+  if (steps !== undefined) return stepLines(steps, paint);
   return hint === undefined ? [] : [`→ ${hint}`];
 }
 

@@ -7,7 +7,7 @@ export function problemLines(problems: readonly StatusProblem[], paint: Paint): 
   return problems.flatMap((problem) => [
     '',
     problemTitle(problem, paint),
-    ...indent([`${problem.found}.`, ...stepLines(problem.steps)]),
+    ...indent([`${problem.found}.`, ...stepLines(problem.steps, paint)]),
   ]);
 }
 
@@ -16,9 +16,9 @@ export function problemTitle({ severity, title }: StatusProblem, paint: Paint): 
 }
 
 /** Formats the steps of a repair. A command has a line of its own, so that it can be copied and extended. */
-export function stepLines(steps: readonly RepairStep[]): string[] {
+export function stepLines(steps: readonly RepairStep[], paint: Paint): string[] {
   return steps.flatMap(({ what, host, command }) => [
     `${host === undefined ? '' : `On ${host}: `}${what}${command === undefined ? '.' : ':'}`,
-    ...(command === undefined ? [] : [`  → ${command}`]),
+    ...(command === undefined ? [] : [`  → ${paint('command', command)}`]),
   ]);
 }

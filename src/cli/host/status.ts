@@ -9,11 +9,7 @@ import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { STATUS_COMMAND } from '../../health/advice/commands.ts';
 import { isAboutLostData } from '../../health/advice/describe-fence.ts';
-import {
-  SNAPSHOT_AHEAD_COMMAND,
-  snapshotAheadText,
-  type SnapshotAhead,
-} from '../../health/advice/find-snapshot-ahead.ts';
+import { snapshotAheadText, type SnapshotAhead } from '../../health/advice/find-snapshot-ahead.ts';
 import { coveredText, gapsOf, rangesOf, rangeText } from '../../health/assessment/covered-text.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { riskText } from '../../health/assessment/writes-at-risk.ts';
@@ -21,7 +17,7 @@ import { shortIdOf } from '../ids/match-id.ts';
 import { operationBlock } from '../restore/operation-block.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
-import { paintFor, type Paint } from '../terminal/colour.ts';
+import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
@@ -63,11 +59,10 @@ async function watchCluster(session: Session): Promise<void> {
   const isEnded = (): boolean => signal.aborted;
   const isRedrawn = terminal.stdout.isTTY === true && !session.isJson;
   const block = isRedrawn ? new LiveBlock(terminal.stdout) : undefined;
-  const paint = paintFor(terminal.stdout);
   while (!isEnded()) {
     try {
       const status = await session.call('cluster.status', {}, { signal });
-      const lines = clusterStatusText(status, paint);
+      const lines = clusterStatusText(status, session.paint);
       if (block === undefined) session.print(status, () => [...lines, '']);
       else block.show(lines);
       await clock.sleep(WATCH_INTERVAL_MS, signal);
@@ -89,7 +84,7 @@ async function showHost(session: Session): Promise<void> {
       ? [
           ...statusText(status, nowMs, withoutGreen(paint)),
           ...problemLines(status.problems ?? [], paint),
-          ...unknownAdviceText(cluster.unknown, session, paint),
+          ...unknownAdviceText(cluster.unknown, paint),
         ]
       : [
           ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
@@ -100,13 +95,13 @@ async function showHost(session: Session): Promise<void> {
 }
 
 /** A silent etcd delays the facts of the cluster, and just then the operator needs their advice. */
-function unknownAdviceText(why: string, session: Session, paint: Paint): string[] {
+function unknownAdviceText(why: string, paint: Paint): string[] {
   return [
     '',
     paint('bold', 'next'),
     ...indent([
       `the advice for the cluster is unknown: ${why}`,
-      ...commandLines([session.withPrefix(STATUS_COMMAND)], '  → '),
+      ...commandLines([STATUS_COMMAND], paint, '  → '),
     ]),
   ];
 }
@@ -193,7 +188,7 @@ function etcdFields(etcd: AgentStatus['etcd'], paint: Paint): (readonly [string,
 }
 
 function dataLostText(ahead: SnapshotAhead, memberRevision = 0): string {
-  return `${snapshotAheadText(ahead, memberRevision)}. Next: ${SNAPSHOT_AHEAD_COMMAND}`;
+  return `${snapshotAheadText(ahead, memberRevision)}. Next: ${STATUS_COMMAND}`;
 }
 
 function quorumOf(etcd: AgentStatus['etcd'], paint: Paint): string {
@@ -233,7 +228,7 @@ function fenceFields(fence: AgentStatus['fence'], nowMs: number, paint: Paint): 
     ['data', member],
     ['new cluster', newClusterId],
     ['problem', problem],
-    ['next', commandLines(next)],
+    ['next', commandLines(next, paint)],
   ];
 }
 

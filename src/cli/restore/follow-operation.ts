@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
+import { commandText } from '../../formats/next-command.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
-import { TAKE_OVER_STORE_COMMAND } from '../../health/advice/commands.ts';
 import { callAgent } from '../control-client.ts';
 import {
   exitStatusOfError,
@@ -84,9 +84,8 @@ async function takeOverCommands(session: Session, { phase }: OperationView): Pro
   if (offsite?.isReadOnly !== true || offsite.isReader === true) return [];
   const { problems = [] } = (await session.call('cluster.status', {}).catch(() => undefined)) ?? {};
   if (!problems.some(({ id }) => id === 'offsite-read-only')) return [];
-  return [
-    `${TAKE_OVER_STORE_COMMAND}  # if the old cluster is gone for good; until then, there are no new off-site copies`,
-  ];
+  const note = 'if the old cluster is gone for good; until then, there are no new off-site copies';
+  return [commandText({ name: 'snapshot take-over-store', note })];
 }
 
 interface Interrupted {
@@ -113,7 +112,7 @@ function printNextCommands(session: Session, { method, latest, isRefused }: Inte
     session.note([
       `Restore ${latest.operation} continues without this command (phase: ${latest.phase}).`,
       'Next:',
-      ...indent(commandLines(latest.next.map((next) => session.withPrefix(next)))),
+      ...indent(commandLines(latest.next, session.paint)),
     ]);
   } else if (method === 'restore.run' && !isRefused) {
     session.note([`The restore may have started. To check: ${session.commandPrefix} restore status`]);

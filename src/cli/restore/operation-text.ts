@@ -15,7 +15,7 @@ export function operationText(view: OperationView, nowMs: number, paint: Paint):
     ...indent(formatFields(outcomeFields(view))),
     ...apiServerLines(view, paint),
     ...setAside,
-    ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(view.next))]),
+    ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(view.next, paint))]),
   ];
 }
 

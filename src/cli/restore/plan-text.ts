@@ -1,20 +1,22 @@
 import { shownHash } from '../../base/shown-hash.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import { commandText } from '../../formats/next-command.ts';
 import type { ReachedPoint } from '../../formats/point.ts';
 import {
   isUndo,
   type OperationPlan,
   type PlanDecision,
-  type RestorePlan,
   type PlanHost,
+  type RestorePlan,
 } from '../../formats/restore-plan.ts';
+import { runsPlan } from '../../health/advice/advice.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
 import { pointLines } from '../snapshot/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
-import { formatFields, indent, formatTable } from '../terminal/table.ts';
+import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatTaken, formatTime } from '../terminal/times.ts';
 import { lostKeysLines } from './lost-keys-text.ts';
 import { deadHost, section, toleranceText, warningLines } from './plan-sections.ts';
@@ -53,17 +55,15 @@ function restorePlanText(plan: RestorePlan & ShownPlan, paint: Paint): string[] 
 }
 
 /** Lists the actions that lose less data than this restore. */
-function alternatives({ measured, hash }: RestorePlan, paint: Paint): string[] {
-  const gentler = (measured.proposals ?? []).filter(
-    ({ action, command }) => action !== 'nothing' && command?.includes(shownHash(hash)) !== true,
-  );
+function alternatives({ measured }: RestorePlan, paint: Paint): string[] {
+  const gentler = (measured.proposals ?? []).filter((one) => one.action !== 'nothing' && !runsPlan(one));
   if (gentler.length === 0) return [];
   return section(
     paint,
     'Before you restore: actions that lose less data',
     gentler.flatMap(({ what, loss, command }) => [
       `- ${what}. Loses ${loss}.`,
-      ...(command === undefined ? [] : commandLines([command], '    ')),
+      ...(command === undefined ? [] : commandLines([command], paint, '    ')),
     ]),
   );
 }
@@ -74,7 +74,7 @@ export function planNextStep(plan: OperationPlan, command: string): string[] {
     '',
     'Nothing has been changed. To run this plan:',
     // Scripts read the complete hash from this line.
-    `  ${command} restore run --confirm ${plan.hash}`,
+    `  ${commandText({ name: 'restore run', options: { '--confirm': plan.hash } }, command)}`,
   ];
 }
 

@@ -3,6 +3,7 @@ import type { ControlResult } from '../../formats/control.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
+import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { confirmChange } from '../terminal/confirm.ts';
 import { formatFields, indent, messageLines } from '../terminal/table.ts';
@@ -37,7 +38,7 @@ async function release(
     ...(operation === undefined ? {} : { operation: await wholeId(session, 'operations', operation) }),
   };
   const planned = await session.call('restore.release', input);
-  if (!session.isJson) session.note(plannedText(planned));
+  if (!session.isJson) session.note(plannedText(planned, session.paint));
   const consequences = {
     action: `Release this host from ${planned.release.operation}; etcd ${planned.release.etcd}`,
     hosts: await session.thisHost(),
@@ -57,7 +58,7 @@ async function release(
 type Release = ControlResult<'restore.release'>;
 
 /** Describes what the command will do, and what stays as it is. */
-function plannedText({ release: planned, next }: Release): string[] {
+function plannedText({ release: planned, next }: Release, paint: Paint): string[] {
   const { operation, kind, phase, failure } = planned;
   const where = phase === undefined ? '' : ` (${phase})`;
   return [
@@ -73,16 +74,16 @@ function plannedText({ release: planned, next }: Release): string[] {
     ...indent(stateFields(planned)),
     ...(next.length === 0
       ? []
-      : ['', 'The agent also accepts these commands now:', ...indent(commandLines(next))]),
+      : ['', 'The agent also accepts these commands now:', ...indent(commandLines(next, paint))]),
   ];
 }
 
-function releasedText({ release: released, startProblem, next }: Release): string[] {
+function releasedText({ release: released, startProblem, next }: Release, paint: Paint): string[] {
   return [
     `released from ${released.operation}`,
     ...indent(stateFields(released)),
     ...(startProblem === undefined ? [] : indent(messageLines(`etcd did not start: ${startProblem}`))),
-    ...(next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(next))]),
+    ...(next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(next, paint))]),
   ];
 }
 

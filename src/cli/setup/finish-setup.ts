@@ -1,5 +1,6 @@
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import { fetchPointCommand } from '../../health/advice/commands.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
 import { formatAgents, FORMER_VERSION } from '../../host/identity/known-agents.ts';
@@ -40,7 +41,7 @@ export async function finishSetup(
   const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
   const recoveryFile = await writeRecoveryFile(chosen, signal);
   const check = (await needsCopy(chosen, snapshot))
-    ? session.withPrefix(fetchNewestCommand(chosen))
+    ? commandText(fetchNewestCommand(chosen), session.commandPrefix)
     : `${session.commandPrefix} ${snapshot.state === 'etcd-stopped' ? 'status' : 'doctor'} --all`;
   const done = {
     agent,
@@ -64,7 +65,7 @@ export async function finishSetup(
   return { ...found, joins: await inviteAll(session, withoutAgent, signal) };
 }
 
-function fetchNewestCommand({ config }: ChosenConfig): string {
+function fetchNewestCommand({ config }: ChosenConfig): NextCommand {
   return config.snapshots.log === undefined ? fetchCommand('latest') : fetchPointCommand({ by: 'now' });
 }
 

@@ -1,6 +1,7 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import { commandText, parseCommand, type CommandName, type NextOptions } from '../../formats/next-command.ts';
 import type { Proposal } from '../../formats/restore-plan.ts';
-import { SAVE_COMMAND, START_COMMAND } from '../../health/advice/commands.ts';
+import { SAVE_COMMAND } from '../../health/advice/commands.ts';
 import type { Session } from '../session.ts';
 
 /** The one command that a new or wiped host needs next. */
@@ -20,7 +21,7 @@ export async function nextAfterJoin(session: Session, signal: AbortSignal): Prom
   const { agent } = await session.call('agent.name', {}, { signal });
   const repair = chooseRepair(status, agent);
   if (repair === undefined) return undefined;
-  return { ...repair, command: session.withPrefix(repair.command) };
+  return { ...repair, command: session.paint('command', repair.command) };
 }
 
 type Findings = Pick<ClusterStatus, 'headline' | 'hosts' | 'proposals' | 'quorum' | 'silent'>;
@@ -32,18 +33,21 @@ export function chooseRepair(status: Findings, self: string): NextRepair | undef
     ({ action, hosts }) => ['rejoin', 'decide'].includes(action) && hosts.includes(self),
   );
   if (own !== undefined) return repairOf(headline, own);
-  const withCommand = (start: string): Proposal | undefined =>
-    proposals.find(({ command }) => command?.startsWith(start));
-  const fetch = withCommand('lifeboat snapshot fetch');
+  const fetch = withCommand(proposals, 'snapshot fetch');
   // A cluster with quorum can be an empty one that new hosts have founded.
   if (quorum === 'yes')
     return repairOf(headline, fetch ?? proposals.find(({ action }) => action === 'restore'));
   // A stopped member cannot stream a snapshot. Only a copy of its data has its last writes.
-  const copy =
-    status.silent.length === 0
-      ? proposals.find(({ command }) => command?.includes('--from-member'))
-      : undefined;
-  return repairOf(headline, withCommand(START_COMMAND) ?? fetch ?? copy) ?? restoreOf(status);
+  const copy = status.silent.length === 0 ? withOption(proposals, '--from-member') : undefined;
+  return repairOf(headline, withCommand(proposals, 'member start') ?? fetch ?? copy) ?? restoreOf(status);
+}
+
+function withCommand(proposals: readonly Proposal[], name: CommandName): Proposal | undefined {
+  return proposals.find(({ command }) => parseCommand(command)?.name === name);
+}
+
+function withOption(proposals: readonly Proposal[], option: keyof NextOptions): Proposal | undefined {
+  return proposals.find(({ command }) => parseCommand(command)?.options?.[option] !== undefined);
 }
 
 function repairOf(headline: string, proposal: Proposal | undefined): NextRepair | undefined {
@@ -63,18 +67,16 @@ function restoreOf({ headline, hosts, proposals, quorum, silent }: Findings): Ne
     ({ member, revision }) => ['leader', 'follower'].includes(member) && revision === 1,
   );
   const missing = silent.map(({ agent }) => agent).join(' and ');
-  const ahead = proposals.find(({ command }) => command === SAVE_COMMAND)?.hosts.join(' and ');
+  const ahead = withCommand(proposals, 'snapshot save')?.hosts.join(' and ');
   const before = [
     ...(missing === '' ? [] : [`${missing} has joined or runs its agent again`]),
     ...(ahead === undefined ? [] : [`\`${SAVE_COMMAND}\` on ${ahead} has saved the newest data`]),
   ];
-  const note = before.length === 0 ? '' : `  # after ${before.join(', and ')}`;
+  const note = before.length === 0 ? undefined : `after ${before.join(', and ')}`;
   // With `--discard-current`, the log is not the default.
-  const discard = proposals.some(({ command }) => command?.includes(' --at now'))
-    ? ' --at now --discard-current'
-    : ' --discard-current';
+  const discard = { '--at': withOption(proposals, '--at') && 'now', '--discard-current': true };
   return {
     reason: `${headline} Restore the cluster from any host. The command shows what is lost, and asks.`,
-    command: `lifeboat restore run${servesEmpty ? discard : ''}${note}`,
+    command: commandText({ name: 'restore run', options: servesEmpty ? discard : {}, note }),
   };
 }

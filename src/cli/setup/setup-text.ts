@@ -4,8 +4,9 @@ import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import type { InstallPlan } from '../../host/install/plan-install.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { verbatim } from '../terminal/printable.ts';
+import { plain } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
+import { verbatim } from '../terminal/printable.ts';
 import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';
@@ -111,7 +112,7 @@ export function resultText(result: SetupResult, config: Config): string[] {
     ...(reason === undefined ? [] : ['', reason]),
     '',
     joins.length === 0 ? 'next' : 'then',
-    ...indent(commandLines(next)),
+    ...indent(commandLines(next, plain)),
   ];
 }
 

@@ -2,9 +2,9 @@ import type { Command } from 'commander';
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { readIdentities } from '../../backup/sealing/read-identities.ts';
 import { formatAge } from '../../base/age.ts';
-import { shellWord } from '../../base/shell-word.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { commandText } from '../../formats/next-command.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import { otherClusterText } from '../../health/advice/recommend-copy.ts';
 import { recoveryPathOf } from '../../host/identity/recovery-file.ts';
@@ -89,11 +89,12 @@ async function restoreCommandFor(
 ): Promise<string> {
   // The fetch has succeeded. If the state stays unknown, the plan names the option.
   const status = await session.call('cluster.status', {}).catch(() => undefined);
-  return [
-    `${session.commandPrefix} restore ${session.canAsk ? 'run' : 'plan'} --snapshot ${shellWord(manifest.id)}`,
-    ...(status === undefined || status.quorum === 'no' ? [] : ['--discard-current']),
-    ...(isForeign === true ? ['--allow-foreign'] : []),
-  ].join(' ');
+  const mayServe = status !== undefined && status.quorum !== 'no';
+  const options = { '--snapshot': manifest.id, '--discard-current': mayServe, '--allow-foreign': isForeign };
+  return commandText(
+    { name: session.canAsk ? 'restore run' : 'restore plan', options },
+    session.commandPrefix,
+  );
 }
 
 async function takeOverStore(session: Session, yes: boolean | undefined): Promise<number> {
@@ -150,7 +151,7 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
       ? []
       : [
           `${higherId} has a higher revision, but it is from another cluster than the one on this host.`,
-          `If all hosts were lost, fetch that one: \`${fetchCommand(higherId)}\``,
+          `If all hosts were lost, fetch that one: \`${commandText(fetchCommand(higherId))}\``,
         ]),
     ...(fetched.filesProblem === undefined
       ? []

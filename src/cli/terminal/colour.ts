@@ -1,10 +1,11 @@
 import { styleText } from 'node:util';
+import { withPrefix } from '../../formats/next-command.ts';
 import { markColours } from './printable.ts';
 
 type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow';
 
-/** Colours text, if the stream supports it. */
-export type Paint = (style: Style, text: string) => string;
+/** Colours text, if the stream supports it. A `command` gets the options that select the agent. */
+export type Paint = (style: Style | 'command', text: string) => string;
 
 export const plain: Paint = (_style, text) => text;
 
@@ -12,6 +13,9 @@ export const plain: Paint = (_style, text) => text;
 const PLACE = '*';
 
 /** Colours text for `stream`. Node.js checks the terminal and NO_COLOR. Write the result through `printable`. */
-export function paintFor(stream: NodeJS.WritableStream): Paint {
-  return (style, text) => markColours(styleText(style, PLACE, { stream })).replace(PLACE, () => text);
+export function paintFor(stream: NodeJS.WritableStream, commandPrefix = 'lifeboat'): Paint {
+  return (style, text) =>
+    style === 'command'
+      ? withPrefix(text, commandPrefix)
+      : markColours(styleText(style, PLACE, { stream })).replace(PLACE, () => text);
 }

@@ -1,4 +1,5 @@
 import type { HostSummary } from '../../formats/cluster-status.ts';
+import { commandText } from '../../formats/next-command.ts';
 import type { RepairStep } from '../../formats/problem.ts';
 import { servingHosts, type ClusterEvidence } from '../assessment/evidence.ts';
 import { knowsOffsiteCopy } from '../assessment/writes-at-risk.ts';
@@ -24,7 +25,7 @@ export function findClusterProblems(
       unknownQuota(agent, 'its agent does not report it', {
         what: 'Check it there. If the agent has an earlier release, upgrade it',
         host: agent,
-        command: 'lifeboat doctor',
+        command: commandText({ name: 'doctor' }),
       }),
     );
   // That problem says the same, and has the steps that work.
@@ -43,7 +44,7 @@ function noOffsiteCopy(hosts: readonly ReportingHost[]): KnownProblem {
       ? [{ what: 'Set `snapshots.offsite` in the configuration of each host: see docs/offsite.md' }]
       : [
           { what: 'Take a snapshot', host, command: SAVE_COMMAND },
-          { what: 'Store it off-site now', host, command: 'lifeboat snapshot push' },
+          { what: 'Store it off-site now', host, command: commandText({ name: 'snapshot push' }) },
         ];
   return {
     ...{ id: 'no-offsite-copy', severity: 'warning', title: 'No off-site copy is known', hosts: [], steps },

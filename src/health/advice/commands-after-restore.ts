@@ -1,14 +1,17 @@
 import { basename, dirname } from 'node:path';
 import { majorityOf } from '../../base/majority.ts';
-import { shellWord } from '../../base/shell-word.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
+import type { NextCommand } from '../../formats/next-command.ts';
 import type { OperationPlan } from '../../formats/restore-plan.ts';
 import type { Successor } from '../history/successors.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND, undoCommand } from './commands.ts';
+import { planWith } from './commands.ts';
+
+const UNDO_NOTE = 'if the cluster is not good; returns to the set-aside data and loses all later writes';
+const CLEAN_NOTE = 'on each host, after you checked the cluster; deletes the set-aside data';
 
 /** Returns the command that plans an aborted or rolled back operation anew. */
-export function commandAfterFailure({ decided }: OperationPlan): string {
-  return 'undoes' in decided ? undoCommand(decided.undoes.operation) : PLAN_COMMAND;
+export function commandAfterFailure({ decided }: OperationPlan): NextCommand {
+  return 'undoes' in decided ? { name: 'restore undo', arg: decided.undoes.operation } : planWith({});
 }
 
 /**
@@ -19,33 +22,31 @@ export function commandAfterFailure({ decided }: OperationPlan): string {
 export function commandsAfterFinish(
   { decided, measured }: OperationPlan,
   place: Successor | undefined,
-): string[] {
+): NextCommand[] {
   if (place?.kind === 'undone') return [];
   const id = decided.operation;
   const vacated = 'undoes' in decided ? decided.hosts.filter(({ action }) => action === 'vacate') : [];
-  return [
-    ...vacated.map(({ agent }) => `${REJOIN_COMMAND}  # on ${agent}, which has no etcd member now`),
-    ...commandsForLeftOut(decided),
-    ...measured.hosts.flatMap(({ agent, unitNotEnabled: unit }) =>
-      unit === undefined
-        ? []
-        : [`systemctl enable ${shellWord(unit)}  # on ${agent}, where etcd will not start at the next boot`],
-    ),
-    ...(place?.kind === 'newest' && canUndo({ decided, measured })
-      ? [
-          `${undoCommand(id)}  # if the cluster is not good; returns to the set-aside data and loses all later writes`,
-        ]
-      : []),
-    `lifeboat restore clean ${id}  # on each host, after you checked the cluster; deletes the set-aside data`,
-  ];
+  const rejoins = vacated.map(({ agent }) => rejoinOn(`${agent}, which has no etcd member now`));
+  const enables = measured.hosts.flatMap(({ agent, unitNotEnabled: arg }): NextCommand[] => {
+    const note = `on ${agent}, where etcd will not start at the next boot`;
+    return arg === undefined ? [] : [{ name: 'systemctl enable', arg, note }];
+  });
+  const undo: NextCommand = { name: 'restore undo', arg: id, note: UNDO_NOTE };
+  const undos = place?.kind === 'newest' && canUndo({ decided, measured }) ? [undo] : [];
+  const clean: NextCommand = { name: 'restore clean', arg: id, note: CLEAN_NOTE };
+  return [...rejoins, ...commandsForLeftOut(decided), ...enables, ...undos, clean];
+}
+
+function rejoinOn(host: string): NextCommand {
+  return { name: 'member rejoin', note: `on ${host}` };
 }
 
 /** A restore with `--without` makes a smaller cluster. Each host that rejoins adds a member again. */
-function commandsForLeftOut(decided: OperationPlan['decided']): string[] {
+function commandsForLeftOut(decided: OperationPlan['decided']): NextCommand[] {
   if ('undoes' in decided) return [];
   return decided.without.flatMap(({ agent }) => [
-    `${REJOIN_COMMAND}  # on ${agent} when it is back, or on a new host after it has joined; adds the missing member`,
-    `lifeboat member forget ${agent}  # if ${agent} never returns under this name`,
+    rejoinOn(`${agent} when it is back, or on a new host after it has joined; adds the missing member`),
+    { name: 'member forget', arg: agent, note: `if ${agent} never returns under this name` },
   ]);
 }
 
@@ -75,29 +76,28 @@ interface ReleasedHost {
  * Returns the next commands on a host that the operator released from an operation. Never suggests
  * to delete data while etcd has none.
  */
-export function commandsAfterRelease(id: string, { isDone, missing, left }: ReleasedHost): string[] {
-  if (!isDone) return [releaseCommand(id, 'the release was interrupted; this completes it')];
+export function commandsAfterRelease(id: string, { isDone, missing, left }: ReleasedHost): NextCommand[] {
+  if (!isDone) return [{ ...releaseCommand(id), note: 'the release was interrupted; this completes it' }];
   if (missing === undefined)
-    return left.length === 0 ? [] : [`lifeboat restore clean ${id}  # deletes the data that is left`];
+    return left.length === 0
+      ? []
+      : [{ name: 'restore clean', arg: id, note: 'deletes the data that is left' }];
   return [
     ...returnCommand(id, missing, left),
-    `${REJOIN_COMMAND}  # if the cluster has quorum on the other hosts`,
-    `${PLAN_COMMAND}  # if it has no quorum`,
+    { name: 'member rejoin', note: 'if the cluster has quorum on the other hosts' },
+    { name: 'restore plan', note: 'if it has no quorum' },
   ];
 }
 
 /** With a separate WAL directory, the files of two directories must move back. The manual explains it. */
-function returnCommand(id: string, missing: string, left: HostRelease['left']): string[] {
+function returnCommand(id: string, missing: string, left: HostRelease['left']): NextCommand[] {
   const [path = '', ...others] = left.flatMap((one) => (one.holds === 'before' ? [one.path] : []));
   if (!path.startsWith(`${missing}.before-`) || others.length > 0) return [];
-  const move = `cd ${shellWord(dirname(missing))} && mv ${shellWord(basename(path))} ${shellWord(basename(missing))}`;
-  return [`${move} && lifeboat restore release ${id}  # returns to the old data of this host`];
+  const movesBack = { directory: dirname(missing), name: basename(path) };
+  return [{ ...releaseCommand(id), movesBack, note: 'returns to the old data of this host' }];
 }
 
 /** Returns the command that is always accepted, because it needs no other host. */
-export function releaseCommand(
-  id: string,
-  why = 'gives up the restore on this host only; deletes no data',
-): string {
-  return `lifeboat restore release ${id}  # ${why}`;
+export function releaseCommand(arg: string): NextCommand {
+  return { name: 'restore release', arg, note: 'gives up the restore on this host only; deletes no data' };
 }

@@ -1,7 +1,8 @@
 import { describeHashes } from '../../backup/take/compare-hashes.ts';
 import type { Disagreement } from '../../formats/member-agreement.ts';
+import { commandText, type NextOptions } from '../../formats/next-command.ts';
 import type { RepairStep } from '../../formats/problem.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND } from './commands.ts';
+import { planWith, REJOIN_COMMAND } from './commands.ts';
 import {
   agentsOf,
   etcdctlStep,
@@ -95,7 +96,7 @@ function endAlarm(named: readonly string[], hosts: readonly HostWithMember[]): R
   if (suspects.length === 0 && !named.some(isNobody))
     return [compareHashes(serving, 'Continue only if all are equal'), disarm];
   const replace = replaceMember(suspects, serving, hosts);
-  return replace === undefined ? [restoreStep('--disarm-alarms')] : [...replace, disarm];
+  return replace === undefined ? [restoreStep({ '--disarm-alarms': true })] : [...replace, disarm];
 }
 
 /** Returns the steps that give one member the data of the others. `undefined` if they cannot outvote it. */
@@ -124,10 +125,10 @@ function compareHashes(serving: HostWithMember, condition: string): RepairStep {
   return etcdctlStep(serving, what, PATIENTLY, 'endpoint', 'hashkv', '--cluster');
 }
 
-function restoreStep(...options: readonly string[]): RepairStep {
+function restoreStep(options?: NextOptions): RepairStep {
   return {
     what: 'No majority of the members is known to have the right data. Plan a restore from a snapshot from before the damage. This changes nothing yet',
-    command: [PLAN_COMMAND, '--discard-current', ...options].join(' '),
+    command: commandText(planWith({ '--discard-current': true, ...options })),
   };
 }
 

@@ -2,18 +2,12 @@ import { majorityOf } from '../../base/majority.ts';
 import type { FenceStatus } from '../../formats/control.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinRecord } from '../../formats/membership.ts';
+import { commandTexts, type NextCommand } from '../../formats/next-command.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { strayText } from '../assessment/find-strays.ts';
 import type { HistoryStatus } from '../history/history-status.ts';
-import {
-  NEW_CLUSTER_COMMAND,
-  PLAN_COMMAND,
-  REJOIN_COMMAND,
-  STATUS_COMMAND,
-  undoCommand,
-  unfenceCommand,
-} from './commands.ts';
+import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 
 /** Stands in the place of an operation, for a host that lost its data. */
 export const LOST_DATA = 'lost-data';
@@ -49,7 +43,7 @@ export function fenceStatusOf(view: FenceView, join?: JoinRecord): FenceStatus |
   if (hasLostData(view)) return lostDataStatus(view);
   if (status?.kind === 'fork') {
     const operations = status.generations.map(({ operation }) => operation);
-    const next = ['lifeboat status  # on every host, to choose the right restore'];
+    const next = commandTexts([{ name: 'status', note: 'on every host, to choose the right restore' }]);
     return { state: 'fork', ...identity, operations, next };
   }
   if (status?.kind === 'superseded' && quorum !== undefined) return rivalStatus(view, status, quorum);
@@ -67,10 +61,18 @@ function lostDataStatus({ identity, fence, isStray = false }: FenceView): FenceS
     ...identity,
     operations: [LOST_DATA],
     ...(isStray ? { problem: strayText('this host') } : {}),
-    next: [
-      `${STATUS_COMMAND}  # asks the other hosts, and shows how to get the data back`,
-      `${NEW_CLUSTER_COMMAND}  # only if you set up a new cluster here on purpose`,
-    ],
+    next: commandTexts([
+      {
+        name: 'status',
+        options: { '--all': true },
+        note: 'asks the other hosts, and shows how to get the data back',
+      },
+      {
+        name: 'member start',
+        options: { '--new-cluster': true },
+        note: 'only if you set up a new cluster here on purpose',
+      },
+    ]),
   };
 }
 
@@ -96,10 +98,10 @@ function unfencedStatus({ identity, status, isOnlyReported }: FenceView): FenceS
     ...identity,
     operations: [by.operation],
     newClusterId: newest.clusterId,
-    next: [
-      `${REJOIN_COMMAND}  # if this restore took place`,
-      `${unfenceCommand(by.operation)}  # if it did not; ignores the report`,
-    ],
+    next: commandTexts([
+      { name: 'member rejoin', note: 'if this restore took place' },
+      { name: 'member unfence', arg: by.operation, note: 'if it did not; ignores the report' },
+    ]),
   };
 }
 
@@ -109,17 +111,24 @@ function rivalStatus(
   { by, newest }: Extract<HistoryStatus, { kind: 'superseded' }>,
   quorum: 'yes' | 'unknown',
 ): FenceStatus {
-  const undo = by.operation === newest.operation;
+  const undo: NextCommand = {
+    name: 'restore undo',
+    arg: by.operation,
+    note: 'keeps the cluster of this host',
+  };
   return {
     state: 'rival',
     ...identity,
     operations: [by.operation],
     newClusterId: newest.clusterId,
     ...(quorum === 'yes' ? {} : { problem: 'it is unknown whether the cluster of this member has quorum' }),
-    next: [
-      `${REJOIN_COMMAND}  # keeps cluster ${newest.clusterId}, and sets the data of this host aside`,
-      ...(undo ? [`${undoCommand(by.operation)}  # keeps the cluster of this host`] : []),
-    ],
+    next: commandTexts([
+      {
+        name: 'member rejoin',
+        note: `keeps cluster ${newest.clusterId}, and sets the data of this host aside`,
+      },
+      ...(by.operation === newest.operation ? [undo] : []),
+    ]),
   };
 }
 
@@ -129,10 +138,10 @@ function joiningStatus(
   identity: FenceView['identity'],
 ): FenceStatus {
   const problem = failure === undefined ? {} : { problem: `${failure.code}: ${failure.message}` };
-  const next = [
-    `${REJOIN_COMMAND}  # follows or continues the join`,
-    `lifeboat restore release ${plan.id}  # gives up the join; deletes no data`,
-  ];
+  const next = commandTexts([
+    { name: 'member rejoin', note: 'follows or continues the join' },
+    { name: 'restore release', arg: plan.id, note: 'gives up the join; deletes no data' },
+  ]);
   return {
     state: 'rejoining',
     ...identity,

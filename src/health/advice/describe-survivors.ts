@@ -2,12 +2,11 @@ import { formatCount } from '../../base/units.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { Proposal } from '../../formats/restore-plan.ts';
 import type { ClusterAssessment } from '../assessment/assess-cluster.ts';
 import { hasDataOf, isWipedHost, type ClusterEvidence, type HostEvidence } from '../assessment/evidence.ts';
 import { strayText } from '../assessment/find-strays.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
-import { SAVE_COMMAND } from './commands.ts';
+import type { Advice } from './advice.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
 
@@ -67,7 +66,7 @@ export function saveSurvivor(
     summaries,
     silentSinceMs,
   }: { readonly summaries: readonly HostSummary[]; readonly silentSinceMs: number },
-): Proposal[] {
+): Advice[] {
   const holders = hosts.filter((host) => clusterId !== undefined && hasDataOf(host, clusterId));
   const survivor = holders.find(({ agent }) => agent === newest?.agent) ?? holders[0];
   if (survivor === undefined) return [];
@@ -84,9 +83,9 @@ export function saveSurvivor(
   const access = summaries.find((summary) => summary.agent === agent)?.vitals?.access;
   return [
     {
-      ...{ action: 'start', hosts: [agent], loss: 'nothing' },
+      ...{ action: 'start', hosts: [agent] },
       what: `first, on ${agent}: save its data, because it can be the last copy`,
-      command: canStream(survivor, access) ? SAVE_COMMAND : 'lifeboat snapshot copy',
+      command: { name: canStream(survivor, access) ? 'snapshot save' : 'snapshot copy' },
     },
   ];
 }

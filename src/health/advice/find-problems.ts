@@ -1,14 +1,17 @@
 import { shellWord } from '../../base/shell-word.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
+import { commandText } from '../../formats/next-command.ts';
 import { PROBLEM_IDS, type RepairStep } from '../../formats/problem.ts';
 import { strayText } from '../assessment/find-strays.ts';
-import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
+import { memberOptions, planWith, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
 import { isAboutLostData } from './describe-fence.ts';
 import { logProblems } from './log-problems.ts';
 import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
 import { spaceProblems, unknownQuotas } from './space-problems.ts';
+
+const OTHER_CLUSTER = { '--discard-current': true, '--allow-foreign': true };
 
 /**
  * Returns what an operator must repair although all members may run, with the commands. `lifeboat status`, the page,
@@ -51,7 +54,7 @@ function fork({ hosts }: ProblemFacts): KnownProblem[] {
   const choices = [...new Map(forked.toReversed().map((host) => [clusterOf(host), host])).values()];
   const keep = (host: ReportingHost): RepairStep => ({
     what: `To keep the data of ${host.agent} (cluster ${clusterOf(host)}), plan a restore of all hosts from it. This changes nothing yet`,
-    command: `${PLAN_COMMAND} --discard-current --allow-foreign --from-member ${shellWord(host.agent)} --skip-hash-check --reason 'end the fork'`,
+    command: commandText(planWith({ ...OTHER_CLUSTER, ...memberOptions(host.agent, 'end the fork') })),
   });
   return [
     {
@@ -120,7 +123,7 @@ function auditProblems({ agent, audit }: ReportingHost): KnownProblem[] {
   if (damage === undefined) return [];
   const title = `The audit log on ${agent} is damaged`;
   const steps = [
-    step('Find the changed lines, and find out who changed them', 'lifeboat audit verify'),
+    step('Find the changed lines, and find out who changed them', commandText({ name: 'audit verify' })),
     step(
       'Set the log aside as evidence. The agent starts a new one',
       `mv ${quoted}/audit* "$(mktemp -d ${quoted}/damaged-audit.XXXXXX)"`,

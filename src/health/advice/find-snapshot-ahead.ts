@@ -1,6 +1,5 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { STATUS_COMMAND } from './commands.ts';
 
 /** A member with quorum that has applied everything that its cluster committed. */
 export interface CurrentMember {
@@ -32,6 +31,3 @@ export function findSnapshotAhead(
 export function snapshotAheadText({ id, revision }: SnapshotAhead, memberRevision: number): string {
   return `the cluster has lost data: it is at revision ${memberRevision}, but snapshot ${id} of the same cluster has revision ${revision}`;
 }
-
-/** One host cannot tell whether the cluster lost its data, or only this member. So the advice must come from all hosts. */
-export const SNAPSHOT_AHEAD_COMMAND = STATUS_COMMAND;

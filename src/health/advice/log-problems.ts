@@ -1,3 +1,4 @@
+import { commandText } from '../../formats/next-command.ts';
 import type { RepairStep } from '../../formats/problem.ts';
 import { riskText } from '../assessment/writes-at-risk.ts';
 import { SAVE_COMMAND } from './commands.ts';
@@ -53,7 +54,7 @@ function noBase(hosts: readonly Host[]): KnownProblem[] {
   const reporting = agentsOf(here.length > 0 ? here : offsite);
   const [host] = reporting;
   if (host === undefined) return [];
-  const push = { what: 'Store it off-site', host, command: 'lifeboat snapshot push' };
+  const push = { what: 'Store it off-site', host, command: commandText({ name: 'snapshot push' }) };
   return [
     {
       ...{ id: 'log-no-base', severity: 'warning', title: 'The log has no base' },
@@ -77,7 +78,10 @@ function notOffsite(hosts: readonly Host[]): KnownProblem[] {
   const { agent, log, atRisk = { what: 'unknown' } } = first;
   const step: RepairStep =
     log?.uploadProblem === undefined
-      ? { what: 'Find the host whose uploads fail', command: 'lifeboat doctor --all' }
+      ? {
+          what: 'Find the host whose uploads fail',
+          command: commandText({ name: 'doctor', options: { '--all': true } }),
+        }
       : { what: 'Fix the cause. The agent then uploads the missing pieces by itself' };
   return [
     {
@@ -130,7 +134,11 @@ function failedProof({ agent, log }: Host): KnownProblem[] {
           command: SAVE_COMMAND,
         },
         { what: 'After some more writes, take another one', host: agent, command: SAVE_COMMAND },
-        { what: 'Prove the log between the two', host: agent, command: 'lifeboat snapshot test-restore' },
+        {
+          what: 'Prove the log between the two',
+          host: agent,
+          command: commandText({ name: 'snapshot test-restore' }),
+        },
       ],
     },
   ];

@@ -1,5 +1,4 @@
 import { inviteAgainCommand, inviteAgainText } from '../../base/key-mismatch.ts';
-import type { Proposal } from '../../formats/restore-plan.ts';
 import {
   hasNothing,
   type ClusterEvidence,
@@ -7,6 +6,7 @@ import {
   type SilentHost,
 } from '../assessment/evidence.ts';
 import { homeOf } from '../assessment/member-homes.ts';
+import type { Advice } from './advice.ts';
 
 type Evidence = Pick<ClusterEvidence, 'hosts' | 'silent'>;
 
@@ -33,24 +33,24 @@ export function addAgentsText(hosts: readonly HostEvidence[]): string {
 }
 
 /** Returns the advice to add agents first, because a restore leaves out every member without one. */
-export function addMissingAgents(evidence: Evidence): Proposal[] {
+export function addMissingAgents(evidence: Evidence): Advice[] {
   const { hosts } = evidence;
   const names = membersWithoutAgent(evidence);
   const [first] = hosts;
   if (first === undefined || names.length === 0) return [];
   const found = `etcd's configuration names ${names.join(', ')}, but no agent there has joined`;
-  const common: Omit<Proposal, 'what'> = { action: 'start', hosts: [first.agent], loss: 'nothing' };
+  const common: Omit<Advice, 'what'> = { action: 'start', hosts: [first.agent] };
   if (!usesTokens(hosts)) return [{ ...common, what: `${found}. ${addAgentsText(hosts)}` }];
   const otherwise =
     hosts.length > 1
       ? 'Run'
       : `If one of them has an agent from before, run \`${inviteAgainCommand(first.agent)}\` there, and the line that it prints on ${first.agent}. Otherwise run`;
   const what = `${found}. ${otherwise} this on ${first.agent} for each of them, and the line that it prints there`;
-  return [{ ...common, what, command: 'lifeboat invite' }];
+  return [{ ...common, what, command: { name: 'invite' } }];
 }
 
 /** Returns what brings back the hosts whose agents gave no facts. Hosts that must join again come first. */
-export function recoverHosts(silent: readonly SilentHost[], hosts: readonly HostEvidence[]): Proposal[] {
+export function recoverHosts(silent: readonly SilentHost[], hosts: readonly HostEvidence[]): Advice[] {
   // Each peer refuses a reinstalled host, but one invitation is enough.
   const mismatched = silent.filter(
     ({ mismatch }, index) =>
@@ -68,13 +68,13 @@ function inviterOf({ hosts, silent }: Evidence): string | undefined {
   return (hosts.find((host) => !hasNothing(host)) ?? refusing ?? hosts[0])?.agent;
 }
 
-function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string | undefined): Proposal {
+function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string | undefined): Advice {
   if (mismatch !== undefined) {
     const { reinstalled, knownBy } = mismatch;
     return {
-      ...{ action: 'start', hosts: [knownBy], loss: 'nothing' },
+      ...{ action: 'start', hosts: [knownBy] },
       what: `${reinstalled} was reinstalled, and must join again: ${knownBy} does not know its key. Run this on ${knownBy}, and the line that it prints on ${reinstalled}`,
-      command: inviteAgainCommand(reinstalled),
+      command: { name: 'invite', arg: reinstalled, options: { '--replace-key': true } },
     };
   }
   const lostDisk =
@@ -82,9 +82,9 @@ function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string |
       ? ''
       : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter })}. A new host in its place joins in the same way, with \`lifeboat invite\`.`;
   return {
-    ...{ action: 'start', hosts: [agent], loss: 'nothing' },
+    ...{ action: 'start', hosts: [agent] },
     what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}).${lostDisk} ${lostDisk === '' ? 'Run' : 'Otherwise run'} this on ${agent}`,
-    command: 'lifeboat doctor',
+    command: { name: 'doctor' },
   };
 }
 

@@ -1,3 +1,4 @@
+import { commandText } from '../../formats/next-command.ts';
 import { TAKE_OVER_STORE_COMMAND } from './commands.ts';
 import { agentsOf, type KnownProblem, type ReportingHost } from './problem-facts.ts';
 
@@ -43,7 +44,10 @@ function sharedStore(hosts: Hosts): KnownProblem[] {
       found: `A second cluster stores its copies in the same place: ${other.clusterId}, last at ${other.storedAt} from its host ${other.by}`,
       hosts: agentsOf(reporting),
       steps: [
-        { what: 'Find the copies of the other cluster', command: 'lifeboat snapshot list --offsite' },
+        {
+          what: 'Find the copies of the other cluster',
+          command: commandText({ name: 'snapshot list', options: { '--offsite': true } }),
+        },
         {
           what: 'Give the cluster that came later another `prefix` or `path` in `snapshots.offsite`, or shut it down. This report ends two days after its last copy',
         },

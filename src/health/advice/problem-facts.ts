@@ -1,6 +1,7 @@
 import type { HostVitals, MemberVitals } from '../../formats/host-vitals.ts';
 import type { StatusProblem, ProblemId, RepairStep } from '../../formats/problem.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
+import { STATUS_COMMAND } from './commands.ts';
 import { etcdctlCommand } from './etcdctl-command.ts';
 
 export type ReportingHost = HostVitals & { readonly agent: string };
@@ -37,5 +38,5 @@ export const PATIENTLY = '--command-timeout=10m';
 /** Replaces a repair whose commands would time out. */
 export const NEEDS_QUORUM: RepairStep = {
   what: 'The repair needs a member with quorum. Bring it back first. Then this command shows the repair',
-  command: 'lifeboat status --all',
+  command: STATUS_COMMAND,
 };

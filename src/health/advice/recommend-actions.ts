@@ -18,17 +18,18 @@ import { isBlank } from '../assessment/member-logs.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
 import { urlsOfOtherMembers } from '../assessment/other-members.ts';
 import { historyStatus } from '../history/history-status.ts';
-import {
-  REJOIN_COMMAND,
-  replaceCommand,
-  SAVE_COMMAND,
-  START_COMMAND,
-  STATUS_COMMAND,
-  undoCommand,
-} from './commands.ts';
+import { proposalOf, type Advice } from './advice.ts';
+import { undoCommand } from './commands.ts';
 import { addMissingAgents, recoverHosts } from './missing-agents.ts';
 import { recommendPlan, restoreFrom, saveFirst } from './recommend-restore.ts';
 import { restoreLostData } from './restore-lost-data.ts';
+
+const LOSS_OF_JOIN = 'nothing: the running members have all data';
+
+/** `adviseActions`, as the agent sends it. */
+export function recommendActions(...facts: Parameters<typeof adviseActions>): Proposal[] {
+  return adviseActions(...facts).map(proposalOf);
+}
 
 /**
  * Returns the possible repairs of the cluster, the least destructive first. A restore discards all data that is not in
@@ -36,11 +37,11 @@ import { restoreLostData } from './restore-lost-data.ts';
  *
  * @param plan - The restore that can be run now, if any.
  */
-export function recommendActions(
+export function adviseActions(
   collected: ClusterEvidence,
   assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
-): Proposal[] {
+): Advice[] {
   const evidence = withStraysWiped(collected);
   const { quorum, others } = assessment;
   const outdated = evidence.silent.filter(({ isOutdated }) => isOutdated);
@@ -68,30 +69,30 @@ function isFoundedEmpty(
 function chooseCluster(
   { clusterId, agents, serving, replacedBy }: OtherCluster,
   { clusterId: current = 'unknown', quorum, generations }: ClusterAssessment,
-): Proposal {
+): Advice {
   if (historyStatus({ clusterId, memberId: undefined }, generations).kind === 'fork') {
     // A rejoin is refused during a fork.
     const what = 'decide which data to keep, and restore all hosts from it';
     return {
       action: 'decide',
-      hosts: [...agents],
+      hosts: agents,
       loss: 'the data that you give up',
       what,
-      command: STATUS_COMMAND,
+      command: { name: 'status', options: { '--all': true } },
     };
   }
   const state = 'value' in quorum && quorum.value ? 'also has quorum' : 'has no quorum';
   const undo =
     replacedBy === undefined ? '' : `. To keep cluster ${clusterId}, run \`${undoCommand(replacedBy)}\``;
   return {
-    ...{ action: 'decide', hosts: [...agents], loss: 'the writes of the cluster that you give up' },
+    ...{ action: 'decide', hosts: agents, loss: 'the writes of the cluster that you give up' },
     what: `decide which cluster to keep: ${clusterId} serves on ${serving.join(', ')}, and the current cluster ${current} ${state}${undo}. To keep cluster ${current}, run the command below on each of ${agents.join(', ')}`,
-    command: REJOIN_COMMAND,
+    command: { name: 'member rejoin' },
   };
 }
 
 /** A cluster with quorum needs no restore, unless it lost data. Its failed members can be repaired one by one. */
-function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal[] {
+function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment): Advice[] {
   const { hosts, silent } = evidence;
   const serving = servingHosts(hosts).filter(({ etcd }) => etcd?.clusterId === assessment.clusterId);
   const lostData = restoreLostData(serving, evidence);
@@ -113,22 +114,22 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
     return [checkMembers(`the cluster has quorum, but no agent reports the state of ${unseen.join(', ')}`)];
   return [
     {
-      ...{ action: 'nothing', hosts: [], loss: 'nothing' },
+      ...{ action: 'nothing' },
       what: `the cluster has quorum and all members are running (${names(serving)})`,
     },
   ];
 }
 
 /** An etcd whose files were removed serves until it exits. The quorum can end with it. */
-function saveBeforeExit(serving: readonly HostEvidence[]): Proposal[] {
+function saveBeforeExit(serving: readonly HostEvidence[]): Advice[] {
   const wiped = serving.filter(({ isWiped }) => isWiped === true);
   const intact = serving.find((host) => !wiped.includes(host));
   if (wiped.length === 0 || intact === undefined) return [];
   const what = `take a snapshot now: etcd on ${names(wiped)} still runs, but its files are gone, so it can fail at any moment`;
-  return [{ action: 'restore', hosts: [intact.agent], loss: 'nothing', what, command: SAVE_COMMAND }];
+  return [{ action: 'restore', hosts: [intact.agent], what, command: { name: 'snapshot save' } }];
 }
 
-function repairMember(host: HostEvidence, assessment: ClusterAssessment): Proposal {
+function repairMember(host: HostEvidence, assessment: ClusterAssessment): Advice {
   const { agent, found } = host;
   if (host.stray !== undefined && host.problems.length === 0) return rejoinStray(host);
   if (isStartedEmpty(host, assessment))
@@ -158,7 +159,7 @@ function recoverCluster(
   evidence: ClusterEvidence,
   assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
-): Proposal[] {
+): Advice[] {
   const { hosts, silent, declaredDead } = evidence;
   const { quorum } = assessment;
   const lost = silent.filter(({ agent }) => !declaredDead.includes(agent));
@@ -169,7 +170,10 @@ function recoverCluster(
     return [...proposals, ...saveFirst(evidence, assessment, plan), ...restoreFrom(plan)];
   // Reinstalled hosts are not dead, so no restore without them is recommended.
   if (lost.some(({ mismatch }) => mismatch !== undefined))
-    return [...proposals.filter(({ command }) => command === START_COMMAND), ...recoverHosts(lost, hosts)];
+    return [
+      ...proposals.filter(({ command }) => command?.name === 'member start'),
+      ...recoverHosts(lost, hosts),
+    ];
   const repairs = proposals.length > 0 ? proposals : recoverHosts(lost, hosts);
   const checks = repairs.length === 0 && 'unknown' in quorum ? [checkMembers(quorum.unknown)] : repairs;
   return [...checks, ...recommendPlan(evidence, assessment)];
@@ -180,7 +184,7 @@ function regainQuorum(
   hosts: readonly HostEvidence[],
   lost: readonly SilentHost[],
   assessment: ClusterAssessment,
-): Proposal[] {
+): Advice[] {
   const { quorum } = assessment;
   const { holders, members } = findVoters(hosts, assessment);
   const needed = majorityOf(members);
@@ -207,61 +211,58 @@ function lossOfStart({ newest }: ClusterAssessment): string {
   return isSafe ? 'nothing' : `an unknown number of revisions (${doubts.join('; ')})`;
 }
 
-function startMembers(hosts: readonly HostEvidence[], why: string): Proposal {
+function startMembers(hosts: readonly HostEvidence[], why: string): Advice {
   const restarting = hosts.filter(({ found }) => found === 'restarting');
   return {
-    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent), loss: 'nothing' },
+    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent) },
     what:
       restarting.length === 0
         ? `start etcd on ${names(hosts)}: ${why}`
         : `read the etcd log on ${names(restarting)} to find out why etcd keeps stopping, then start etcd on ${names(hosts)}: ${why}`,
-    command: START_COMMAND,
+    command: { name: 'member start' },
   };
 }
 
-function checkConnections(hosts: readonly HostEvidence[], members: number): Proposal {
+function checkConnections(hosts: readonly HostEvidence[], members: number): Advice {
   return {
-    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent), loss: 'nothing' },
+    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent) },
     what: `${hosts.length} of ${members} members run (${names(hosts)}) but cannot form a quorum: check the network, the clocks and the certificates between them`,
-    command: 'lifeboat doctor --all',
+    command: { name: 'doctor', options: { '--all': true } },
   };
 }
 
 /** Some members have no agent, so only the operator can check them. */
-function checkMembers(why: string): Proposal {
-  return { action: 'start', hosts: [], loss: 'nothing', what: `check the members without an agent: ${why}` };
+function checkMembers(why: string): Advice {
+  return { action: 'start', what: `check the members without an agent: ${why}` };
 }
 
-function rejoin(host: HostEvidence, why: string): Proposal {
+function rejoin(host: HostEvidence, why: string): Advice {
   const { agent, found } = host;
   const present = found === 'absent' ? '' : '; its present data is set aside';
   return {
-    ...{ action: 'rejoin', hosts: [agent], loss: 'nothing: the running members have all data' },
+    ...{ action: 'rejoin', hosts: [agent], loss: LOSS_OF_JOIN },
     what: `${why}: add ${agent} to the running cluster with an empty data directory${present}. Run this on ${agent}`,
-    command: `${REJOIN_COMMAND}${stopOption(host)}`,
+    command: { name: 'member rejoin', options: { '--stop-etcd': servesEmpty(host) } },
   };
 }
 
-function rejoinStray(host: HostEvidence): Proposal {
-  const proposal = rejoin(host, strayText(host.agent));
-  return { ...proposal, loss: lossOfStray(host) ?? proposal.loss };
+function rejoinStray(host: HostEvidence): Advice {
+  return { ...rejoin(host, strayText(host.agent)), loss: lossOfStray(host) ?? LOSS_OF_JOIN };
 }
 
-function replace({ host, member }: Replacement): Proposal {
+function replace({ host, member }: Replacement): Advice {
   const { agent } = host;
   return {
-    ...{ action: 'rejoin', hosts: [agent], loss: 'nothing: the running members have all data' },
+    ...{ action: 'rejoin', hosts: [agent], loss: LOSS_OF_JOIN },
     what: `${agent} is new, and member ${member.name} is dead: let ${agent} take its place. Run this on ${agent}`,
-    command: `${replaceCommand(member.name)}${stopOption(host)}`,
+    command: { name: 'member replace', arg: member.name, options: { '--stop-etcd': servesEmpty(host) } },
   };
 }
 
 /** An empty cluster that had a leader can get clients at any time, so only the operator may stop it. */
-function stopOption(host: HostEvidence): string {
+function servesEmpty(host: HostEvidence): boolean {
   const { found, data } = host;
-  return found === 'running' && data !== undefined && hasNothing(host) && !isBlank(data)
-    ? ' --stop-etcd'
-    : '';
+  return found === 'running' && data !== undefined && hasNothing(host) && !isBlank(data);
 }
 
 /** Whether the agent cannot tell the state of its etcd, for example because its configuration is wrong. */
@@ -271,19 +272,19 @@ function hasDoubt({ etcd, found, problems }: HostEvidence): boolean {
   return problems.length > 0 || !isAsked;
 }
 
-function checkHost({ agent, etcdProblem, problems }: HostEvidence): Proposal {
+function checkHost({ agent, etcdProblem, problems }: HostEvidence): Advice {
   const why = problems[0]?.message ?? etcdProblem ?? 'etcd has no leader';
   return {
-    ...{ action: 'start', hosts: [agent], loss: 'nothing' },
+    ...{ action: 'start', hosts: [agent] },
     what: `check etcd and the agent on ${agent}: ${why}`,
-    command: 'lifeboat doctor',
+    command: { name: 'doctor' },
   };
 }
 
-function upgradeHosts(outdated: readonly SilentHost[]): Proposal {
+function upgradeHosts(outdated: readonly SilentHost[]): Advice {
   const hosts = outdated.map(({ agent }) => agent);
   return {
-    ...{ action: 'start', hosts, loss: 'nothing' },
+    ...{ action: 'start', hosts },
     what: `upgrade etcd-lifeboat on ${hosts.join(', ')}, and restart the agent there: its release is too old to report its state`,
   };
 }

@@ -1,12 +1,13 @@
 import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
 import { momentText } from '../../base/moment-text.ts';
-import { shownHash } from '../../base/shown-hash.ts';
 import type { Generation } from '../../formats/generation.ts';
+import type { NextCommand } from '../../formats/next-command.ts';
 import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { hasNothing, servingHosts, type ClusterEvidence } from '../assessment/evidence.ts';
 import { revisionsRaisedSince } from '../history/raised-revisions.ts';
-import { fetchPointCommand, PLAN_COMMAND } from './commands.ts';
+import { proposalOf, runsPlan, type Advice } from './advice.ts';
+import { fetchPointCommand, planWith } from './commands.ts';
 import { addMissingAgents } from './missing-agents.ts';
 
 export interface LogAfterCopy {
@@ -20,7 +21,7 @@ export type NewestCopy =
   | {
       readonly newest: SnapshotManifest | undefined;
       /** The command that plans its restore, if this host has fetched it. */
-      readonly planCommand?: string | undefined;
+      readonly planCommand?: NextCommand | undefined;
       /** Present if the log in the store continues that copy with more writes. */
       readonly log?: LogAfterCopy | undefined;
       /** Another cluster that stored copies at the same time. */
@@ -52,14 +53,13 @@ function withWarning(plan: RestorePlan, warning: string): RestorePlan {
 }
 
 function withFetch(plan: RestorePlan, found: CopyToFetch, generations: readonly Generation[]): RestorePlan {
-  const { decided, measured, hash } = plan;
+  const { decided, measured } = plan;
   const { newest, log } = found;
   const raised = revisionsRaisedSince(decided.snapshot, newest.clusterId, generations);
   if (newest.revision - raised <= decided.snapshot.revision && !isLogNewer(plan, log, raised)) return plan;
   const { proposals = [] } = measured;
-  const isThisPlan = ({ command }: Proposal): boolean => command?.includes(shownHash(hash)) === true;
-  const gentler = proposals.filter((proposal) => !isThisPlan(proposal));
-  const ordered = [...gentler, fetchProposal(found), ...proposals.filter(isThisPlan)];
+  const gentler = proposals.filter((proposal) => !runsPlan(proposal));
+  const ordered = [...gentler, proposalOf(fetchProposal(found)), ...proposals.filter(runsPlan)];
   return { ...plan, measured: { ...measured, proposals: ordered } };
 }
 
@@ -80,26 +80,22 @@ function isLogNewer(
 /** See `NewestCopy`. */
 interface CopyToFetch {
   readonly newest: SnapshotManifest;
-  readonly planCommand?: string | undefined;
+  readonly planCommand?: NextCommand | undefined;
   readonly log?: LogAfterCopy | undefined;
 }
 
-export function fetchProposal({
-  newest: { id, revision, takenAt },
-  planCommand,
-  log,
-}: CopyToFetch): Proposal {
+export function fetchProposal({ newest: { id, revision, takenAt }, planCommand, log }: CopyToFetch): Advice {
   if (log !== undefined) {
     const until = momentText(log.untilMs);
     return {
-      ...{ action: 'restore', hosts: [], command: fetchPointCommand({ by: 'now' }) },
+      ...{ action: 'restore', command: fetchPointCommand({ by: 'now' }) },
       what: `fetch the newest point of the off-site log (${until}), and restore it`,
       loss: `the writes after ${until}`,
     };
   }
   const copy = `the off-site copy ${id} (revision ${revision}, taken at ${takenAt})`;
   return {
-    ...{ action: 'restore', hosts: [] },
+    ...{ action: 'restore' },
     what:
       planCommand === undefined ? `fetch ${copy}, and restore it` : `restore ${copy}, which this host has`,
     loss: `the writes after revision ${revision}`,
@@ -113,24 +109,21 @@ export function needsOffsiteCopy({ hosts, silent }: ClusterEvidence): boolean {
 }
 
 /** Returns the command that plans the restore of a fetched copy on hosts without data. */
-export function planCommandForCopy({ hosts }: ClusterEvidence, id: string, isForeign: boolean): string {
-  const options = [
-    ...(servingHosts(hosts).length > 0 ? ['--discard-current'] : []),
-    ...(isForeign ? ['--allow-foreign'] : []),
-  ];
-  return [PLAN_COMMAND, '--snapshot', id, ...options].join(' ');
+export function planCommandForCopy({ hosts }: ClusterEvidence, id: string, isForeign: boolean): NextCommand {
+  const isServing = servingHosts(hosts).length > 0;
+  return planWith({ '--snapshot': id, '--discard-current': isServing, '--allow-foreign': isForeign });
 }
 
 /** Puts the way to an off-site copy in the place of advice that needs data on the hosts. */
 export function withCopyFirst(
   evidence: ClusterEvidence,
   proposals: readonly Proposal[],
-  copy: Proposal,
+  copy: Advice,
 ): Proposal[] {
   const checks = proposals.filter(({ hosts }) =>
     evidence.hosts.some(
       ({ agent, problems }) => problems.length > 0 && hosts.length === 1 && hosts[0] === agent,
     ),
   );
-  return [...addMissingAgents(evidence), ...checks, copy];
+  return [...addMissingAgents(evidence).map(proposalOf), ...checks, proposalOf(copy)];
 }

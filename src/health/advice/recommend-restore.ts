@@ -1,7 +1,8 @@
 import { baseOf } from '../../backup/points/point-bases.ts';
 import { shownHash } from '../../base/shown-hash.ts';
+import { commandText, type NextOptions } from '../../formats/next-command.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { Proposal, RestorePlan } from '../../formats/restore-plan.ts';
+import type { RestorePlan } from '../../formats/restore-plan.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { assessCluster, lossOf, type ClusterAssessment } from '../assessment/assess-cluster.ts';
@@ -10,13 +11,14 @@ import { lossOfPlan, lossText, type MeasuredLoss } from '../assessment/loss-text
 import { isCorrupt, isNamedCorrupt } from '../assessment/member-logs.ts';
 import type { NewestData } from '../assessment/newest-data.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
-import { planCommandWithout, runCommandWithout, SAVE_COMMAND } from './commands.ts';
+import type { Advice } from './advice.ts';
+import { memberOptions, planWith } from './commands.ts';
 
 /**
  * Returns the way to a restore while there is no plan. Returns nothing if the plan would be refused, because the cluster
  * can have quorum or a member runs on an unreachable host.
  */
-export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessment): Proposal[] {
+export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessment): Advice[] {
   const lost = evidence.silent
     .map(({ agent }) => agent)
     .filter((agent) => !evidence.declaredDead.includes(agent));
@@ -25,18 +27,18 @@ export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessm
   const assessment = lost.length === 0 ? present : assessCluster(assumed);
   if ('unknown' in assessment.quorum) return [];
   const [save] = saveFirst(assumed, assessment, undefined);
-  const proposal: Proposal = restoreNewest(assumed, assessment) ??
+  const proposal: Advice = restoreNewest(assumed, assessment) ??
     save ?? {
-      ...{ action: 'restore', hosts: [], loss: 'nothing' },
+      ...{ action: 'restore' },
       what: 'find out what a restore would do and lose; this changes nothing',
-      command: nextPlanCommand(assessment, assumed),
+      command: planWith(nextPlanOptions(assessment, assumed)),
     };
-  const condition = lost.length === 0 ? '' : `if ${lost.join(' and ')} cannot be repaired: `;
-  return [{ ...proposal, what: `${condition}${proposal.what}` }];
+  const condition = lost.length === 0 ? undefined : `if ${lost.join(' and ')} cannot be repaired`;
+  return [{ ...proposal, condition }];
 }
 
 /** With the log on all hosts and a base, the plain restore has the newest data by itself. */
-function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment): Proposal | undefined {
+function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment): Advice | undefined {
   const { hosts, declaredDead } = evidence;
   const { newest } = assessment;
   const hasBase = usableSnapshots(assessment).some((snapshot) => baseOf(snapshot) !== undefined);
@@ -44,12 +46,13 @@ function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment)
   const host = hosts.find(({ agent }) => agent === newest?.logEnd?.agent);
   const loss = newest && host && lossOfCopy(host, newest, assessment);
   const mayServe = servingHosts(assessment.hosts).length > 0;
+  const options = { '--without': declaredDead, '--at': mayServe && 'now', '--discard-current': mayServe };
   return {
     ...{ action: 'restore', hosts: hosts.map(({ agent }) => agent) },
     ...(loss?.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
     what: 'restore the newest point of the log. The command shows its plan and its loss before it asks',
     loss: loss === undefined ? 'the writes that did not reach the log' : lossText(loss),
-    command: `${runCommandWithout(declaredDead)}${mayServe ? ' --at now --discard-current' : ''}`,
+    command: { name: 'restore run', options },
   };
 }
 
@@ -58,7 +61,7 @@ export function saveFirst(
   evidence: ClusterEvidence,
   assessment: ClusterAssessment,
   plan: RestorePlan | undefined,
-): Proposal[] {
+): Advice[] {
   const { hosts } = evidence;
   const { newest } = assessment;
   const host = hosts.find(({ agent }) => agent === newest?.agent);
@@ -68,18 +71,18 @@ export function saveFirst(
   const { agent } = host;
   const loss = lossOfCopy(host, newest, assessment);
   const isStreamable = canStreamAll(host);
-  const planCommand = nextPlanCommand(assessment, evidence);
+  const options = nextPlanOptions(assessment, evidence);
   return [
     {
       ...{ action: 'restore', hosts: isStreamable ? [agent] : hosts.map((one) => one.agent) },
       ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
       what: isStreamable
-        ? `save a snapshot of ${agent} first (revision ${newest.revision}). Run this on ${agent}, then \`${planCommand}\``
+        ? `save a snapshot of ${agent} first (revision ${newest.revision}). Run this on ${agent}, then \`${commandText(planWith(options))}\``
         : `copy the data of ${agent} first (revision ${newest.revision}), and restore from it`,
       loss: lossText(loss),
       command: isStreamable
-        ? SAVE_COMMAND
-        : `${planCommand} --from-member ${agent} --skip-hash-check --reason 'newest data'`,
+        ? { name: 'snapshot save' }
+        : planWith({ ...options, ...memberOptions(agent, 'newest data') }),
     },
   ];
 }
@@ -127,13 +130,16 @@ function canStreamAll({ etcd, data }: HostEvidence): boolean {
   return data === undefined || (!isCorrupt(data) && data.revisionAtMost <= etcd.revision);
 }
 
-/** Returns the command for another plan. Without the options of this plan, the next one would be refused. */
-function nextPlanCommand({ quorum, hosts }: ClusterAssessment, { declaredDead }: ClusterEvidence): string {
+/** Returns the options without which another plan would be refused. */
+function nextPlanOptions(
+  { quorum, hosts }: ClusterAssessment,
+  { declaredDead }: ClusterEvidence,
+): NextOptions {
   const mayServe = 'unknown' in quorum || servingHosts(hosts).length > 0;
-  return `${planCommandWithout(declaredDead)}${mayServe ? ' --discard-current' : ''}`;
+  return { '--without': declaredDead, '--discard-current': mayServe };
 }
 
-export function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
+export function restoreFrom(plan: RestorePlan | undefined): Advice[] {
   if (plan === undefined) return [];
   const { decided, measured, hash } = plan;
   const { id, revision, kind, takenAt, takenBy } = decided.snapshot;
@@ -146,7 +152,7 @@ export function restoreFrom(plan: RestorePlan | undefined): Proposal[] {
       what: `restore from snapshot ${id} (revision ${revision}, ${origin})`,
       loss: lossText(lossOfPlan(measured)),
       ...(lostRevisions === undefined ? {} : { lostRevisions }),
-      command: `lifeboat restore run --confirm ${shownHash(hash)}`,
+      command: { name: 'restore run', options: { '--confirm': shownHash(hash) } },
     },
   ];
 }

@@ -1,7 +1,8 @@
-import type { Proposal } from '../../formats/restore-plan.ts';
+import type { NextCommand } from '../../formats/next-command.ts';
 import type { ClusterEvidence, HostEvidence } from '../assessment/evidence.ts';
 import { isRival } from '../assessment/member-logs.ts';
-import { planCommandWithout, REJOIN_COMMAND } from './commands.ts';
+import type { Advice } from './advice.ts';
+import { memberOptions, planWith, REJOIN_COMMAND } from './commands.ts';
 import { findSnapshotAhead, snapshotAheadText, type CurrentMember } from './find-snapshot-ahead.ts';
 
 /**
@@ -11,15 +12,15 @@ import { findSnapshotAhead, snapshotAheadText, type CurrentMember } from './find
 export function restoreLostData(
   serving: readonly HostEvidence[],
   { hosts, silent }: Pick<ClusterEvidence, 'hosts' | 'silent'>,
-): Proposal | undefined {
+): Advice | undefined {
   const [{ etcd } = {}] = serving.toSorted((a, b) => (b.etcd?.revision ?? 0) - (a.etcd?.revision ?? 0));
   if (etcd === undefined) return undefined;
-  const proposal: Omit<Proposal, 'what'> = {
+  const proposal: Omit<Advice, 'what'> = {
     action: 'restore',
     hosts: hosts.map(({ agent }) => agent),
     loss: 'the writes since the cluster lost its data',
   };
-  const plan = `${planCommandWithout(silent.map(({ agent }) => agent))} --discard-current`;
+  const options = { '--without': silent.map(({ agent }) => agent), '--discard-current': true };
   // A member that founded the cluster anew and then caught up has another origin than the members beside which it serves.
   const origins = serving.map(({ data }) => data).filter((log) => log?.origin !== undefined);
   const rival = hosts.find(
@@ -29,8 +30,7 @@ export function restoreLostData(
       origins.length > 0 &&
       origins.every((log) => isRival(data, log)),
   );
-  const keep = (agent: string): string =>
-    `${plan} --from-member ${agent} --skip-hash-check --reason 'lost data'`;
+  const keep = (agent: string): NextCommand => planWith({ ...options, ...memberOptions(agent, 'lost data') });
   const snapshots = hosts.flatMap((host) => host.snapshots);
   const snapshot = findSnapshotAhead(etcd, snapshots);
   const member = findMemberAhead(etcd, hosts);
@@ -46,18 +46,9 @@ export function restoreLostData(
     const what = `the cluster has lost data: it began again on empty disks, and ${rival.agent} has its earlier data. To keep the present data instead, run \`${REJOIN_COMMAND}\` on ${rival.agent}`;
     return { ...proposal, what, command: keep(rival.agent) };
   }
-  return (
-    snapshot && {
-      ...proposal,
-      what: snapshotAheadText(snapshot, etcd.revision),
-      command: `${plan}${logOption(hosts)}`,
-    }
-  );
-}
-
-/** The log can continue a snapshot. */
-function logOption(hosts: readonly HostEvidence[]): string {
-  return hosts.every(({ followsLog }) => followsLog === true) ? ' --at now' : '';
+  // The log can continue the snapshot.
+  const command = planWith({ ...options, '--at': hosts.every(({ followsLog }) => followsLog) && 'now' });
+  return snapshot && { ...proposal, what: snapshotAheadText(snapshot, etcd.revision), command };
 }
 
 /** Returns the stopped member with the highest committed revision, if the running cluster does not have it. */

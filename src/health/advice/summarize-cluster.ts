@@ -15,6 +15,7 @@ import {
 import { withStraysWiped } from '../assessment/find-strays.ts';
 import { mergeTimeline } from '../assessment/timeline.ts';
 import { describeRisk } from '../assessment/writes-at-risk.ts';
+import { proposalOf } from './advice.ts';
 import { findClusterProblems } from './cluster-problems.ts';
 import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
 import { recommendActions } from './recommend-actions.ts';
@@ -59,7 +60,7 @@ export function summarizeCluster(
       ...(mismatch && { reinstalled: mismatch.reinstalled }),
     })),
     ...(problems.length === 0 ? {} : { problems }),
-    proposals: [...save, ...nextActions(evidence, assessment, problems)],
+    proposals: [...save.map(proposalOf), ...nextActions(evidence, assessment, problems)],
     timeline: mergeTimeline(activities, generations, nowMs),
   };
 }

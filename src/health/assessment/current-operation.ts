@@ -1,4 +1,5 @@
 import type { Generation } from '../../formats/generation.ts';
+import { commandText, parseCommand, type NextCommand } from '../../formats/next-command.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { inHistoryOrder } from '../history/history-order.ts';
 
@@ -21,20 +22,22 @@ export function newestOperation(views: readonly OperationView[], nowMs: number):
   return views.find((view) => !isOver(view)) ?? views.find(isRecent);
 }
 
-/** Each quote is closed. After an open one, a shell would not take the note for a comment. */
-const WORD = String.raw`(?:[\w@.:=-]+|'[\w@ .:=\\-]+')`;
-const ABSOLUTE_WORD = String.raw`(?:/[\w@%+=:,./-]*|'/(?:[^'\p{Cc}]|'\\'')*')`;
-const OWN_COMMANDS = [
-  `lifeboat(?: ${WORD})+`,
-  `systemctl enable ${WORD}`,
-  'systemctl restart kubelet',
-  String.raw`cd ${ABSOLUTE_WORD} && mv member\.before-[\w-]+ member && lifeboat restore release [\w-]+`,
-];
-const COMMAND = new RegExp(String.raw`^(?:${OWN_COMMANDS.join('|')})(?: {2}# \P{Cc}*)?$`, 'u');
+/**
+ * Replaces the next commands of a host that this release would not print. A newer or a hostile peer
+ * can send any, and operators copy them.
+ */
+export function withOwnCommands(view: OperationView, host: string): OperationView {
+  const note = `run \`lifeboat status\` on ${host}: it advises a command that this release does not know`;
+  const next = view.next.map((text) =>
+    isOwn(parseCommand(text)) ? text : commandText({ name: 'status', note }),
+  );
+  return { ...view, next: [...new Set(next)] };
+}
 
-/** Removes the next commands that this product would not print. A hostile peer could send any, and operators copy them. */
-export function withOwnCommands(view: OperationView): OperationView {
-  return { ...view, next: view.next.filter((command) => COMMAND.test(command)) };
+/** The commands for an operation name only IDs, hosts, units and reasons. */
+function isOwn(command: NextCommand | undefined): boolean {
+  const words = [command?.arg ?? '', ...Object.values(command?.options ?? {})].flat();
+  return command !== undefined && words.every((word) => /^[\w@ .:=\\-]*$/.test(String(word)));
 }
 
 /**

@@ -2,7 +2,8 @@ import { AgentError } from '../../base/agent-error.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { MemberSeen } from '../../formats/host-facts.ts';
 import type { MemberFacts } from '../../formats/membership.ts';
-import { REJOIN_COMMAND, replaceCommand } from '../../health/advice/commands.ts';
+import { commandText } from '../../formats/next-command.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
 import { isStartedVoter } from '../../health/assessment/find-replacements.ts';
 
 /** What the agents know about each other. */
@@ -74,7 +75,9 @@ export function unattendedMembers(members: readonly MemberSeen[], known: KnownHo
 
 /** The refusal to add a voter while a dead one stays. */
 export function newHostError(memberName: string, dead: readonly MemberSeen[], voters: number): AgentError {
-  const commands = dead.map(({ name }) => `\`${replaceCommand(name)}\``).join(' or ');
+  const commands = dead
+    .map(({ name }) => `\`${commandText({ name: 'member replace', arg: name })}\``)
+    .join(' or ');
   const names = dead.map(({ name }) => name).join(', ');
   return new AgentError(
     'MEMBER_IS_NEW',

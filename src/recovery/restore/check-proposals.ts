@@ -1,7 +1,6 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
-import type { Proposal } from '../../formats/restore-plan.ts';
-import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
+import type { Advice } from '../../health/advice/advice.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 
 const NO_RESPONSE = new Set<ErrorCode>(['PEER_UNREACHABLE', 'PEER_TIMEOUT', 'TIMED_OUT', 'CANCELLED']);
@@ -15,17 +14,18 @@ const TIMEOUT_MS = 20_000;
  */
 export async function checkProposals(
   call: CallAgent,
-  proposals: readonly Proposal[],
+  proposals: readonly Advice[],
   signal: AbortSignal,
-): Promise<Proposal[]> {
+): Promise<Advice[]> {
   return await Promise.all(
     proposals.map(async (proposal) => {
       // A host can check only the rejoin without options.
-      if (proposal.action !== 'rejoin' || proposal.command !== REJOIN_COMMAND) return proposal;
-      const reason = await whyRefused(call, proposal.hosts, signal);
+      const { action, command, hosts = [] } = proposal;
+      const isPlain = command?.name === 'member rejoin' && command.options?.['--stop-etcd'] !== true;
+      if (action !== 'rejoin' || !isPlain) return proposal;
+      const reason = await whyRefused(call, hosts, signal);
       if (reason === undefined) return proposal;
-      const { command: _refused, ...others } = proposal;
-      return { ...others, what: `${proposal.what} later. Not possible yet: ${reason}` };
+      return { ...proposal, command: undefined, what: `${proposal.what} later. Not possible yet: ${reason}` };
     }),
   );
 }

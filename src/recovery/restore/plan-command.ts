@@ -1,12 +1,13 @@
-import { shellCommand } from '../../base/shell-word.ts';
+import type { NextCommand } from '../../formats/next-command.ts';
 import type { WantedPoint } from '../../formats/point.ts';
-import { PLAN_COMMAND, pointOptions } from '../../health/advice/commands.ts';
+import { planWith, pointOptions } from '../../health/advice/commands.ts';
 import type { PlanInput } from './plan/plan-request.ts';
 
 /** Returns the command for the same plan with this snapshot or point. Without the other options, it could be refused. */
-export function planCommandFor(input: PlanInput, source: string | WantedPoint): string {
+export function planCommandFor(input: PlanInput, source: string | WantedPoint): NextCommand {
   const { reason, bumpRevision } = input;
-  const switches = {
+  return planWith({
+    ...(typeof source === 'string' ? { '--snapshot': source } : pointOptions(source)),
     '--discard-current': input.discardCurrent,
     '--allow-foreign': input.allowForeign,
     '--allow-newer-snapshot': input.allowNewerSnapshot,
@@ -15,13 +16,8 @@ export function planCommandFor(input: PlanInput, source: string | WantedPoint): 
     '--no-bump-revision': bumpRevision === false,
     '--no-test-restore': input.testRestore === false,
     '--skip-hash-check': input.skipHashCheck,
-  };
-  const options = [
-    ...(typeof source === 'string' ? ['--snapshot', source] : pointOptions(source)),
-    ...Object.entries(switches).flatMap(([name, isOn]) => (isOn === true ? [name] : [])),
-    ...(reason === undefined ? [] : ['--reason', reason]),
-    ...(typeof bumpRevision === 'number' ? ['--bump-revision', String(bumpRevision)] : []),
-    ...input.without.flatMap((agent) => ['--without', agent]),
-  ];
-  return `${PLAN_COMMAND} ${shellCommand(options)}`;
+    '--reason': reason,
+    '--bump-revision': typeof bumpRevision === 'number' && String(bumpRevision),
+    '--without': input.without,
+  });
 }

@@ -1,19 +1,14 @@
 import { randomBytes } from 'node:crypto';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
-import { commandAtEnd } from '../../base/command-note.ts';
 import { compactTime } from '../../base/units.ts';
 import type { SetAsideFacts } from '../../formats/host-facts.ts';
 import type { LostKeys } from '../../formats/lost-keys.ts';
+import { commandText, valuesOf, type NextCommand } from '../../formats/next-command.ts';
 import type { WantedPoint } from '../../formats/point.ts';
-import {
-  isUndo,
-  type OperationPlan,
-  type Proposal,
-  type RestorePlan,
-  type UndoPlan,
-} from '../../formats/restore-plan.ts';
-import { planCommandWithout, runCommandWithout } from '../../health/advice/commands.ts';
-import { recommendActions } from '../../health/advice/recommend-actions.ts';
+import { isUndo, type OperationPlan, type RestorePlan, type UndoPlan } from '../../formats/restore-plan.ts';
+import { adviceSentence, proposalOf, type Advice } from '../../health/advice/advice.ts';
+import { planWith } from '../../health/advice/commands.ts';
+import { adviseActions } from '../../health/advice/recommend-actions.ts';
 import { restoreFrom } from '../../health/advice/recommend-restore.ts';
 import type { ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
@@ -75,7 +70,7 @@ export async function planOperation(
     ...kubernetesWarnings(plan.decided, seen.facts, starts),
     ...plan.measured.warnings,
   ];
-  return { ...plan, measured: { ...plan.measured, warnings, proposals } };
+  return { ...plan, measured: { ...plan.measured, warnings, proposals: proposals.map(proposalOf) } };
 }
 
 export type { PlanInput };
@@ -195,46 +190,38 @@ async function decideOrPropose<T>(
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     const found = await checkProposals(call, proposalsFor(input, seen, undefined), signal);
-    const proposals = found.map(proposalText);
+    const proposals = found.map(adviceSentence);
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }
 
-function proposalsFor(input: PlanInput, seen: CollectedFacts, plan: RestorePlan | undefined): Proposal[] {
+function proposalsFor(input: PlanInput, seen: CollectedFacts, plan: RestorePlan | undefined): Advice[] {
   const { without, discardCurrent, point } = input;
   const evidence = { hosts: seen.facts, silent: seen.silent, openUrls: seen.openUrls, declaredDead: without };
-  const plain = planCommandWithout(without);
-  const typed = [
-    plain,
-    runCommandWithout(without),
-    ...(discardCurrent ? [`${plain} --discard-current`] : []),
-  ];
-  // The operator has just made this plan.
-  return recommendActions(evidence, assessSeen(seen, without), plan).flatMap((proposal) => {
-    if (typed.includes(proposal.command ?? '')) return restoreFrom(plan);
-    if (plan !== undefined || point === undefined) return [proposal];
-    const kept = withPoint(proposal, input, point);
-    return kept.command === planCommandFor(input, point) ? [] : [kept];
+  const plain = { '--without': without };
+  const discarding = planWith({ ...plain, '--discard-current': discardCurrent });
+  const typed: NextCommand[] = [planWith(plain), { name: 'restore run', options: plain }, discarding];
+  // The advice must not be to type the same command again.
+  return adviseActions(evidence, assessSeen(seen, without), plan).flatMap((advice) => {
+    if (hasCommandOf(typed, advice)) return restoreFrom(plan);
+    if (plan !== undefined || point === undefined) return [advice];
+    const kept = withPoint(advice, input, point);
+    return hasCommandOf([planCommandFor(input, point)], kept) ? [] : [kept];
   });
 }
 
-/** Advice after a refusal must not lead to other data than the operator asked for. */
-function withPoint(proposal: Proposal, input: PlanInput, point: WantedPoint): Proposal {
-  const { command = '', what } = proposal;
-  if (!/^lifeboat restore (plan|run)/.test(command)) return proposal;
-  const without = [...command.matchAll(/--without (\S+)/g)].flatMap(([, agent]) => agent ?? []);
-  const discardCurrent = input.discardCurrent || command.includes('--discard-current');
-  const condition = /^if [^:]*: /.exec(what)?.[0] ?? '';
-  return {
-    ...{ action: 'restore', hosts: [], loss: 'nothing' },
-    what: `${condition}find out what a restore to this point would do and lose; this changes nothing`,
-    command: planCommandFor({ ...input, without, discardCurrent }, point),
-  };
+function hasCommandOf(commands: readonly NextCommand[], { command }: Advice): boolean {
+  return command !== undefined && commands.some((each) => commandText(each) === commandText(command));
 }
 
-/** For example `start etcd on h2. Loses nothing. systemctl start etcd`. */
-export function proposalText({ what, loss, command }: Proposal): string {
-  return `${what}. Loses ${loss}.${command === undefined ? '' : ` ${commandAtEnd(command)}`}`;
+/** Advice after a refusal must not lead to other data than the operator asked for. */
+function withPoint(advice: Advice, input: PlanInput, point: WantedPoint): Advice {
+  const { command, condition } = advice;
+  if (command?.name !== 'restore plan' && command?.name !== 'restore run') return advice;
+  const discardCurrent = input.discardCurrent || command.options?.['--discard-current'] === true;
+  const next = planCommandFor({ ...input, without: valuesOf(command, '--without'), discardCurrent }, point);
+  const what = 'find out what a restore to this point would do and lose; this changes nothing';
+  return { action: 'restore', condition, what, command: next };
 }
 
 /**

@@ -1,9 +1,11 @@
 import { isVerified } from '../../backup/catalog/grade.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { NextCommand } from '../../formats/next-command.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { Proposal } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { adviceSentence, type Advice } from '../../health/advice/advice.ts';
+import { planWith } from '../../health/advice/commands.ts';
 import {
   fetchProposal,
   needsOffsiteCopy,
@@ -12,7 +14,6 @@ import {
   type NewestCopy,
 } from '../../health/advice/recommend-copy.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
-import { proposalText } from '../restore/plan-operation.ts';
 import { viewStore, type StoreView } from './view-store.ts';
 
 /**
@@ -24,7 +25,7 @@ import { viewStore, type StoreView } from './view-store.ts';
 export async function newestCopyIn(
   { problem, newest: copy, logAfterNewest: log, otherClusterId }: StoreView,
   store: OffsiteContext | undefined,
-  planCommandFor: (id: string, isForeign: boolean) => string,
+  planCommandFor: (id: string, isForeign: boolean) => NextCommand,
 ): Promise<NewestCopy> {
   if (problem !== undefined) return { problem: `${problem.code}: ${problem.message}` };
   if (store === undefined || copy === undefined) return { newest: undefined, otherClusterId };
@@ -64,10 +65,11 @@ function withFetchProposal(
   if (found.newest === undefined) return cause;
   if (isEmpty && revisionOf(found.newest, found.log) <= 1) return cause;
   const others = Array.isArray(details['proposals']) ? (details['proposals'] as readonly string[]) : [];
-  const planAgain = found.planCommand && `${found.planCommand}${isEmpty ? ' --discard-current' : ''}`;
+  const discard = isEmpty && { '--discard-current': true };
+  const planCommand = found.planCommand && planWith({ ...found.planCommand.options, ...discard });
   const proposals = [
     ...others,
-    proposalText(fetchProposal({ newest: found.newest, planCommand: planAgain, log: found.log })),
+    adviceSentence(fetchProposal({ ...found, newest: found.newest, planCommand })),
   ];
   return new AgentError(code, message, { cause, details: { ...details, proposals } });
 }
@@ -80,11 +82,10 @@ export async function proposeCopyForEmptyHosts(
   store: OffsiteContext | undefined,
   evidence: ClusterEvidence,
   signal: AbortSignal,
-): Promise<Proposal | { readonly doubt: string } | undefined> {
+): Promise<Advice | { readonly doubt: string } | undefined> {
   if (store === undefined || !needsOffsiteCopy(evidence)) return undefined;
-  const commandFor = (id: string, isForeign: boolean): string => planCommandForCopy(evidence, id, isForeign);
   const view = await viewStore({ store, identities: [], signal }, { by: 'now' });
-  const found = await newestCopyIn(view, store, commandFor);
+  const found = await newestCopyIn(view, store, planCommandForCopy.bind(undefined, evidence));
   if ('problem' in found) return { doubt: unlistedText(found.problem) };
   if (found.newest === undefined) return undefined;
   const { id } = found.newest;
@@ -95,8 +96,7 @@ export async function proposeCopyForEmptyHosts(
     .filter((one) => one.id !== id && isVerified(one));
   // The usual advice covers the snapshots on the hosts.
   if (stored.some((one) => one.revision >= revision)) return undefined;
-  const { what, ...proposal } = fetchProposal({ ...found, newest: found.newest });
-  return { ...proposal, what: `no member has data: ${what}` };
+  return { ...fetchProposal({ ...found, newest: found.newest }), condition: 'no member has data' };
 }
 
 function unlistedText(problem: string): string {

@@ -4,6 +4,7 @@ import { readChain } from '../../backup/pieces/read-chain.ts';
 import type { TimeChoice } from '../../backup/points/choose-point.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import { pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -25,7 +26,7 @@ export interface PointRequest extends Wish {
   /** Returns the view of the store for this point. Without a key, only a refusal needs it. */
   readonly view: () => Promise<StoreView>;
   /** Returns the operator's command with another point. */
-  readonly commandFor: (point: WantedPoint, needsKey: boolean) => string;
+  readonly commandFor: (point: WantedPoint, needsKey: boolean) => NextCommand;
 }
 
 /**
@@ -72,7 +73,7 @@ export async function adviceForStore(
   if (!lacksKey(task)) return [];
   const { wanted } = request;
   const survey = await surveyPoints(task, request, request.view());
-  const way = `but only the secret key opens it. Run \`${fetchPointCommand(wanted)}\``;
+  const way = `but only the secret key opens it. Run \`${commandText(fetchPointCommand(wanted))}\``;
   if (wanted.by === 'now') {
     const revisionIn = (each: PointSurvey): number => revisionAfter(each, newestSnapshot(each, true));
     // The hosts can have more than the point, because a running cluster has gone on since.
@@ -93,9 +94,9 @@ export async function adviceForStore(
 
 function cutAdvice(
   { snapshot, revision }: { readonly snapshot: SnapshotManifest; readonly revision: number },
-  commandFor: (point: WantedPoint) => string,
+  commandFor: (point: WantedPoint) => NextCommand,
 ): string {
-  const command = commandFor({ by: 'revision', revision, snapshot: snapshot.id });
+  const command = commandText(commandFor({ by: 'revision', revision, snapshot: snapshot.id }));
   const later = `with the users, roles, leases and alarms of revision ${snapshot.revision}`;
   return `snapshot ${snapshot.id} has its keys, ${later}. To accept that, run \`${command}\``;
 }

@@ -42,7 +42,8 @@ export async function expectProblem(
     expect(exitCode).toBe(0);
   }
   const commands = problem.steps.flatMap(({ command }) => command ?? []);
-  for (const command of commands) expect(`${all.stdout}\n`).toContain(`→ ${command}\n`);
+  for (const command of commands)
+    expect(`${all.stdout}\n`).toContain(`→ ${command.replace(/^lifeboat/, `$& --socket ${host.socket}`)}\n`);
   expect(doctor.stdout).toMatch(
     new RegExp(`^${isCritical ? 'fail' : 'warn'} +${checkId} .*\n(.*\n)? +→ `, 'm'),
   );

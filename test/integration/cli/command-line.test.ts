@@ -185,6 +185,37 @@ test('a plan ends with the command that runs it on the same agent', async () => 
   );
 });
 
+test('each advised command has the `--socket` and the `--config` that the operator gave', async () => {
+  const command = 'lifeboat member rejoin';
+  const plan = samplePlan();
+  const proposals = [{ action: 'rejoin' as const, hosts: ['h1'], what: 'join', loss: 'nothing', command }];
+  const steps = [{ what: 'Join', command }];
+  const problems = [{ id: 'fork', severity: 'critical' as const, title: 'a', found: 'b', hosts: [], steps }];
+  const fence = { state: 'superseded' as const, operations: [OPERATION], next: [`${command}  # now`] };
+  const refusal = new AgentError('NO_SNAPSHOT', 'none', { details: { proposals: [`join. ${command}`] } });
+  await using agent = await startControlAgent({
+    status: () => Promise.resolve(sampleStatus({ fence, problems })),
+    'restore.status': () => Promise.resolve({ operations: [finishedView({ next: [command] })] }),
+    'restore.plan': ({ discardCurrent }) =>
+      discardCurrent
+        ? Promise.reject(refusal)
+        : Promise.resolve({ ...plan, measured: { ...plan.measured, proposals } }),
+  });
+  for (const words of ['status', 'restore status', 'restore plan', 'restore plan --discard-current']) {
+    const { stdout, stderr } = await typed([
+      ...words.split(' '),
+      '--socket',
+      agent.socketPath,
+      '--config',
+      '/a b.yaml',
+    ]);
+    expect(stdout + stderr).toContain(
+      `lifeboat --socket ${agent.socketPath} --config '/a b.yaml' member rejoin\n`,
+    );
+    expect(stdout + stderr).not.toContain(command);
+  }
+});
+
 test('follows a restore as lines on stderr, or as one JSON document for each change', async () => {
   const asked: ControlParams<'restore.run'>[] = [];
   await using agent = await startControlAgent({

@@ -1,6 +1,7 @@
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import type { ControlParams } from '../../../src/formats/control.ts';
+import { commandTexts } from '../../../src/formats/next-command.ts';
 import {
   openTakeover,
   type CoordinatorEvent,
@@ -26,7 +27,7 @@ function offeredToTheLast(): string[] {
     (state, event) => transitionCoordinator(state, event).state,
     openTakeover({ hosts }, epoch, 1000),
   );
-  return nextCommands({ phase: alone.phase, plan, coordinator: alone });
+  return commandTexts(nextCommands({ phase: alone.phase, plan, coordinator: alone }));
 }
 
 /** The words that a shell makes of it. */

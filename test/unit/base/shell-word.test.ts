@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/agent-error.ts';
-import { commandAtEnd, splitNote } from '../../../src/base/command-note.ts';
 import { shellCommand } from '../../../src/base/shell-word.ts';
+import { plain } from '../../../src/cli/terminal/colour.ts';
 import { commandLines } from '../../../src/cli/terminal/command-lines.ts';
 import { printable } from '../../../src/cli/terminal/printable.ts';
+import { splitNote } from '../../../src/formats/next-command.ts';
 
 const WORDS = [
   '/a b',
@@ -17,7 +18,7 @@ const WORDS = [
 ];
 
 test('a printed command gives the shell its words, and takes more', () => {
-  const lines = commandLines([`${shellCommand(['printf', '%s\\0', ...WORDS])}  # on h2's host`]);
+  const lines = commandLines([`${shellCommand(['printf', '%s\\0', ...WORDS])}  # on h2's host`], plain);
   expect(lines[0]).toBe("# on h2's host");
   const output = execFileSync('bash', ['-c', `${lines.map(printable).join('\n')} --more`]).toString();
   expect(output.split('\0')).toEqual([...WORDS, '--more', '']);
@@ -25,10 +26,6 @@ test('a printed command gives the shell its words, and takes more', () => {
 
 test('a command without a note stays whole', () => {
   expect(splitNote("cd '/a  # b'")).toEqual({ command: "cd '/a  # b'" });
-});
-
-test('after a sentence, the note stands before the command', () => {
-  expect(commandAtEnd('lifeboat doctor  # on h3')).toBe('(on h3) lifeboat doctor');
 });
 
 test('the commands in a hint quote the path', () => {

@@ -1,26 +1,8 @@
-import { PassThrough } from 'node:stream';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../../src/cli/command-line.ts';
 import { commandTree, flattenTree } from '../../../src/cli/completion/command-tree.ts';
-
-/** Parses without running the command. Returns the words of the command that would run. */
-async function parseOnly(args: readonly string[]): Promise<string[]> {
-  let parsed: Command | undefined;
-  const program = buildProgram(sinks(), (command) => {
-    parsed = command;
-    return Promise.resolve();
-  });
-  await program.parseAsync(args, { from: 'user' });
-  const words: string[] = [];
-  for (let at = parsed; at?.parent; at = at.parent) words.unshift(at.name());
-  return words;
-}
-
-function sinks(): Parameters<typeof buildProgram>[0] {
-  const terminal = { stdin: new PassThrough(), stdout: new PassThrough(), stderr: new PassThrough() };
-  return { release: '0.1.0', terminal };
-}
+import { parseOnly, sinks } from './parse-only.ts';
 
 /** The arguments after `lifeboat`, as a shell splits them, without a redirection. */
 function argumentsOf(commandLine: string): string[] {

@@ -1,12 +1,8 @@
 import type { MemberQuorum } from '../../../formats/running-member.ts';
 import type { EtcdState } from '../../../host/supervisor/supervisor.ts';
-import { HINTS } from '../../advice/commands.ts';
+import { HINTS, STATUS_COMMAND } from '../../advice/commands.ts';
 import type { StoppedEtcd } from '../../advice/explain-stopped-etcd.ts';
-import {
-  SNAPSHOT_AHEAD_COMMAND,
-  snapshotAheadText,
-  type SnapshotAhead,
-} from '../../advice/find-snapshot-ahead.ts';
+import { snapshotAheadText, type SnapshotAhead } from '../../advice/find-snapshot-ahead.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The status of the member, as read from `etcd.endpoint`. */
@@ -83,7 +79,7 @@ function checkWorkingMember(facts: ExaminedMember, found: string): Check {
     return fail(
       id,
       `${snapshotAheadText(facts.snapshotAhead, facts.revision ?? 0)} (${found})`,
-      `Stop all clients that write to etcd. Then run \`${SNAPSHOT_AHEAD_COMMAND}\`.`,
+      `Stop all clients that write to etcd. Then run \`${STATUS_COMMAND}\`.`,
     );
   }
   if (facts.errors.length > 0) {

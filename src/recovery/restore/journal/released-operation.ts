@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { AgentError } from '../../../base/agent-error.ts';
 import type { ReleaseRecord } from '../../../formats/host-release.ts';
+import { commandTexts } from '../../../formats/next-command.ts';
 import type { OperationView } from '../../../formats/operation-view.ts';
 import type { KnownOutcome } from '../../../formats/restore-messages.ts';
 import { commandsAfterRelease } from '../../../health/advice/commands-after-restore.ts';
@@ -62,7 +63,7 @@ export class ReleasedOperation {
         },
       ],
       gate: [],
-      next: commandsAfterRelease(operation, { isDone, missing, left }),
+      next: commandTexts(commandsAfterRelease(operation, { isDone, missing, left })),
     };
   }
 }

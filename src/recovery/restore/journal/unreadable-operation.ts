@@ -1,4 +1,5 @@
 import { AgentError } from '../../../base/agent-error.ts';
+import { commandTexts } from '../../../formats/next-command.ts';
 import type { OperationView } from '../../../formats/operation-view.ts';
 import type { JournalEntry } from '../../../formats/restore-journal.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
@@ -46,12 +47,12 @@ export class UnreadableOperation {
   }
 
   #next(): string[] {
-    return [
+    return commandTexts([
       this.error.code === 'PLAN_MISMATCH'
-        ? 'lifeboat config check'
-        : 'lifeboat restore status  # on the other hosts, to see how the operation ended',
+        ? { name: 'config check' }
+        : { name: 'restore status', note: 'on the other hosts, to see how the operation ended' },
       releaseCommand(this.id),
-    ];
+    ]);
   }
 }
 

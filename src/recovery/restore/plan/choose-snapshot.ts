@@ -3,6 +3,7 @@ import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
 import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
 import { AgentError } from '../../../base/agent-error.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
+import { commandText } from '../../../formats/next-command.ts';
 import { isPointSnapshot } from '../../../formats/point-snapshot.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
 import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts';
@@ -72,7 +73,7 @@ function chooseLatest(
   if (disputed !== undefined) {
     const { manifest } = disputed;
     const problem = onlyDisputed(manifest, 'usable snapshots', doubtOf(facts, manifest));
-    const wayOut = `To restore it anyway, run \`${planCommandFor(input, manifest.id)}\``;
+    const wayOut = `To restore it anyway, run \`${commandText(planCommandFor(input, manifest.id))}\``;
     throw new AgentError('NO_SNAPSHOT', [problem, wayOut, ...snapshotsProblems(facts)].join('. '));
   }
   const found =
@@ -104,7 +105,7 @@ export function newerPointWarnings(
     .sort((a, b) => b.revision - a.revision);
   if (input.snapshot !== 'latest' || newer === undefined || newer.revision <= revision) return [];
   return [
-    `A point in time has newer data (revision ${newer.revision}). To restore it, run \`${planCommandFor(input, newer.id)}\``,
+    `A point in time has newer data (revision ${newer.revision}). To restore it, run \`${commandText(planCommandFor(input, newer.id))}\``,
   ];
 }
 

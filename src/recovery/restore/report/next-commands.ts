@@ -1,4 +1,5 @@
 import { majorityOf } from '../../../base/majority.ts';
+import type { NextCommand } from '../../../formats/next-command.ts';
 import type { OperationPhase, ParticipantPhase } from '../../../formats/restore-journal.ts';
 import { isUndo, type OperationPlan } from '../../../formats/restore-plan.ts';
 import {
@@ -36,7 +37,7 @@ const SILENT_MS = 15_000;
  * operation makes progress, that is `restore watch`. Without progress, it is the command that
  * excludes the fewest hosts. Never returns a command that the agent would refuse.
  */
-export function nextCommands(status: OperationStatus): string[] {
+export function nextCommands(status: OperationStatus): NextCommand[] {
   const { phase, plan, coordinator } = status;
   const id = plan.decided.operation;
   if (phase === 'finished') return [...kubeletCommands(status), ...commandsAfterFinish(plan, status.place)];
@@ -47,68 +48,60 @@ export function nextCommands(status: OperationStatus): string[] {
 }
 
 /** An undo lets revisions go back, and the watches of a kubelet then stay silent. */
-function kubeletCommands({ plan, hasControlPlane = false }: OperationStatus): string[] {
-  return hasControlPlane && isUndo(plan)
-    ? ['systemctl restart kubelet  # once on every node, workers too; until then, it misses changes of pods']
-    : [];
+function kubeletCommands({ plan, hasControlPlane = false }: OperationStatus): NextCommand[] {
+  const note = 'once on every node, workers too; until then, it misses changes of pods';
+  return hasControlPlane && isUndo(plan) ? [{ name: 'systemctl restart kubelet', note }] : [];
 }
 
 /**
  * Suggests a takeover from another host, because a coordinator without a writable journal cannot
  * act.
  */
-function takeoverElsewhere({ phase, coordinator, journalProblem }: OperationStatus, id: string): string[] {
+function takeoverElsewhere(
+  { phase, coordinator, journalProblem }: OperationStatus,
+  id: string,
+): NextCommand[] {
   if (journalProblem === undefined || phase === 'stuck' || (coordinator?.hosts.length ?? 0) < 2) return [];
-  return [`lifeboat restore takeover ${id}  # on another host; this agent ${journalProblem}`];
+  return [takeover(id, `on another host; this agent ${journalProblem}`)];
 }
 
 function participantCommands(
   { phase, coordinatorSilentMs = 0, journalProblem }: OperationStatus,
   id: string,
-): string[] {
+): NextCommand[] {
   if (phase === 'stuck')
-    return [
-      `lifeboat restore takeover ${id}  # after you fixed the failure on this host`,
-      releaseCommand(id),
-    ];
-  const watch =
-    journalProblem === undefined
-      ? `lifeboat restore watch ${id}`
-      : `lifeboat restore watch ${id}  # continues after you fixed this: ${journalProblem}`;
-  return coordinatorSilentMs < SILENT_MS
-    ? [watch]
-    : [
-        `lifeboat restore takeover ${id}  # the coordinator has been silent for ${Math.round(coordinatorSilentMs / 1000)} s`,
-        watch,
-        releaseCommand(id),
-      ];
+    return [takeover(id, 'after you fixed the failure on this host'), releaseCommand(id)];
+  const note = journalProblem && `continues after you fixed this: ${journalProblem}`;
+  const watch: NextCommand = { name: 'restore watch', arg: id, note };
+  if (coordinatorSilentMs < SILENT_MS) return [watch];
+  const silence = `the coordinator has been silent for ${Math.round(coordinatorSilentMs / 1000)} s`;
+  return [takeover(id, silence), watch, releaseCommand(id)];
+}
+
+function takeover(id: string, note: string): NextCommand {
+  return { name: 'restore takeover', arg: id, note };
 }
 
 function coordinatorCommands(
   state: CoordinatorState,
   { noProgressMs = 0 }: OperationStatus,
   id: string,
-): string[] {
+): NextCommand[] {
   const { phase } = state;
+  const watch: NextCommand = { name: 'restore watch', arg: id };
   if (phase === 'taking-over')
-    return [
-      `lifeboat restore watch ${id}`,
-      ...takeoverWithoutForce(state, id),
-      ...forcedTakeover(state, id),
-      releaseCommand(id),
-    ];
+    return [watch, ...takeoverWithoutForce(state, id), ...forcedTakeover(state, id), releaseCommand(id)];
   if (phase === 'stuck')
     return [
       ...acceptOrRollback(state, id, unavailableHosts(state)),
-      `lifeboat restore resume ${id}  # after you fixed the failure`,
+      { name: 'restore resume', arg: id, note: 'after you fixed the failure' },
       releaseCommand(id),
     ];
-  const watch = `lifeboat restore watch ${id}`;
   // That wait has its own time limit.
   const awaitsApiServer = Object.values(state.reports).some(({ step }) => step === STEP.awaitApiServer);
   const isStalled = noProgressMs >= SILENT_MS && !awaitsApiServer;
   if (refusalOf(state, { kind: 'abort', without: [] }) === undefined)
-    return withWatch([`lifeboat restore abort ${id}`], watch, isStalled);
+    return withWatch([{ name: 'restore abort', arg: id }], watch, isStalled);
   const commands = commandsWithoutHosts(state, id, isStalled);
   return [
     ...withWatch([...commands, ...takeoverAfterFailure(state, id)], watch, isStalled),
@@ -121,7 +114,7 @@ function coordinatorCommands(
  * Suggests excluding unreachable and late hosts if enough hosts remain, else only the unreachable
  * ones.
  */
-function commandsWithoutHosts(state: CoordinatorState, id: string, isStalled: boolean): string[] {
+function commandsWithoutHosts(state: CoordinatorState, id: string, isStalled: boolean): NextCommand[] {
   const unavailable = unavailableHosts(state);
   const late = isStalled ? lateHosts(state) : [];
   const commands = late.length === 0 ? [] : acceptOrRollback(state, id, [...unavailable, ...late]);
@@ -130,7 +123,7 @@ function commandsWithoutHosts(state: CoordinatorState, id: string, isStalled: bo
     : acceptOrRollback(state, id, unavailable);
 }
 
-function withWatch(commands: readonly string[], watch: string, isStalled: boolean): string[] {
+function withWatch(commands: readonly NextCommand[], watch: NextCommand, isStalled: boolean): NextCommand[] {
   return isStalled ? [...commands, watch] : [watch, ...commands];
 }
 
@@ -155,47 +148,45 @@ function lateHosts(state: CoordinatorState): string[] {
  * Suggests a takeover without `--force-outcome` when a majority is reachable. A forced takeover
  * waits for every host that is not excluded. A normal one needs only a majority.
  */
-function takeoverWithoutForce(state: CoordinatorState, id: string): string[] {
+function takeoverWithoutForce(state: CoordinatorState, id: string): NextCommand[] {
   const following = state.hosts.filter((agent) => follows(state, agent)).length;
   if (state.forced === undefined || following < majorityOf(state.hosts.length)) return [];
-  return [`lifeboat restore takeover ${id}  # needs no force, a majority of the hosts is reachable`];
+  return [takeover(id, 'needs no force, a majority of the hosts is reachable')];
 }
 
 /** Suggests to accept or roll back a committed restore without these hosts, if that is allowed. */
-function acceptOrRollback(state: CoordinatorState, id: string, without: readonly string[]): string[] {
-  const flag = without.length === 0 ? '' : ` --without ${without.join(' ')}`;
+function acceptOrRollback(state: CoordinatorState, id: string, without: readonly string[]): NextCommand[] {
   return (['accept', 'rollback'] as const)
     .filter((kind) => refusalOf(state, { kind, without }) === undefined)
-    .map((kind) => `lifeboat restore ${kind} ${id}${flag}`);
+    .map((kind) => ({ name: `restore ${kind}`, arg: id, options: { '--without': without } }));
 }
 
 /**
  * Suggests a takeover after a failure. A failed host does not vote until a new coordinator asks it.
  */
-function takeoverAfterFailure({ ballot, hosts, reports }: CoordinatorState, id: string): string[] {
+function takeoverAfterFailure({ ballot, hosts, reports }: CoordinatorState, id: string): NextCommand[] {
   const failed = hosts.filter((agent) => reports[agent]?.failure !== undefined);
   if (ballot?.decided !== false || failed.length === 0) return [];
-  return [`lifeboat restore takeover ${id}  # after you fixed the failure on ${failed.join(' and ')}`];
+  return [takeover(id, `after you fixed the failure on ${failed.join(' and ')}`)];
 }
 
 /**
  * Suggests a forced outcome if no majority can vote any more. Excluded hosts count as hosts that
  * cannot vote.
  */
-function takeoverWithoutMajority(state: CoordinatorState, id: string): string[] {
+function takeoverWithoutMajority(state: CoordinatorState, id: string): NextCommand[] {
   return state.ballot?.decided === false ? forcedTakeover(state, id) : [];
 }
 
-function forcedTakeover(state: CoordinatorState, id: string): string[] {
+function forcedTakeover(state: CoordinatorState, id: string): NextCommand[] {
   const silent = state.hosts.filter(
     (agent) => !follows(state, agent) || state.silentSinceMs[agent] !== undefined,
   );
   if (state.hosts.length - silent.length >= majorityOf(state.hosts.length)) return [];
-  const reason = `--reason '${silent.join(' and ')} dead for good'`;
-  const flags = `--force-outcome abort --without ${silent.join(' ')} ${reason}`;
-  return [
-    `lifeboat restore takeover ${id} ${flags}  # only if these hosts are dead for good; replace the reason by your evidence`,
-  ];
+  const reason = `${silent.join(' and ')} dead for good`;
+  const note = 'only if these hosts are dead for good; replace the reason by your evidence';
+  const options = { '--force-outcome': 'abort', '--without': silent, '--reason': reason };
+  return [{ ...takeover(id, note), options }];
 }
 
 function unavailableHosts({ hosts, silentSinceMs, refused, without }: CoordinatorState): string[] {

@@ -1,4 +1,5 @@
 import type { Failure } from '../../../formats/identifiers.ts';
+import { commandTexts } from '../../../formats/next-command.ts';
 import type { OperationView } from '../../../formats/operation-view.ts';
 import type { OperationPhase, ParticipantPhase } from '../../../formats/restore-journal.ts';
 import type { ApiServerRecord, ParticipantReport } from '../../../formats/restore-messages.ts';
@@ -71,12 +72,14 @@ export function viewOf(seen: LocalState): OperationView {
       hooks: hooksView(seen.hooks),
       undoneBy: undoneBy(seen.place),
     }),
-    next: nextCommands({
-      phase,
-      plan,
-      hasControlPlane: own.apiServer !== undefined,
-      ...withoutAbsent(waitingOf(seen)),
-    }),
+    next: commandTexts(
+      nextCommands({
+        phase,
+        plan,
+        hasControlPlane: own.apiServer !== undefined,
+        ...withoutAbsent(waitingOf(seen)),
+      }),
+    ),
   };
 }
 

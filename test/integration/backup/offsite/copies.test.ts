@@ -17,6 +17,7 @@ import {
   textToSign,
   type CopyManifest,
 } from '../../../../src/formats/offsite/copy-manifest.ts';
+import { planWith } from '../../../../src/health/advice/commands.ts';
 import { recommendCopy } from '../../../../src/health/advice/recommend-copy.ts';
 import { signText } from '../../../../src/mesh/agent-signature.ts';
 import { newestCopyIn, withFetchAdvice } from '../../../../src/recovery/sources/propose-copy.ts';
@@ -286,27 +287,25 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   const { path, openHost, h1, copy } = await openStoreWithCopy();
   const empty = await openHost('h2');
   const newestFor = async (store: OffsiteContext) =>
-    newestCopyIn(
-      await viewStore({ store, identities: [], ...options }, { by: 'now' }),
-      store,
-      (id) => `plan ${id}`,
+    newestCopyIn(await viewStore({ store, identities: [], ...options }, { by: 'now' }), store, (id) =>
+      planWith({ '--snapshot': id }),
     );
-  const planWith = async (revision: number, context = empty) => {
+  const planAt = async (revision: number, context = empty) => {
     const { decided, ...plan } = samplePlan();
     const made = { ...plan, decided: { ...decided, snapshot: { ...decided.snapshot, revision } } };
     return recommendCopy(made, await newestFor(context), []).measured;
   };
   const command = `lifeboat snapshot fetch ${copy.id} --identity-file PATH`;
   const proposed = expect.objectContaining({ command }) as object;
-  expect((await planWith(copy.revision - 1)).proposals).toContainEqual(proposed);
-  expect((await planWith(copy.revision)).proposals ?? []).not.toContainEqual(proposed);
+  expect((await planAt(copy.revision - 1)).proposals).toContainEqual(proposed);
+  expect((await planAt(copy.revision)).proposals ?? []).not.toContainEqual(proposed);
   // A host that has fetched it gets the next step.
-  expect((await planWith(copy.revision - 1, h1)).proposals).toContainEqual(
-    expect.objectContaining({ command: `plan ${copy.id}` }),
+  expect((await planAt(copy.revision - 1, h1)).proposals).toContainEqual(
+    expect.objectContaining({ command: `lifeboat restore plan --snapshot ${copy.id}` }),
   );
   await rm(path, { recursive: true });
   await writeFile(path, 'no directory');
-  expect((await planWith(1)).warnings.at(-1)).toContain('could not be listed');
+  expect((await planAt(1)).warnings.at(-1)).toContain('could not be listed');
   const refusal = await withFetchAdvice(new AgentError('NO_SNAPSHOT', 'none'), () => newestFor(empty));
   expect(String(refusal)).toContain('It is unknown whether an off-site copy has data');
 });

@@ -4,6 +4,7 @@ import { chooseLatestToFetch } from '../../../../src/backup/offsite/choose-copy.
 import { listCopiesForLatest } from '../../../../src/backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { REVISION_STEP } from '../../../../src/formats/revision-step.ts';
+import { planWith } from '../../../../src/health/advice/commands.ts';
 import { newestCopyIn } from '../../../../src/recovery/sources/propose-copy.ts';
 import { viewStore } from '../../../../src/recovery/sources/view-store.ts';
 import { CLUSTER_ID } from '../../../support/log/sample-pieces.ts';
@@ -41,7 +42,7 @@ test('`--at now`, the advice and `fetch latest` agree on the cluster that went o
     return {
       now: view.newest?.clusterId,
       latest: latest.clusterId,
-      advice: await newestCopyIn(view, host, String),
+      advice: await newestCopyIn(view, host, () => planWith({})),
     };
   };
   expect(await chosen()).toMatchObject({

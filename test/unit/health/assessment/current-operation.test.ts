@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { commandTexts } from '../../../../src/formats/next-command.ts';
 import type { OperationView } from '../../../../src/formats/operation-view.ts';
 import { commandsAfterRelease } from '../../../../src/health/advice/commands-after-restore.ts';
 import { withOwnCommands } from '../../../../src/health/assessment/current-operation.ts';
@@ -6,16 +7,16 @@ import { nextCommands } from '../../../../src/recovery/restore/report/next-comma
 import { OPERATION, samplePlan, sampleUndo } from '../../../support/control-samples.ts';
 
 function shown(next: readonly string[]): readonly string[] {
-  return withOwnCommands({ next } as unknown as OperationView).next;
+  return withOwnCommands({ next } as unknown as OperationView, 'h2').next;
 }
 
-function afterRestore(unitNotEnabled: string): string[] {
+function afterRestore(unitNotEnabled: string) {
   const plan = samplePlan();
   const hosts = plan.measured.hosts.map((host) => ({ ...host, unitNotEnabled }));
   return nextCommands({ phase: 'finished', plan: { ...plan, measured: { ...plan.measured, hosts } } });
 }
 
-function afterRelease(dataDir: string): string[] {
+function afterRelease(dataDir: string) {
   const missing = `${dataDir}/member`;
   const left = [{ path: `${missing}.before-${OPERATION}`, holds: 'before' as const, sizeBytes: 1 }];
   return commandsAfterRelease(OPERATION, { isDone: true, missing, left });
@@ -34,7 +35,8 @@ test.each([
   ['restore undo', nextCommands({ phase: 'rolled-back', plan: sampleUndo() })],
   ['restore takeover', nextCommands({ phase: 'stuck', plan: samplePlan() })],
   ['restore watch', nextCommands({ phase: 'stopped', plan: samplePlan(), journalProblem: "open '/a'" })],
-])('the advice with "%s" is shown completely', (kind, commands) => {
+])('the advice with "%s" is shown completely', (kind, values) => {
+  const commands = commandTexts(values);
   expect(commands.join('\n')).toContain(kind);
   expect(shown(commands)).toEqual(commands);
 });
@@ -57,6 +59,10 @@ test('commands from a peer are shown only if this product could print them', () 
     'lifeboat restore watch; reboot',
     'lifeboat restore watch  # x\nreboot',
     "lifeboat restore watch '  # '; reboot",
+    `lifeboat restore hasten ${OPERATION}`,
+    `lifeboat restore abort ${OPERATION} --gently`,
+    `lifeboat restore accept ${OPERATION} --without h2 '--yes'`,
+    'systemctl enable /tmp/evil.service',
     'systemctl restart etcd',
     'systemctl restart kubelet etcd',
     'systemctl enable --now debug-shell.service',
@@ -64,5 +70,8 @@ test('commands from a peer are shown only if this product could print them', () 
     `cd '/a'; reboot; cd '/b' && ${move}`,
     `cd /etc && mv passwd member && lifeboat restore release ${OPERATION}`,
   ];
-  expect(shown([...own, ...foreign])).toEqual(own);
+  expect(shown([...own, ...foreign])).toEqual([
+    ...own,
+    expect.stringContaining('run `lifeboat status` on h2'),
+  ]);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { operationText } from '../../../../src/cli/restore/operation-text.ts';
+import { commandTexts } from '../../../../src/formats/next-command.ts';
 import type { JournalEntry } from '../../../../src/formats/restore-journal.ts';
 import type { NextStartFacts, ParticipantReport } from '../../../../src/formats/restore-messages.ts';
 import { foldApiServer } from '../../../../src/recovery/restore/api-server-record.ts';
@@ -55,7 +56,9 @@ test('with external etcd, the API servers are the task of the operator', () => {
 });
 
 test('a finished undo names the restart of the kubelets first', () => {
-  const [first] = nextCommands({ phase: 'finished', plan: sampleUndo(), hasControlPlane: true });
+  const [first] = commandTexts(
+    nextCommands({ phase: 'finished', plan: sampleUndo(), hasControlPlane: true }),
+  );
   expect(first).toMatch(/^systemctl restart kubelet/);
 });
 
@@ -66,7 +69,9 @@ test('no undo is offered if the wiped hosts had only what a failing etcd left', 
     });
     const finished = { ...plan, measured: { ...plan.measured, hosts } };
     const place = { kind: 'newest', generation: generationOf(plan, plan.measured.at) } as const;
-    return nextCommands({ phase: 'finished', plan: finished, place }).join().includes('restore undo');
+    return commandTexts(nextCommands({ phase: 'finished', plan: finished, place }))
+      .join()
+      .includes('restore undo');
   };
   expect([offersUndo([7, 7, 7]), offersUndo([7])]).toEqual([true, false]);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { commandText, commandTexts } from '../../../../src/formats/next-command.ts';
 import type { ParticipantReport } from '../../../../src/formats/restore-messages.ts';
 import { commandsAfterRelease } from '../../../../src/health/advice/commands-after-restore.ts';
 import {
@@ -57,7 +58,9 @@ test('the coordinator does not accept a cluster without quorum, and offers to ro
   const verifying = after(takenOver, report(1, committed), report(2, committed), report(3, committed));
   const state = after(verifying, released('h3'), released('h2'));
   expect(state).toMatchObject({ phase: 'verifying', without: ['h3'] });
-  const commands = nextCommands({ phase: state.phase, plan, coordinator: state, noProgressMs: 60_000 });
+  const commands = commandTexts(
+    nextCommands({ phase: state.phase, plan, coordinator: state, noProgressMs: 60_000 }),
+  );
   expect(commands).toContain(`lifeboat restore rollback ${OPERATION} --without h2`);
   expect(commands.at(-1)).toMatch(new RegExp(`^lifeboat restore release ${OPERATION} `));
 });
@@ -71,7 +74,7 @@ test('a rollback does not wait for a released host', () => {
 test('the commands after a release are those that the agent accepts', () => {
   const verbs = (host: Partial<Parameters<typeof commandsAfterRelease>[1]>) =>
     commandsAfterRelease(OPERATION, { isDone: true, left: [], ...host }).map((command) =>
-      command.replace(/ *#.*/, ''),
+      commandText({ ...command, note: undefined }),
     );
   const old = { path: '/data/member.before-X', holds: 'before' } as const;
   const oldWal = { path: '/wal/wal.before-X', holds: 'before' } as const;

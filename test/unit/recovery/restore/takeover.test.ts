@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { commandTexts } from '../../../../src/formats/next-command.ts';
 import type { ParticipantPhase, TakeoverOrder } from '../../../../src/formats/restore-journal.ts';
 import type { ParticipantReport } from '../../../../src/formats/restore-messages.ts';
 import {
@@ -66,9 +67,9 @@ describe('a coordinator that took over', () => {
     expect(standing(waiting)).toBe('rolling-back: decided rollback');
     expect(goalFor(waiting, 'h2')).toBe('rollback-stop');
     const order = { kind: 'rollback', without: ['h1'] } as const;
-    expect(nextCommands({ phase: waiting.phase, plan: samplePlan(), coordinator: waiting })).toContain(
-      `lifeboat restore rollback ${samplePlan().decided.operation} --without h1`,
-    );
+    expect(
+      commandTexts(nextCommands({ phase: waiting.phase, plan: samplePlan(), coordinator: waiting })),
+    ).toContain(`lifeboat restore rollback ${samplePlan().decided.operation} --without h1`);
     expect(refusalOf(waiting, { kind: 'rollback', without: [] })).toBe('the rollback is already in progress');
     const { state, effects } = transitionCoordinator(waiting, { type: 'requested', by: 'root', ...order });
     expect(goalFor(state, 'h2')).toBe('rollback');

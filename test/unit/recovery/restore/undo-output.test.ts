@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { planText } from '../../../../src/cli/restore/plan-text.ts';
+import { commandTexts } from '../../../../src/formats/next-command.ts';
 import { hookEnvironment } from '../../../../src/recovery/restore/hooks/hook-environment.ts';
 import { nextCommands } from '../../../../src/recovery/restore/report/next-commands.ts';
 import { OperationAudit } from '../../../../src/recovery/restore/report/operation-audit.ts';
@@ -42,12 +43,16 @@ test('the environment of a hook contains the undone operation and the restored c
 test('the next commands contain the undo only for the newest restore, and are empty after the undo', () => {
   const { generation } = { generation: plan.decided.undoes };
   const after = (place: Parameters<typeof nextCommands>[0]['place']) =>
-    nextCommands({ phase: 'finished', plan: samplePlan(), ...(place === undefined ? {} : { place }) });
+    commandTexts(
+      nextCommands({ phase: 'finished', plan: samplePlan(), ...(place === undefined ? {} : { place }) }),
+    );
   const undo = expect.stringContaining(`lifeboat restore undo ${OPERATION}`) as string;
   expect(after({ kind: 'newest', generation })).toContainEqual(undo);
   expect(after({ kind: 'followed', by: operation })).not.toContainEqual(undo);
   expect(after({ kind: 'undone', by: operation })).toEqual([]);
-  expect(nextCommands({ phase: 'rolled-back', plan })).toEqual([`lifeboat restore undo ${OPERATION}`]);
+  expect(commandTexts(nextCommands({ phase: 'rolled-back', plan }))).toEqual([
+    `lifeboat restore undo ${OPERATION}`,
+  ]);
 });
 
 test('the next commands enable the unit of an etcd that will not start at the next boot', () => {
@@ -55,10 +60,12 @@ test('the next commands enable the unit of an etcd that will not start at the ne
   const hosts = measured.hosts.map((one) =>
     one.agent === 'h1' ? { ...one, unitNotEnabled: 'etcd.service' } : one,
   );
-  const commands = nextCommands({
-    phase: 'finished',
-    plan: { ...restored, measured: { ...measured, hosts } },
-  });
+  const commands = commandTexts(
+    nextCommands({
+      phase: 'finished',
+      plan: { ...restored, measured: { ...measured, hosts } },
+    }),
+  );
   expect(commands).toContainEqual(
     'systemctl enable etcd.service  # on h1, where etcd will not start at the next boot',
   );
@@ -71,7 +78,7 @@ test('the next commands contain no undo if the restore found too few members wit
   const lost = others.map((other) => ({ ...other, found: 'absent' as const }));
   const decided = { ...restored.decided, hosts: [first, ...lost] };
   const place = { kind: 'newest', generation: plan.decided.undoes } as const;
-  const commands = nextCommands({ phase: 'finished', plan: { ...restored, decided }, place });
+  const commands = commandTexts(nextCommands({ phase: 'finished', plan: { ...restored, decided }, place }));
   expect(commands.join()).not.toContain('restore undo');
 });
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { commandTexts } from '../../../../src/formats/next-command.ts';
 import type { Epoch } from '../../../../src/formats/restore-journal.ts';
 import type { ParticipantReport } from '../../../../src/formats/restore-messages.ts';
 import {
@@ -46,7 +47,7 @@ function rollback(...without: string[]): CoordinatorEvent {
 }
 
 function offered(state: CoordinatorState): string[] {
-  return nextCommands({ phase: state.phase, plan, coordinator: state }).map((command) =>
+  return commandTexts(nextCommands({ phase: state.phase, plan, coordinator: state })).map((command) =>
     command.replace(/ *#.*/, '').replace(` ${OPERATION}`, ''),
   );
 }
@@ -193,7 +194,7 @@ describe('what is printed first', () => {
   const without = takenOver(report(2, committed), report(1, committed), silent('h3'));
 
   function first(coordinator: CoordinatorState, standing: object = {}): string | undefined {
-    return nextCommands({ phase: coordinator.phase, plan, coordinator, ...standing })[0];
+    return commandTexts(nextCommands({ phase: coordinator.phase, plan, coordinator, ...standing }))[0];
   }
 
   test('is to watch, while it goes on', () => {
@@ -223,7 +224,7 @@ describe('what is printed first', () => {
     expect(first(working, { journalProblem })).toBe(
       `lifeboat restore takeover ${OPERATION}  # on another host; this agent ${journalProblem}`,
     );
-    expect(nextCommands({ phase: 'stopped', plan, journalProblem })).toEqual([
+    expect(commandTexts(nextCommands({ phase: 'stopped', plan, journalProblem }))).toEqual([
       `lifeboat restore watch ${OPERATION}  # continues after you fixed this: ${journalProblem}`,
     ]);
   });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
 import { AgentError } from '../../../../src/base/agent-error.ts';
