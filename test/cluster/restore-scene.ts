@@ -290,3 +290,8 @@ export function runInBackground(scene: Scene, host: LabHost, made: OperationPlan
   running.catch(() => undefined);
   return running;
 }
+
+/** Returns a command as `lab.cli` on this host advises it. */
+export function advised({ socket }: LabHost, command: string): string {
+  return command.replace(/^lifeboat /, `$&--socket ${socket} `);
+}

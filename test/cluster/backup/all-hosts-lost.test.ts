@@ -9,6 +9,7 @@ import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { startS3Server, whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
+  advised,
   contentsOf,
   expectContentsEverywhere,
   openHealthyScene,
@@ -100,7 +101,7 @@ async function expectDataBackFrom(openStore: () => Promise<Store>): Promise<void
   expect((await lab.cli(h2, 'snapshot', 'list', '--offsite')).stdout).toContain(`not trusted: ${forgedId}`);
   expect(await refused(scene, h2, 'snapshot', 'fetch', forgedId)).toMatchObject({ code: 'COPY_UNSIGNED' });
   const { stderr } = await lab.cli(h2, 'restore', 'plan', '--discard-current');
-  expect(stderr).toContain(`lifeboat snapshot fetch ${saved.id}`);
+  expect(stderr).toContain(advised(h2, `lifeboat snapshot fetch ${saved.id}`));
   expect(stderr).not.toContain(forgedId);
   const [manifest = '', data = ''] = await filesOf(join(store.copies, saved.id));
   await withChangedByte(manifest, async () => {

@@ -7,7 +7,7 @@ import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
 import { scrape } from '../../support/scrape.ts';
-import { PATIENT, type Scene } from '../restore-scene.ts';
+import { advised, PATIENT, type Scene } from '../restore-scene.ts';
 
 /** Returns the IDs of the problems of the cluster. The labs have no off-site copies. */
 export async function problemIds({ lab }: Scene, host: LabHost): Promise<string[]> {
@@ -42,8 +42,7 @@ export async function expectProblem(
     expect(exitCode).toBe(0);
   }
   const commands = problem.steps.flatMap(({ command }) => command ?? []);
-  for (const command of commands)
-    expect(`${all.stdout}\n`).toContain(`→ ${command.replace(/^lifeboat/, `$& --socket ${host.socket}`)}\n`);
+  for (const command of commands) expect(`${all.stdout}\n`).toContain(`→ ${advised(host, command)}\n`);
   expect(doctor.stdout).toMatch(
     new RegExp(`^${isCritical ? 'fail' : 'warn'} +${checkId} .*\n(.*\n)? +→ `, 'm'),
   );

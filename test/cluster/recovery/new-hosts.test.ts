@@ -11,6 +11,7 @@ import { identityOf } from '../../support/lab-identity.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
+  advised,
   contentsOf,
   openHealthyScene,
   PATIENT,
@@ -172,7 +173,7 @@ test('both sides report a reinstalled host, and the hints lead to a restore and 
     const outputs = await Promise.all(
       [['status', '--all'], ['doctor'], ['restore', 'plan'], ['member', 'rejoin']].map(async (words) => {
         const { stdout, stderr } = await lab.cli(host, ...words);
-        return `${stdout}${stderr}`;
+        return `${stdout}${stderr}`.replaceAll(` --socket ${host.socket}`, '');
       }),
     );
     for (const output of outputs.slice(0, 3)) {
@@ -291,8 +292,8 @@ test('new hosts are told to join first, then to fetch the off-site copy, and no 
   await untilRecommended(scene, h1, [fetch]);
   for (const options of [[], ['--discard-current']]) {
     const { stderr } = await lab.cli(h1, 'restore', 'plan', ...options);
-    expect(stderr).toContain(fetch);
-    expect(stderr).not.toMatch(/lifeboat restore plan( --discard-current)?`?$/m);
+    expect(stderr).toContain(advised(h1, fetch));
+    expect(stderr).not.toMatch(/lifeboat (--socket \S+ )?restore plan( --discard-current)?`?$/m);
   }
   await type(scene, h1, fetch.replace('PATH', identityFile));
   const [next] = (await lab.ask(h1, 'cluster.status', {})).proposals;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
+  advised,
   clusterIdAt,
   contentsOf,
   expectRestartedByItsAgent,
@@ -55,7 +56,7 @@ test('a host that missed a restore is fenced when it comes back, and rejoins the
     newClusterId: newId,
     next: ['lifeboat member rejoin'],
   });
-  expect((await scene.lab.cli(h3, 'status')).stdout).toContain('lifeboat member rejoin');
+  expect((await scene.lab.cli(h3, 'status')).stdout).toContain(advised(h3, 'lifeboat member rejoin'));
   expect(await metricAt(h3, 'etcd_lifeboat_fenced')).toBe('1');
   expect(await metricAt(h1, 'etcd_lifeboat_fenced')).toBe('0');
   const ready = await fetch(`${h3.monitoringUrl}/readyz`);

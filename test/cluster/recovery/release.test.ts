@@ -6,6 +6,7 @@ import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import {
+  advised,
   clusterIdAt,
   contentsOf,
   expectContentsEverywhere,
@@ -186,7 +187,9 @@ test('etcd stays stopped on half swapped data, and starts after the old data was
   expect(exitCode).toBe(0);
   expect(stderr).toContain(`kept      ${before}: the data from before the operation`);
   expect(stdout).toContain(`etcd      stays stopped: ${member} has no complete data`);
-  expect(stdout).toContain('# if the cluster has quorum on the other hosts\n  lifeboat member rejoin\n');
+  expect(stdout).toContain(
+    `# if the cluster has quorum on the other hosts\n  ${advised(host, 'lifeboat member rejoin')}\n`,
+  );
   expect(await lab.etcdPid(host)).toBe(0);
   const move = `cd ${host.dataDir} && mv member.before-${operation} member`;
   const [next = ''] = (await viewAt(scene, host, operation))?.next ?? [];

@@ -97,7 +97,7 @@ test('the cluster that the first host founds after a loss of data is stopped, an
     };
     await expect
       .poll(harmlessStatus, PATIENT)
-      .toMatch(/h1 lost its data.* Run this on h1.*\n.*lifeboat member rejoin$/m);
+      .toMatch(/h1 lost its data.* Run this on h1.*\n.*lifeboat --socket \S+ member rejoin$/m);
   }
   expect(await refused(scene, h1, 'member', 'start')).toMatchObject({ code: 'DATA_DIR_MISSING' });
   const rejoined = await lab.cli(h1, 'member', 'rejoin', '--yes');

@@ -6,6 +6,7 @@ import { scrape } from '../../support/scrape.ts';
 import { killForGood } from '../kill-for-good.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import {
+  advised,
   clusterIdAt,
   contentsOf,
   expectContentsEverywhere,
@@ -97,7 +98,7 @@ test('a new cluster starts by itself only when all agents answer, or on request 
   const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*lifeboat status --all`, 's');
   const { stdout } = await lab.cli(h3, 'status');
   expect(stdout).toMatch(lost);
-  expect(stdout).toContain('lifeboat restore plan --discard-current');
+  expect(stdout).toContain(advised(h3, 'lifeboat restore plan --discard-current'));
   expect((await lab.cli(h3, 'doctor')).stdout).toMatch(lost);
   expect((await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {})).toBe(1);
   expect((await lab.ask(h1, 'status', {})).etcd.snapshotAhead).toBeUndefined();
@@ -144,8 +145,8 @@ test('a new cluster of wiped hosts does not replace the data of the third member
   const { exitCode, stderr } = await lab.cli(h1, 'restore', 'plan');
   expect(exitCode).toBe(3);
   expect(stderr).toMatch(/it is at revision 1, but the stopped member of h3 has revision \d+ of the same/);
-  expect(stderr).toContain('lifeboat restore plan --discard-current --from-member h3');
-  expect(stderr).not.toContain('lifeboat member rejoin');
+  expect(stderr).toContain(advised(h1, 'lifeboat restore plan --discard-current --from-member h3'));
+  expect(stderr).not.toContain('member rejoin');
   const rejoined = await lab.cli(h3, 'member', 'rejoin');
   expect(rejoined).toMatchObject({ exitCode: 3 });
   expect(rejoined.stderr).toMatch(/this host has revision \d+ .* the running members have only 1\b/);
