@@ -65,7 +65,7 @@ export interface Agent {
  * disk before it opens any listener or schedule.
  */
 export async function startAgent(options: AgentOptions): Promise<Agent> {
-  const opened = new ShutdownStack(CLOSE_GRACE_MS);
+  const opened = new ShutdownStack(CLOSE_GRACE_MS, { clock: systemClock, log: options.log });
   try {
     const { parts, control } = await open(options, opened);
     const work = (): string | undefined => runningWork(parts, control);
@@ -190,14 +190,9 @@ async function openServices(
     tally: { failedVerifications: 0 },
     log,
   };
-  repeatWrite('the record of snapshots', opening.activity, { clock: base.clock, log }, opened);
+  opened.repeat(repeatWrite('the record of snapshots', opening.activity));
   const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
-  const watching = new AbortController();
-  const watched = watchCluster({ ...base, config, log }, watching.signal);
-  opened.onClose('cluster watch', async () => {
-    watching.abort();
-    await watched;
-  });
+  opened.repeat(watchCluster({ ...base, config }));
   followLog({ ...base, ...started }, opened);
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {

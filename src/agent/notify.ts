@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
+import { repeat } from '../base/repeat.ts';
 import { runCheckedCommand } from '../base/run-command.ts';
 
 interface NotifierOptions {
@@ -93,42 +95,18 @@ async function pingUntil(
   send: (assignment: string) => Promise<void>,
 ): Promise<void> {
   // A health check that never ends must suppress the pings, but not block `close`.
-  const closed = new Promise<false>((resolve) => {
-    signal.addEventListener(
-      'abort',
-      () => {
-        resolve(false);
-      },
-      { once: true },
-    );
-  });
-  for (;;) {
-    const pinged = await pingOnce(signal, () => Promise.race([isHealthy(), closed]), log, send);
-    try {
-      await clock.sleep(pinged ? everyMs : everyMs / UNHEALTHY_CHECKS_PER_INTERVAL, signal);
-    } catch (error) {
-      if (signal.aborted) return;
-      throw error;
-    }
-  }
-}
-
-async function pingOnce(
-  signal: AbortSignal,
-  isHealthy: () => Promise<boolean>,
-  log: Log,
-  send: (assignment: string) => Promise<void>,
-): Promise<boolean> {
-  try {
-    if (await isHealthy()) {
-      await send('WATCHDOG=1');
-      return true;
-    }
-    if (!signal.aborted) log.warn({}, 'the agent is unhealthy, no watchdog ping sent');
-  } catch (error) {
-    if (!signal.aborted) log.warn({ err: error }, 'watchdog ping failed, systemd will restart the agent');
-  }
-  return false;
+  const closed = once(signal, 'abort').then(() => false);
+  const step = async (): Promise<number> => {
+    if (!(await Promise.race([isHealthy(), closed]))) throw new Error('the agent is unhealthy');
+    await send('WATCHDOG=1');
+    return everyMs;
+  };
+  const job = {
+    what: 'ping the watchdog of systemd',
+    everyMs: everyMs / UNHEALTHY_CHECKS_PER_INTERVAL,
+    step,
+  };
+  await repeat(job, { clock, log }, signal).ended;
 }
 
 /** Replaces newlines, because each line is a separate assignment. */

@@ -1,4 +1,4 @@
-interface BackoffOptions {
+export interface BackoffOptions {
   readonly firstMs: number;
   readonly longestMs: number;
 }

@@ -12,14 +12,22 @@ export async function withinTime<T>(
   work: Promise<T>,
   { clock, timeoutMs, what }: { readonly clock: Clock; readonly timeoutMs: number; readonly what: string },
 ): Promise<T> {
+  const result = await unlessLate(work, clock, timeoutMs);
+  if (result === LATE) throw new AgentError('TIMED_OUT', `${what} gave ${noAnswerText(timeoutMs)}`);
+  return result;
+}
+
+export const LATE = Symbol('late');
+
+/** Like `withinTime`, for a caller to which a timeout is no error. */
+export async function unlessLate<T>(
+  work: Promise<T>,
+  clock: Clock,
+  timeoutMs: number,
+): Promise<T | typeof LATE> {
   const timer = new AbortController();
-  const late = clock.sleep(timeoutMs, timer.signal).then(() => {
-    throw new AgentError('TIMED_OUT', `${what} gave ${noAnswerText(timeoutMs)}`);
-  });
-  late.catch(() => undefined);
-  work.catch(() => undefined);
   try {
-    return await Promise.race([work, late]);
+    return await Promise.race([work, clock.sleep(timeoutMs, timer.signal).then((): typeof LATE => LATE)]);
   } finally {
     timer.abort();
   }

@@ -1,9 +1,8 @@
 import type { Archive } from '../../backup/archive/archive.ts';
-import { asAgentError } from '../../base/agent-error.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
-import { trackSnapshot } from '../parts/track-snapshot.ts';
-import { unlessRestoring } from '../parts/unless-restoring.ts';
+import { saveBase } from '../parts/track-snapshot.ts';
 
 type Parts = Pick<
   AgentParts,
@@ -24,72 +23,46 @@ export function followLog(parts: Parts, opened: ShutdownStack): void {
     return joins.isRunning ? 'a rejoin is running' : undefined;
   });
   opened.onClose('log archive', () => archive.close());
-  const closing = new AbortController();
-  const ended = keepBase(parts, archive, closing.signal);
-  opened.onClose('bases of the log', async () => {
-    closing.abort();
-    await ended;
-  });
+  opened.repeat(keepLocalBase(parts, archive));
 }
 
-async function keepBase(parts: Parts, archive: Archive, signal: AbortSignal): Promise<void> {
-  const { clock } = parts;
-  // A snapshot can succeed and yet be no base, for example if it is disputed. So each attempt counts.
+function keepLocalBase(parts: Parts, archive: Archive): RepeatedJob {
+  const { backup, clock } = parts;
+  const { keeper } = archive;
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
-  while (!signal.aborted) {
-    await clock.sleep(CHECK_EVERY_MS * (1 + Math.random()), signal).catch(() => undefined);
+  // A snapshot can succeed and yet be no base, for example if it is disputed. So each attempt counts.
+  const countAttempt = (): void => {
+    keeper.makeDue();
+    retry = {
+      ...retry,
+      afterMs: clock.now() + retry.waitMs,
+      waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs),
+    };
+  };
+  const everyMs = CHECK_EVERY_MS * (1 + Math.random());
+  const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
     const chain = archive.state.chain?.clusterId;
-    if (!archive.keeper.needsBase || chain !== retry.chain)
-      retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
-    if (!isBaseDue(parts, archive) || clock.now() < retry.afterMs) continue;
-    // A second snapshot of the same revision would be no better.
-    const attempt = takeBase({ ...parts, archive }, { skipUnchanged: retry.afterMs > 0 }, signal);
-    if (await wasCancelled(attempt, parts.log, signal)) continue;
-    archive.keeper.makeDue();
-    retry = { chain, afterMs: clock.now() + retry.waitMs, waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs) };
-  }
-}
-
-function isBaseDue({ backup }: Parts, { keeper, state }: Archive): boolean {
-  return keeper.needsBase && state.problem === undefined && !backup.isRunning;
-}
-
-/** Reports a failure. A restore cancels an attempt, and so does another snapshot, which is a base too. */
-async function wasCancelled(
-  attempt: Promise<void>,
-  log: Parts['log'],
-  signal: AbortSignal,
-): Promise<boolean> {
-  try {
-    await attempt;
-  } catch (error) {
-    const { code, message } = asAgentError(error);
-    if (signal.aborted || code === 'CANCELLED') return true;
-    log.warn({ problem: message }, 'cannot take a snapshot as the base of the log');
-  }
-  return false;
+    if (!keeper.needsBase || chain !== retry.chain) retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
+    if (!keeper.needsBase) return everyMs;
+    if (archive.state.problem !== undefined || backup.isRunning || clock.now() < retry.afterMs)
+      return 'skipped';
+    // A retry skips an unchanged revision, because a second snapshot of it would be no base either.
+    await takeBase(parts, archive, retry.afterMs > 0, signal);
+    countAttempt();
+    return everyMs;
+  };
+  const what = 'take a snapshot as the base of the log';
+  return { what, firstWaitMs: everyMs, everyMs, givesWay: true, step, onFailure: countAttempt };
 }
 
 async function takeBase(
-  parts: Parts & { readonly archive: Archive },
-  { skipUnchanged }: { readonly skipUnchanged: boolean },
-  closing: AbortSignal,
+  parts: Parts,
+  archive: Archive,
+  isRetry: boolean,
+  signal: AbortSignal,
 ): Promise<void> {
-  const { archive, backup, operations, log } = parts;
-  closing.throwIfAborted();
-  // A snapshot since the last tidying can be ahead of the pieces.
-  await archive.lookNow(closing);
-  if (!(await archive.keeper.decide()).needsBase || backup.isRunning) return;
-  const save = (signal: AbortSignal): ReturnType<typeof backup.save> =>
-    trackSnapshot(
-      parts,
-      () => undefined,
-      (report) => backup.save({ trigger: 'schedule', skipUnchanged, givesWay: true }, signal, report),
-    );
-  const taken = await unlessRestoring(operations, save, closing);
-  if (taken === undefined || 'skipped' in taken) return;
-  const { id, revision } = taken.manifest;
-  log.info({ id, revision }, 'snapshot saved as the base of the log');
-  await archive.lookNow(closing);
-  if (taken.postSnapshot?.ok === false) log.warn({ err: taken.postSnapshot.error }, 'postSnapshot failed');
+  // A new snapshot counts as a base only when the pieces have reached its last entry.
+  await archive.lookNow(signal);
+  if (!(await archive.keeper.decide()).needsBase || parts.backup.isRunning) return;
+  if ((await saveBase(parts, isRetry, signal)) !== undefined) await archive.lookNow(signal);
 }

@@ -1,5 +1,5 @@
 import { lookAt } from '../../base/directory-access.ts';
-import { FailureLog } from '../../base/log/failure-log.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogBeginning } from '../../etcd/wal/read-beginning.ts';
@@ -12,21 +12,19 @@ const READ_INTERVAL_MS = 15_000;
 const FIRST_READ_INTERVAL_MS = 1000;
 const RETRY_MS = 3000;
 
-type Parts = Pick<AgentParts, 'config' | 'etcd' | 'history' | 'operations' | 'stray' | 'clock' | 'log'>;
+type Parts = Pick<AgentParts, 'config' | 'etcd' | 'history' | 'operations' | 'stray'>;
 
-/** Records the cluster and its members, so that they are known after etcd fails. Never rejects. */
-export async function watchCluster(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { history, clock, log } = parts;
-  const failures = new FailureLog(log, 'record the members');
-  while (!signal.aborted) {
-    try {
-      if (await recordMembers(parts, signal)) failures.succeeded();
-    } catch (error) {
-      failures.failed(error);
-    }
-    const waitMs = history.record.clusterId === undefined ? FIRST_READ_INTERVAL_MS : READ_INTERVAL_MS;
-    await clock.sleep(failures.problem === undefined ? waitMs : RETRY_MS, signal).catch(() => undefined);
-  }
+/** Records the cluster and its members, so that they are known after etcd fails. */
+export function watchCluster(parts: Parts): RepeatedJob {
+  const { history } = parts;
+  return {
+    what: 'record the members',
+    get everyMs() {
+      return history.record.clusterId === undefined ? FIRST_READ_INTERVAL_MS : READ_INTERVAL_MS;
+    },
+    retry: { firstMs: RETRY_MS, longestMs: RETRY_MS },
+    step: async (signal) => ((await recordMembers(parts, signal)) ? READ_INTERVAL_MS : 'skipped'),
+  };
 }
 
 /** Returns false if the members are unknown. */

@@ -29,7 +29,7 @@ export async function scheduleSnapshots(parts: Parts): Promise<Schedule | undefi
         log.info({ operation: active.id }, 'scheduled snapshot skipped: a restore is running');
         return 'skipped';
       }
-      const taken = await trackSnapshot(parts, ignore, (report) =>
+      const taken = await trackSnapshot(parts, undefined, (report) =>
         backup.save({ trigger: 'schedule', skipUnchanged: settings.skipUnchanged }, signal, report),
       );
       if ('skipped' in taken) {
@@ -42,8 +42,4 @@ export async function scheduleSnapshots(parts: Parts): Promise<Schedule | undefi
       return 'done';
     },
   });
-}
-
-function ignore(): void {
-  // A scheduled run has no client to report to. `lifeboat status` shows the progress.
 }

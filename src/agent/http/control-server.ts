@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import { AgentError } from '../../base/agent-error.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import { unlessLate } from '../../base/within-time.ts';
 import type { ControlHandlers } from './control-handlers.ts';
 import { handleControlRequest } from './control-request.ts';
 import { listenOnSocketFile } from './control-socket-file.ts';
@@ -80,12 +81,7 @@ export async function openControlServer(options: ControlServerOptions): Promise<
       const closed = once(server, 'close');
       server.close();
       stop.abort(new AgentError('CANCELLED', 'the agent is stopping'));
-      const grace = new AbortController();
-      await Promise.race([
-        Promise.all(open.keys()),
-        clock.sleep(CLOSE_GRACE_MS, grace.signal).catch(() => undefined),
-      ]);
-      grace.abort();
+      await unlessLate(Promise.all(open.keys()), clock, CLOSE_GRACE_MS);
       server.closeAllConnections();
       await closed;
     },

@@ -1,6 +1,7 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { memoize } from '../../base/memoize.ts';
-import { sleepUnlessAborted, withTimeLimit } from '../../base/time-limit.ts';
+import { repeat } from '../../base/repeat.ts';
+import { withTimeLimit } from '../../base/time-limit.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { ReadinessCheck } from '../../formats/control.ts';
 import type { MonitoringView } from '../http/monitoring-request.ts';
@@ -55,25 +56,18 @@ export async function openMonitoring(
     subscribe: watch.subscribe,
   };
   let server: MonitoringServer | undefined;
-  const listen = async (): Promise<void> => {
-    try {
-      server = await openMonitoringServer({ listen: config.monitoring.listen, view, log });
-      delete listener.problem;
-      log.info({ listen: listener.listen }, 'serving metrics and probes');
-    } catch (error) {
-      if (listener.problem === undefined)
-        log.error({ err: error }, 'cannot serve metrics and probes; retrying');
-      listener.problem = messageOf(error);
-    }
+  const step = async (): Promise<void> => {
+    if (server !== undefined) return;
+    server = await openMonitoringServer({ listen: config.monitoring.listen, view, log });
+    delete listener.problem;
+    log.info({ listen: listener.listen }, 'serving metrics and probes');
   };
-  const retryListen = async (): Promise<void> => {
-    while (listener.problem !== undefined) {
-      if (!(await sleepUnlessAborted(clock, RETRY_LISTEN_MS, closing.signal))) return;
-      await listen();
-    }
+  const onFailure = (error: unknown): void => {
+    listener.problem = messageOf(error);
   };
-  await listen();
-  const retrying = retryListen();
+  await step().catch(onFailure);
+  const job = { what: 'serve metrics and probes', everyMs: RETRY_LISTEN_MS, step, onFailure };
+  const retrying = server === undefined ? repeat(job, parts, closing.signal).ended : undefined;
   return {
     close: async () => {
       closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));

@@ -1,4 +1,4 @@
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import { repeat, type LoopTools } from '../../base/repeat.ts';
 import { withinTime } from '../../base/within-time.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
@@ -11,8 +11,9 @@ import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
 
 export type ProtectionParts = Pick<
   AgentParts,
-  'archive' | 'catalog' | 'clock' | 'config' | 'etcd' | 'logUploads' | 'offsite' | 'operations' | 'schedule'
->;
+  'archive' | 'catalog' | 'config' | 'etcd' | 'logUploads' | 'offsite' | 'operations' | 'schedule'
+> &
+  LoopTools;
 
 /** A disk that hangs must not delay the status. */
 const DISK_TIMEOUT_MS = 1000;
@@ -32,7 +33,12 @@ export class Protection {
     this.#parts = parts;
     this.#signal = signal;
     this.#startedAtMs = parts.clock.now();
-    if (parts.offsite !== undefined) this.#watch().catch(() => undefined);
+    const job = {
+      what: 'measure the writes at risk',
+      firstWaitMs: WATCH_INTERVAL_MS,
+      everyMs: WATCH_INTERVAL_MS,
+    };
+    if (parts.offsite !== undefined) repeat({ ...job, step: () => this.#watch() }, parts, signal);
   }
 
   /** @param reading - `undefined` if the member does not respond. */
@@ -47,11 +53,9 @@ export class Protection {
 
   /** Without the log, only this tells that the first write after idle hours is seconds old. */
   async #watch(): Promise<void> {
-    const { clock, etcd } = this.#parts;
-    while (await sleepUnlessAborted(clock, WATCH_INTERVAL_MS, this.#signal)) {
-      if (this.#storedLog() !== undefined) continue;
-      this.#measure(await readMember(etcd, AbortSignal.timeout(WATCH_INTERVAL_MS)).catch(() => undefined));
-    }
+    if (this.#storedLog() !== undefined) return;
+    const timeout = AbortSignal.timeout(WATCH_INTERVAL_MS);
+    this.#measure(await readMember(this.#parts.etcd, timeout).catch(() => undefined));
   }
 
   #measure(reading: MemberReading | undefined): AtRisk {

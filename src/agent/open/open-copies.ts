@@ -5,7 +5,6 @@ import {
 } from '../../backup/peers/fetch-copies.ts';
 import { serveIncludedFiles } from '../../backup/peers/included-transfer.ts';
 import { serveLog } from '../../backup/peers/serve-log.ts';
-import { AgentError } from '../../base/agent-error.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { PeerMethods } from '../parts/peer-methods.ts';
@@ -42,10 +41,5 @@ export function openCopies(
     'snapshot.newest': async () => ({ snapshots: await newestSnapshots(options) }),
     'snapshot.files': (_peer, request) => serveIncludedFiles({ catalog, usesTls }, request),
   });
-  const closing = new AbortController();
-  const fetching = keepFetchingCopies(options, closing.signal);
-  opened.onClose('copies of snapshots', async () => {
-    closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
-    await fetching;
-  });
+  if (options.copies > 0 && options.peers.length > 0) opened.repeat(keepFetchingCopies(options));
 }

@@ -50,7 +50,7 @@ export async function openLocalParts(
   const { stateDir } = config.agent;
   const audit = await AuditLog.open({ stateDir, clock, log });
   opened.onClose('audit log', () => audit.close());
-  repeatWrite('the audit log', audit, { clock, log }, opened);
+  opened.repeat(repeatWrite('the audit log', audit));
   const snapshots = await openSnapshots(config, { clock, log }, opened);
   const verifications = new VerificationQueue(openVerifier(threadProgram), {
     maxRunning: MAX_PARALLEL_VERIFICATIONS,

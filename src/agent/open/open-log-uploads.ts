@@ -1,20 +1,15 @@
-import { keepBase, type BaseContext } from '../../backup/offsite/keep-log-base.ts';
+import { keepStoredBase, type BaseContext } from '../../backup/offsite/keep-log-base.ts';
 import { LogUploader } from '../../backup/offsite/log-uploader.ts';
 import type { LogUploads } from '../../backup/offsite/log-uploads.ts';
-import { AgentError } from '../../base/agent-error.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
-import { trackSnapshot } from '../parts/track-snapshot.ts';
-import { unlessRestoring } from '../parts/unless-restoring.ts';
+import { saveBase } from '../parts/track-snapshot.ts';
 
-type Parts = Pick<
-  AgentParts,
-  'config' | 'archive' | 'offsite' | 'etcd' | 'stray' | 'backup' | 'operations' | 'call' | 'log'
-> &
-  Parameters<typeof trackSnapshot>[0];
+type Parts = Pick<AgentParts, 'config' | 'archive' | 'offsite' | 'etcd' | 'stray' | 'call'> &
+  Parameters<typeof saveBase>[0];
 
 /** Keeps the log in the off-site store. Returns `undefined` without a store, or without `snapshots.log`. */
 export function openLogUploads(
@@ -22,16 +17,10 @@ export function openLogUploads(
   { environment }: Pick<AgentOptions, 'environment'>,
   opened: ShutdownStack,
 ): LogUploads | undefined {
-  const { config, archive, offsite, etcd, stray, backup, operations, call, log } = parts;
+  const { config, archive, offsite, etcd, stray, operations, call, log } = parts;
   const settings = config.snapshots.log;
   if (settings === undefined || archive === undefined || offsite === undefined) return undefined;
   const { self, peers } = offsite.context.identity;
-  const save = (signal: AbortSignal): ReturnType<typeof backup.save> =>
-    trackSnapshot(
-      parts,
-      () => undefined,
-      (report) => backup.save({ trigger: 'schedule', givesWay: true }, signal, report),
-    );
   const context: BaseContext = {
     ...offsite.context,
     ...{ archive, etcd, call, log },
@@ -40,19 +29,13 @@ export function openLogUploads(
     pass: crashPoints(environment.crash),
     isStray: (signal) => stray.isStray(signal),
     isRestoring: () => operations.active !== undefined,
-    save: async (closing) => {
-      const taken = await unlessRestoring(operations, save, closing);
-      return taken !== undefined && 'manifest' in taken ? taken.manifest : undefined;
-    },
+    save: (signal) => saveBase(parts, false, signal),
     onStored: offsite.lookNow,
   };
   const uploader = new LogUploader(context);
-  const stopping = new AbortController();
-  const ended = Promise.all([uploader.run(stopping.signal), keepBase(context, uploader, stopping.signal)]);
-  opened.onClose('uploads of the log', async () => {
-    stopping.abort(new AgentError('CANCELLED', 'the agent is stopping'));
-    await ended;
-  });
+  opened.onClose('uploads of the log', () => uploader.close());
+  opened.repeat(uploader.job);
+  opened.repeat(keepStoredBase(context, uploader));
   return uploader;
 }
 

@@ -1,7 +1,4 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { FailureLog } from '../../base/log/failure-log.ts';
-import type { Log } from '../../base/log/log.ts';
 import type { EtcdMember } from '../../etcd/client/cluster.ts';
 import { readConnectedIds } from '../../etcd/client/peer-links.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
@@ -82,7 +79,6 @@ export function openMembership(
     peerCount: config.mesh.peers.length,
     ...{ isBound, audit, clock, log },
   });
-  const wake = openWake(clock);
   const member = { agent: config.agent.name, etcd, identity, stray: base.stray };
   methods.serve({
     ...memberMethods(member, () => membersOfPeers(config, history)),
@@ -90,7 +86,7 @@ export function openMembership(
     ...knownMemberMethod(config.etcd, history, (signal) => factsOfMember(member, signal)),
     'generation.exchange': async (peer, params, signal) => {
       const answer = await gossip.serve(peer, params, signal);
-      wake.ring();
+      wake();
       return answer;
     },
   });
@@ -111,7 +107,8 @@ export function openMembership(
     await fence.reconcile(signal);
     return isWaiting ? WAITING_INTERVAL_MS : CHECK_INTERVAL_MS;
   };
-  checkRepeatedly({ check, wake, log, stopListening: listen(wake, joins, history, running) }, opened);
+  const wake = opened.repeat({ what: 'check the membership', everyMs: CHECK_INTERVAL_MS, step: check });
+  wakeOnChanges(wake, { ...running, joins, history }, opened);
   const view = watchLostData(options, base, { ...running, joins, isBound, fence, wake }, opened);
   joins.resume();
   return { fence: view, joins };
@@ -127,7 +124,7 @@ interface Fencing extends Running {
   readonly joins: JoinRunner;
   readonly isBound: () => boolean;
   readonly fence: FenceController;
-  readonly wake: Wake;
+  readonly wake: () => void;
 }
 
 /** Has a loop of its own, because it must not wait for silent peers while a kubelet starts etcd. Returns both fences as one. */
@@ -151,11 +148,11 @@ function watchLostData(
   });
   const check = async (signal: AbortSignal): Promise<number> => {
     const waitMs = await lost.reconcile(signal);
-    if ((await supervisor.fencedBy())?.by !== fencing.fence.view.fence?.by) fencing.wake.ring();
+    if ((await supervisor.fencedBy())?.by !== fencing.fence.view.fence?.by) fencing.wake();
     return waitMs;
   };
-  const wake = openWake(clock);
-  checkRepeatedly({ check, wake, log, stopListening: listen(wake, fencing.joins, history, fencing) }, opened);
+  const wake = opened.repeat({ what: 'check for lost data', everyMs: CHECK_INTERVAL_MS, step: check });
+  wakeOnChanges(wake, { ...fencing, history }, opened);
   return {
     get view() {
       return { ...fencing.fence.view, isStray: lost.isStray };
@@ -250,81 +247,15 @@ function seenMember({ id, name, peerUrls, clientUrls }: EtcdMember): KnownMember
   return { id, name, peerUrls: [...peerUrls], clientUrls: [...clientUrls] };
 }
 
-function listen(
-  wake: Wake,
-  joins: JoinRunner,
-  history: LocalParts['history'],
-  { mesh, operations }: Running,
-): (() => void)[] {
-  joins.onEnded(wake.ring);
+function wakeOnChanges(
+  wake: () => void,
+  { joins, history, mesh, operations }: Running & Pick<AgentParts, 'joins' | 'history'>,
+  opened: ShutdownStack,
+): void {
+  joins.onEnded(wake);
   const unbound = operations.onChange((operation) => {
-    if (!operation.isActive) wake.ring();
+    if (!operation.isActive) wake();
   });
-  return [mesh.onLinkChange(wake.ring), history.onGenerationsChanged(wake.ring), unbound];
-}
-
-interface RepeatedCheck {
-  /** Returns the time until the next check, in milliseconds. */
-  readonly check: (signal: AbortSignal) => Promise<number>;
-  readonly wake: Wake;
-  readonly log: Log;
-  /** Remove the listeners that wake the check. */
-  readonly stopListening: readonly (() => void)[];
-}
-
-/** Runs the check after every change, and at least once in each interval. */
-function checkRepeatedly({ check, wake, log, stopListening }: RepeatedCheck, opened: ShutdownStack): void {
-  const closing = new AbortController();
-  const failures = new FailureLog(log, 'check the membership');
-  const watch = async (): Promise<void> => {
-    while (!closing.signal.aborted) {
-      const waitMs = await check(closing.signal).then(
-        (nextMs) => {
-          failures.succeeded();
-          return nextMs;
-        },
-        (error: unknown) => {
-          if (!closing.signal.aborted) failures.failed(error);
-          return CHECK_INTERVAL_MS;
-        },
-      );
-      await wake.next(waitMs, closing.signal);
-    }
-  };
-  const watching = watch();
-  opened.onClose('membership', async () => {
-    closing.abort();
-    for (const stop of stopListening) stop();
-    await watching;
-  });
-}
-
-interface Wake {
-  readonly ring: () => void;
-  /**
-   * Resolves at the next ring, after the interval, or when the signal is aborted. A ring before the call also counts.
-   */
-  next(intervalMs: number, signal: AbortSignal): Promise<void>;
-}
-
-function openWake(clock: Clock): Wake {
-  let rung = false;
-  let wakeUp = (): void => undefined;
-  return {
-    ring: () => {
-      rung = true;
-      wakeUp();
-    },
-    next: async (intervalMs, signal) => {
-      const waking = new AbortController();
-      wakeUp = () => {
-        waking.abort();
-      };
-      signal.addEventListener('abort', wakeUp, { once: true });
-      if (rung || signal.aborted) wakeUp();
-      await clock.sleep(intervalMs, waking.signal).catch(() => undefined);
-      signal.removeEventListener('abort', wakeUp);
-      rung = false;
-    },
-  };
+  for (const stop of [mesh.onLinkChange(wake), history.onGenerationsChanged(wake), unbound])
+    opened.onClose('listener', stop);
 }

@@ -37,7 +37,7 @@ export async function openOffsite(
   // Also without a store: only the first start can tell a new host from one that an earlier release ran on.
   const earlierClusterIds = clusterIdsOf(history.record);
   const claim = await OwnClaim.open({ stateDir: agent.stateDir, earlierClusterIds, clock, log });
-  repeatWrite('the claim to the off-site store', claim, { clock, log }, opened);
+  opened.repeat(repeatWrite('the claim to the off-site store', claim));
   const { offsite } = snapshots;
   if (offsite === undefined) return undefined;
   const settings = remoteSettingsOf(offsite);
@@ -66,56 +66,14 @@ export async function openOffsite(
     threadProgram: remoteProgram,
   };
   const staleAfterSeconds = 2 * offsite.everyMinutes * 60;
-  const uploads = startUploads(
-    { ...context, log },
-    { everyMs: offsite.everyMinutes * 60_000, keep, operations },
-    opened,
-  );
-  if (agentList !== undefined) startEndorsing({ ...context, log }, () => agentList.text, opened);
-  const logWindowMs = snapshots.log && snapshots.log.windowHours * 3_600_000;
-  return { context, keep, logWindowMs, openStore, staleAfterSeconds, ...uploads };
-}
-
-function startEndorsing(
-  context: OffsiteContext & Pick<Parts, 'log'>,
-  agents: () => string,
-  opened: ShutdownStack,
-): void {
-  const stopping = new AbortController();
-  const ended = keepAgentsEndorsed(context, agents, stopping.signal);
-  opened.onClose('endorsements', async () => {
-    stopping.abort();
-    await ended;
-  });
-}
-
-function startUploads(
-  context: OffsiteContext & Pick<Parts, 'log'>,
-  {
-    operations,
-    ...settings
-  }: Pick<Parts, 'operations'> & Pick<Offsite, 'keep'> & { readonly everyMs: number },
-  opened: ShutdownStack,
-): Pick<Offsite, 'state' | 'lookNow'> {
-  const { self, peers } = context.identity;
   const state: CopyState = {};
-  let wakeUp = new AbortController();
-  const schedule = {
-    ...settings,
-    place: [self, ...peers.map(({ name }) => name)].sort().indexOf(self),
-    isRestoring: () => operations.active !== undefined,
-    nextWakeUp: () => (wakeUp = new AbortController()).signal,
-  };
-  const stopping = new AbortController();
-  const ended = keepCopyNew(context, schedule, { state, signal: stopping.signal });
-  opened.onClose('off-site copies', async () => {
-    stopping.abort();
-    await ended;
-  });
-  const lookNow = (): void => {
-    wakeUp.abort();
-  };
-  return { state, lookNow };
+  const place = mesh.peers.filter(({ name }) => name < agent.name).length;
+  const isRestoring = (): boolean => operations.active !== undefined;
+  const schedule = { everyMs: offsite.everyMinutes * 60_000, keep, place, isRestoring };
+  const lookNow = opened.repeat(keepCopyNew({ ...context, log }, schedule, state));
+  if (agentList !== undefined) opened.repeat(keepAgentsEndorsed(context, () => agentList.text));
+  const logWindowMs = snapshots.log && snapshots.log.windowHours * 3_600_000;
+  return { context, keep, logWindowMs, openStore, staleAfterSeconds, state, lookNow };
 }
 
 /** Returns the clusters of which this host has been a member. */

@@ -86,7 +86,7 @@ export async function openRestores(
   opened.onClose('mesh', () => mesh.close());
   methods.setMesh(mesh);
   await operations.resume();
-  askInBackground(options, { operations, methods, clock }, opened);
+  askInBackground(options, { operations, methods }, opened);
   return { operations, methods, mesh };
 }
 
@@ -121,19 +121,12 @@ function planningMethods(
 /** Asks the peers how operations ended whose coordinator is silent. Ends with the agent. */
 function askInBackground(
   { config, log }: AgentOptions,
-  { operations, methods, clock }: Omit<Restores, 'mesh'> & Pick<LocalParts, 'clock'>,
+  { operations, methods }: Omit<Restores, 'mesh'>,
   opened: ShutdownStack,
 ): void {
-  const asking = new AbortController();
   const takeoverAfterMs = config.restore.takeoverAfterSeconds * 1000;
-  const asked = askForOutcomes(
-    { operations, call: methods.call, clock, log, agent: config.agent.name, takeoverAfterMs },
-    asking.signal,
-  );
-  opened.onClose('outcomes', async () => {
-    asking.abort();
-    await asked;
-  });
+  const agent = config.agent.name;
+  opened.repeat(askForOutcomes({ operations, call: methods.call, log, agent, takeoverAfterMs }));
 }
 
 async function sweepStagingOf({ config, log }: AgentOptions, operations: Operations): Promise<void> {

@@ -13,7 +13,7 @@ import type { LocalParts } from './open-local-parts.ts';
 /** Opens the list of those who may have signed the off-site copies. */
 export async function openSignerList(
   { config, configFile, log }: Pick<AgentOptions, 'config' | 'configFile' | 'log'>,
-  { audit, clock }: Pick<LocalParts, 'audit' | 'clock'>,
+  { audit }: Pick<LocalParts, 'audit'>,
   opened: ShutdownStack,
 ): Promise<SignerList> {
   const { agent, mesh } = config;
@@ -22,7 +22,7 @@ export async function openSignerList(
   const recovered = signersIn(await readInputText(configFile, MAX_SETTINGS_BYTES), configFile);
   const list = await SignerList.open({ stateDir: agent.stateDir, names, recovered, audit, log });
   opened.onClose('list of signers', () => list.close());
-  repeatWrite('the list of signers', list, { clock, log }, opened);
+  opened.repeat(repeatWrite('the list of signers', list));
   return list;
 }
 

@@ -1,5 +1,6 @@
-import { setTimeout as timeout } from 'node:timers/promises';
 import { AgentError } from '../../base/agent-error.ts';
+import { repeat, type Loop, type LoopTools, type RepeatedJob } from '../../base/repeat.ts';
+import { withinTime } from '../../base/within-time.ts';
 
 /** Why the parts close. After `reload`, the same process opens them again. */
 export type Ending = 'stop' | 'reload';
@@ -12,15 +13,28 @@ interface Opened {
 /** The open parts of the agent. Closes them in reverse order, each with a time limit, and continues after failures. */
 export class ShutdownStack {
   readonly #graceMs: number;
+  readonly #tools: LoopTools;
   readonly #opened: Opened[] = [];
 
-  constructor(graceMs: number) {
+  constructor(graceMs: number, tools: LoopTools) {
+    this.#tools = tools;
     this.#graceMs = graceMs;
   }
 
   /** Registers a part. Call it directly after the part was opened. */
   onClose(name: string, close: Opened['close']): void {
     this.#opened.push({ name, close });
+  }
+
+  /** Runs a job in the background until the parts close. Returns the function that wakes it. */
+  repeat(job: RepeatedJob): Loop['wake'] {
+    const closing = new AbortController();
+    const { wake, ended } = repeat(job, this.#tools, closing.signal);
+    this.onClose(job.what, async () => {
+      closing.abort(new AgentError('CANCELLED', 'the agent is stopping'));
+      await ended;
+    });
+    return wake;
   }
 
   get isEmpty(): boolean {
@@ -32,25 +46,13 @@ export class ShutdownStack {
     const failures: unknown[] = [];
     for (let part = this.#opened.pop(); part !== undefined; part = this.#opened.pop()) {
       try {
-        await this.#closeOne(part, ending);
+        const limit = { clock: this.#tools.clock, timeoutMs: this.#graceMs, what: `closing "${part.name}"` };
+        await withinTime(Promise.resolve(part.close(ending)), limit);
       } catch (error) {
         failures.push(error);
       }
     }
     if (failures.length > 0)
       throw new AggregateError(failures, `${failures.length} part(s) of the agent failed to close`);
-  }
-
-  async #closeOne(part: Opened, ending: Ending): Promise<void> {
-    const abort = new AbortController();
-    const late = timeout(this.#graceMs, undefined, { signal: abort.signal }).then(() => {
-      throw new AgentError('TIMED_OUT', `${part.name} did not close within ${this.#graceMs} ms`);
-    });
-    late.catch(() => undefined);
-    try {
-      await Promise.race([part.close(ending), late]);
-    } finally {
-      abort.abort();
-    }
   }
 }

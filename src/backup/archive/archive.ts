@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { repeat } from '../../base/repeat.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
@@ -25,7 +26,7 @@ export interface ArchiveOptions extends KeeperOptions {
 
 const LOOK_EVERY_MS = 500;
 /** After an error, a look reads a whole segment and a whole piece again. */
-const MAX_RETRY_MS = 8000;
+const RETRY = { firstMs: 1000, longestMs: 8000 };
 const STATUS_TIMEOUT_MS = 2000;
 const MAX_PIECE_BYTES = 8 << 20;
 
@@ -43,7 +44,7 @@ export class Archive implements LogArchive {
   readonly #listeners = new Set<Listener>();
   readonly #closing = new AbortController();
   #whyPaused: () => string | undefined = () => 'the agent is starting';
-  #failures = 0;
+  #failures: { readonly count: number; readonly last?: unknown } = { count: 0 };
   #running: Promise<void> | undefined;
 
   constructor(pieces: StoredPieces, options: ArchiveOptions) {
@@ -72,7 +73,13 @@ export class Archive implements LogArchive {
   /** @param whyPaused - Names the work during which the agent must leave the files of etcd alone. */
   start(whyPaused: () => string | undefined): void {
     this.#whyPaused = whyPaused;
-    this.#running = this.#run();
+    const step = async (): Promise<void> => {
+      await this.#look(false);
+      // Each start and each election of etcd can fail a look or two, which the log need not show.
+      if (this.#failures.count > 2) throw this.#failures.last;
+    };
+    const job = { what: 'follow the log of the member', everyMs: LOOK_EVERY_MS, retry: RETRY, step };
+    this.#running = repeat(job, this.#options, this.#closing.signal).ended;
   }
 
   async lookNow(signal: AbortSignal): Promise<void> {
@@ -108,15 +115,6 @@ export class Archive implements LogArchive {
     await this.#looks.run(() => this.#writer.close()).catch(() => undefined);
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#closing;
-    while (!signal.aborted) {
-      await this.#look(false);
-      const waitMs = Math.min(MAX_RETRY_MS, LOOK_EVERY_MS * 2 ** Math.max(0, this.#failures - 2));
-      await this.#options.clock.sleep(waitMs, signal).catch(() => undefined);
-    }
-  }
-
   /** Never rejects. */
   async #look(isThorough: boolean): Promise<void> {
     const { signal } = this.#closing;
@@ -126,10 +124,10 @@ export class Archive implements LogArchive {
       try {
         signal.throwIfAborted();
         problem = this.#whyPaused() ?? (await this.#follower.look(isThorough, signal));
-        this.#failures = 0;
+        this.#failures = { count: 0 };
       } catch (error) {
         if (signal.aborted) return;
-        this.#failures += 1;
+        this.#failures = { count: this.#failures.count + 1, last: error };
         problem = asAgentError(error).message;
       }
       this.#note(problem, startedMs);
@@ -140,9 +138,6 @@ export class Archive implements LogArchive {
   }
 
   #note(problem: string | undefined, startedMs: number): void {
-    const { log } = this.#options;
-    // Each start and each election has a look or two with a problem.
-    if (this.#failures === 3) log.warn({ problem }, 'cannot follow the log of the member');
     const { appender } = this.#follower.following ?? {};
     const position = appender && {
       ...{ chain: appender.chain, lastIndex: appender.end?.index, lastTerm: appender.end?.term },

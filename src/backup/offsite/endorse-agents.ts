@@ -1,10 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { asAgentError } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import { textToSign } from '../../formats/offsite/copy-manifest.ts';
 import { signText } from '../../mesh/agent-signature.ts';
 import { endorsementsPrefixOf } from './copy-names.ts';
@@ -53,36 +51,20 @@ export async function endorseAgents(
 }
 
 /**
- * Calls `endorseAgents` after each change, until the signal is aborted. It does not wait for an upload or a restore.
+ * Calls `endorseAgents` after each change. It does not wait for an upload or a restore.
  *
  * @param agents - Returns the present list of the agents.
  */
-export async function keepAgentsEndorsed(
-  context: OffsiteContext & { readonly log: Log },
-  agents: () => string,
-  signal: AbortSignal,
-): Promise<void> {
-  const { identity, clock, log } = context;
+export function keepAgentsEndorsed(context: OffsiteContext, agents: () => string): RepeatedJob {
+  const { identity, clock } = context;
   let last = { lists: [] as unknown[], atMs: 0 };
-  let failures = 0;
-  while (!signal.aborted) {
+  const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
     const lists = [agents(), identity.signers?.()];
     const isDue = !isDeepStrictEqual(lists, last.lists) || clock.now() - last.atMs > AGAIN_MS;
-    let waitMs = LOOK_MS;
-    try {
-      if (isDue && knowsRightToWrite(context)) {
-        await endorseAgents(context, signal);
-        [last, failures] = [{ lists, atMs: clock.now() }, 0];
-      }
-    } catch (thrown) {
-      if (thrown === signal.reason) return;
-      const { code, message } = asAgentError(thrown);
-      waitMs = backoffMs(failures++, RETRY);
-      log.warn(
-        { code, message, waitMs },
-        'the list of agents could not be stored off-site. The agent tries again',
-      );
-    }
-    await clock.sleep(waitMs, signal).catch(() => undefined);
-  }
+    if (!isDue || !knowsRightToWrite(context)) return 'skipped';
+    await endorseAgents(context, signal);
+    last = { lists, atMs: clock.now() };
+    return LOOK_MS;
+  };
+  return { what: 'store the list of agents off-site', everyMs: LOOK_MS, retry: RETRY, step };
 }

@@ -1,6 +1,6 @@
-import { asAgentError } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
+import type { AgentError } from '../../base/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
@@ -37,8 +37,6 @@ interface CopySchedule {
   readonly isRestoring: () => boolean;
   /** Which copies of the cluster to keep. The others are marked after each upload. */
   readonly keep: KeepPolicy;
-  /** Returns a signal that ends the next wait early. */
-  readonly nextWakeUp?: () => AbortSignal;
 }
 
 /** What `lifeboat status` shows. */
@@ -60,42 +58,32 @@ interface Run extends TransferOptions {
 }
 
 /**
- * Uploads the newest verified snapshot of this host whenever the newest copy of the cluster is too old. Runs
- * until the signal is aborted. After an error, tries again later, and continues the upload.
+ * Uploads the newest verified snapshot of this host whenever the newest copy of the cluster is too old.
+ * After an error, tries again later, and continues the upload.
  *
  * @param state - Updated during and after each attempt.
  */
-export async function keepCopyNew(
-  context: OffsiteContext & { readonly log: Log },
-  schedule: CopySchedule,
-  { state, signal }: { readonly state: CopyState; readonly signal: AbortSignal },
-): Promise<void> {
-  const { clock, log } = context;
+export function keepCopyNew(context: Context, schedule: CopySchedule, state: CopyState): RepeatedJob {
+  const { clock } = context;
   const isoTime = (ms: number): string => new Date(ms).toISOString();
   const onProgress = (progress: TransferProgress): void => {
     state.running = { ...progress, at: isoTime(clock.now()) };
   };
   const startedAtMs = clock.now();
-  let failures = 0;
-  while (!signal.aborted) {
-    const wakeUp = schedule.nextWakeUp?.() ?? signal;
-    let waitMs: number;
-    try {
-      waitMs = await uploadIfDue(context, { ...schedule, startedAtMs }, { state, signal, onProgress });
-      delete state.waiting;
-      failures = 0;
-    } catch (thrown) {
-      if (thrown === signal.reason) return;
-      const { code, message } = asAgentError(thrown);
-      waitMs = backoffMs(failures++, { firstMs: FIRST_RETRY_MS, longestMs: schedule.everyMs });
-      const nowMs = clock.now();
-      const since = state.waiting?.since ?? isoTime(nowMs);
-      state.waiting = { problem: `${code}: ${message}`, since, nextAttemptAt: isoTime(nowMs + waitMs) };
-      log.warn({ code, message, waitMs }, 'the off-site copies could not be updated. The agent tries again');
-    }
-    delete state.running;
-    await clock.sleep(waitMs, AbortSignal.any([signal, wakeUp])).catch(() => undefined);
-  }
+  const step = async (signal: AbortSignal): Promise<number> => {
+    const uploading = uploadIfDue(context, { ...schedule, startedAtMs }, { state, signal, onProgress });
+    const waitMs = await uploading.finally(() => {
+      delete state.running;
+    });
+    delete state.waiting;
+    return waitMs;
+  };
+  const onFailure = ({ code, message }: AgentError, waitMs: number): void => {
+    const since = state.waiting?.since ?? isoTime(clock.now());
+    state.waiting = { problem: `${code}: ${message}`, since, nextAttemptAt: isoTime(clock.now() + waitMs) };
+  };
+  const retry = { firstMs: FIRST_RETRY_MS, longestMs: schedule.everyMs };
+  return { what: 'update the off-site copies', everyMs: NOT_READY_MS, retry, step, onFailure };
 }
 
 type Context = OffsiteContext & { readonly log: Log };

@@ -1,16 +1,15 @@
-import { asAgentError } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf } from '../catalog/base-index.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isUsable } from './list-copies.ts';
+import type { LogUploader, UploaderContext } from './log-uploader.ts';
+import type { ChainUpload } from './log/chain-upload.ts';
 import { lookAtStore } from './look-at-store.ts';
 import { hasLostData } from './protect-copies.ts';
 import { pushCopy } from './push-copy.ts';
-import type { ChainUpload } from './log/chain-upload.ts';
-import type { LogUploader, UploaderContext } from './log-uploader.ts';
 
 const STEP_MS = 1000;
 /** The schedule of the copies can be about to store one. */
@@ -40,29 +39,25 @@ interface Need {
 }
 
 /**
- * Stores a copy soon after a gap or a new chain, because the pieces are useless without one. Runs until the signal is
- * aborted, and makes no request while the store has a base.
+ * Stores a copy soon after a gap or a new chain, because the pieces are useless without one.
+ * Makes no request while the store has a base.
  */
-export async function keepBase(
-  context: BaseContext,
-  uploader: LogUploader,
-  signal: AbortSignal,
-): Promise<void> {
-  const { clock, log } = context;
+export function keepStoredBase(context: BaseContext, uploader: LogUploader): RepeatedJob {
+  const { clock } = context;
   let need: Need | undefined;
-  while (await sleepUnlessAborted(clock, STEP_MS, signal)) {
+  const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
     need = nextNeed(context, uploader, need);
-    if (need === undefined || clock.now() < need.nextAtMs) continue;
+    if (need === undefined || clock.now() < need.nextAtMs)
+      return uploader.state.hasBase ? STEP_MS : 'skipped';
     try {
       await findOrStoreBase(context, need, signal);
       uploader.tellPeers(need.upload, signal);
-    } catch (thrown) {
-      if (signal.aborted) return;
-      const { code, message } = asAgentError(thrown);
-      log.warn({ code, message }, 'the log in the store has no copy to begin from. The agent tries again');
+      return STEP_MS;
+    } finally {
+      need.nextAtMs = clock.now() + backoffMs(need.attempts++, RETRY);
     }
-    need.nextAtMs = clock.now() + backoffMs(need.attempts++, RETRY);
-  }
+  };
+  return { what: 'store a copy as the base of the log', everyMs: STEP_MS, givesWay: true, step };
 }
 
 function nextNeed(context: BaseContext, uploader: LogUploader, need: Need | undefined): Need | undefined {

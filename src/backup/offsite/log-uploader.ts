@@ -1,19 +1,17 @@
-import { asAgentError } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
 import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import type { OffsiteContext } from './offsite-context.ts';
+import type { LogUploads, LogUploadState } from './log-uploads.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';
 import { findMemberWithheld, findStoreWithheld, type UploadingMember } from './log/find-withheld.ts';
-import type { LogUploads, LogUploadState } from './log-uploads.ts';
 import { PieceStore } from './log/piece-store.ts';
 import { endOf, patienceMs, type Lack } from './log/stored-facts.ts';
+import type { OffsiteContext } from './offsite-context.ts';
 
 /** An idle step reads nothing. */
 const STEP_MS = 1000;
@@ -22,8 +20,6 @@ const VERDICT_MS = 10_000;
 const MEMBER_TIMEOUT_MS = 500;
 const PEER_TIMEOUT_MS = 2000;
 const RETRY = { firstMs: 1000, longestMs: 10_000 };
-/** The length of the agent's log is limited, and an outage can be long. */
-const WARN_EVERY_FAILURES = 30;
 
 export interface UploaderContext extends OffsiteContext, UploadingMember {
   readonly archive: LogArchive;
@@ -96,22 +92,21 @@ export class LogUploader implements LogUploads {
     }
   }
 
-  /** Runs until the signal is aborted. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#context;
-    for (let waitMs = 0, failures = 0; await sleepUnlessAborted(clock, waitMs, signal);) {
-      try {
-        waitMs = await this.#step(signal);
-        if (this.#problem === undefined) failures = 0;
-      } catch (thrown) {
-        if (signal.aborted) break;
-        const { code, message } = asAgentError(thrown);
-        this.#problem = { message: `${code}: ${message}`, sinceMs: this.#problem?.sinceMs ?? clock.now() };
-        if (failures % WARN_EVERY_FAILURES === 0)
-          log.warn({ code, message }, 'the log could not be stored off-site. The agent tries again');
-        waitMs = backoffMs(failures++, RETRY);
-      }
-    }
+  readonly job: RepeatedJob = {
+    what: 'store the log off-site',
+    everyMs: STEP_MS,
+    retry: RETRY,
+    step: async (signal) => {
+      const waitMs = await this.#step(signal);
+      return this.#problem === undefined ? waitMs : 'skipped';
+    },
+    onFailure: ({ code, message }) => {
+      const { sinceMs = this.#context.clock.now() } = this.#problem ?? {};
+      this.#problem = { message: `${code}: ${message}`, sinceMs };
+    },
+  };
+
+  async close(): Promise<void> {
     await this.#store.close();
   }
 

@@ -1,6 +1,7 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
@@ -34,7 +35,7 @@ const INTERVAL_MS = 30 * 60_000;
 /** Snapshots are often taken at the full and the half hour. They are then complete. */
 const OFFSET_MS = 5 * 60_000;
 /** Pauses before the first looks after the start, because peers can start later. */
-const FIRST_PAUSES_MS = [10_000, 50_000, 240_000];
+const FIRST_PAUSES_MS = [10_000, 50_000, 240_000] as const;
 const ASK_TIMEOUT_MS = 5000;
 const MAX_SNAPSHOTS = 8;
 
@@ -63,23 +64,23 @@ export async function askForSnapshots(
 }
 
 /**
- * Fetches copies of the newest snapshot of the cluster for this host, until `signal` aborts. All
+ * Fetches copies of the newest snapshot of the cluster for this host. All
  * hosts look at the same times, so that they choose the same snapshot.
  */
-export async function keepFetchingCopies(options: PeerCopyOptions, signal: AbortSignal): Promise<void> {
-  const { clock, copies, log, peers } = options;
-  if (copies === 0 || peers.length === 0) return;
-  for (let count = 0; ; count += 1) {
-    const nextMs = INTERVAL_MS - ((clock.now() - OFFSET_MS) % INTERVAL_MS);
-    await clock.sleep(FIRST_PAUSES_MS[count] ?? nextMs, signal).catch(() => undefined);
-    if (signal.aborted) return;
-    try {
+export function keepFetchingCopies(options: PeerCopyOptions): RepeatedJob {
+  let looks = 0;
+  return {
+    what: 'copy a snapshot to this host',
+    givesWay: true,
+    firstWaitMs: FIRST_PAUSES_MS[0],
+    get everyMs() {
+      return FIRST_PAUSES_MS[looks] ?? INTERVAL_MS - ((options.clock.now() - OFFSET_MS) % INTERVAL_MS);
+    },
+    step: async (signal) => {
+      looks += 1;
       await options.unlessRestoring((allowed) => look(options, allowed), signal);
-    } catch (error) {
-      const { code, message } = asAgentError(error);
-      if (code !== 'CANCELLED') log.warn({ code, problem: message }, 'cannot copy a snapshot to this host');
-    }
-  }
+    },
+  };
 }
 
 async function look(options: PeerCopyOptions, signal: AbortSignal): Promise<void> {

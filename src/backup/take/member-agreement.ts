@@ -1,8 +1,7 @@
 import { asAgentError } from '../../base/agent-error.ts';
-import { FailureLog } from '../../base/log/failure-log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
-import { withinTime } from '../../base/within-time.ts';
+import { repeat } from '../../base/repeat.ts';
+import { LATE, unlessLate, withinTime } from '../../base/within-time.ts';
 import type { MemberList } from '../../etcd/client/cluster.ts';
 import type { Disagreement } from '../../formats/member-agreement.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
@@ -120,16 +119,16 @@ export class MemberAgreement implements SnapshotJudge {
     const own = taken.hasTrailer ? hashOfSnapshot(taken) : undefined;
     this.#sizeBytes = taken.sizeBytes;
     const comparing = this.#compare(() => Promise.resolve(own));
-    const comparison = await this.#unlessLate(comparing);
+    const comparison = await unlessLate(comparing, this.#context.clock, SNAPSHOT_WAIT_MS);
     const stored = await this.#context.catalog.list();
     const contradiction =
-      comparison === undefined || comparison === 'late'
+      comparison === undefined || comparison === LATE
         ? await this.#inheritedContradiction(taken, stored)
         : this.#contradictionIn(comparison, taken);
     const manifest = withContradiction(taken, contradiction);
     const storing = store(manifest);
     // In the same turn, so that nobody finds the snapshot before it is held back.
-    if (comparison === 'late')
+    if (comparison === LATE)
       this.#recordLate(
         storing.then(
           () => comparing,
@@ -146,19 +145,6 @@ export class MemberAgreement implements SnapshotJudge {
     if (this.state.disagreement !== undefined)
       return Math.max(REPEAT_MS, this.#sizeBytes / REPEAT_BYTES_PER_MS);
     return this.#hasComparedAll ? undefined : FIRST_PAUSES_MS[look];
-  }
-
-  async #unlessLate<T>(work: Promise<T>): Promise<T | 'late'> {
-    const ended = new AbortController();
-    const late = (): 'late' => 'late';
-    try {
-      return await Promise.race([
-        work,
-        this.#context.clock.sleep(SNAPSHOT_WAIT_MS, ended.signal).then(late, late),
-      ]);
-    } finally {
-      ended.abort();
-    }
   }
 
   /** Until the result is known, holds the snapshot back, and keeps the newest undisputed one from retention. */
@@ -191,16 +177,12 @@ export class MemberAgreement implements SnapshotJudge {
 
   /** The member list costs little, and the next comparison of a large database can be an hour away. */
   async #watchMembers({ unlessRestoring, signal }: Connection): Promise<void> {
-    const failures = new FailureLog(this.#context.log, 'check which members have left');
-    while (await sleepUnlessAborted(this.#context.clock, REPEAT_MS, signal)) {
-      if (this.state.disagreement === undefined) continue;
-      try {
+    const step = async (): Promise<void> => {
+      if (this.state.disagreement !== undefined)
         await unlessRestoring((allowed) => this.#forgetFormerMembers(allowed), signal);
-        failures.succeeded();
-      } catch (error) {
-        if (!signal.aborted) failures.failed(error);
-      }
-    }
+    };
+    await repeat({ what: 'check which members have left', everyMs: REPEAT_MS, step }, this.#context, signal)
+      .ended;
   }
 
   /** No comparison can end a disagreement with a member that has left. */

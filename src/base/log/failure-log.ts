@@ -3,12 +3,14 @@ import type { Log } from './log.ts';
 
 /** Logs a lasting failure of repeated work once, because a line for each attempt fills the log. */
 export class FailureLog {
-  readonly #log: Log;
+  /** The failures since the last success. */
+  count = 0;
+  readonly #log: Log | undefined;
   readonly #task: string;
   #problem: string | undefined;
 
   /** @param task - Follows "cannot", for example `record the members`. */
-  constructor(log: Log, task: string) {
+  constructor(log: Log | undefined, task: string) {
     this.#log = log;
     this.#task = task;
   }
@@ -20,12 +22,14 @@ export class FailureLog {
 
   failed(error: unknown): void {
     const problem = messageOf(error);
-    if (problem !== this.#problem) this.#log.error({ err: error }, `cannot ${this.#task}; retrying`);
+    if (problem !== this.#problem) this.#log?.error({ err: error }, `cannot ${this.#task}; retrying`);
     this.#problem = problem;
+    this.count += 1;
   }
 
   succeeded(): void {
-    if (this.#problem !== undefined) this.#log.info({}, `can ${this.#task} again`);
+    if (this.#problem !== undefined) this.#log?.info({}, `can ${this.#task} again`);
     this.#problem = undefined;
+    this.count = 0;
   }
 }

@@ -1,11 +1,12 @@
-import { setTimeout as timeout } from 'node:timers/promises';
 import { Worker, type MessagePort } from 'node:worker_threads';
 import { AgentError, messageOf } from '../agent-error.ts';
+import { systemClock } from '../clock.ts';
 import { countBlockedThread } from '../directory-access.ts';
+import type { OnBytes } from '../hash-file.ts';
 import { limitGarbageAndBuffers } from '../limit-garbage.ts';
+import { LATE, unlessLate } from '../within-time.ts';
 import { keepIdleThread, takeIdleThread } from './idle-threads.ts';
 import { unpackError, type PackedError } from './packed-error.ts';
-import type { OnBytes } from '../hash-file.ts';
 
 /** The code that a thread runs. See `serveThreadJob`. */
 export interface ThreadProgram {
@@ -94,16 +95,8 @@ function startJob(program: ThreadProgram, threadJob: ThreadJob, transferList: Me
 }
 
 async function terminate(worker: Worker): Promise<void> {
-  const timer = new AbortController();
   const ended = worker.terminate();
-  const late = timeout(END_TIMEOUT_MS, undefined, { signal: timer.signal }).then(
-    () => {
-      countBlockedThread(ended);
-    },
-    () => undefined,
-  );
-  await Promise.race([ended, late]);
-  timer.abort();
+  if ((await unlessLate(ended, systemClock, END_TIMEOUT_MS)) === LATE) countBlockedThread(ended);
 }
 
 async function resultOf(worker: Worker, job: string, { signal, onBytes }: ThreadOptions): Promise<unknown> {

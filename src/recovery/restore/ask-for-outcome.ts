@@ -1,15 +1,14 @@
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
 import type { KnownOutcome } from '../../formats/restore-messages.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LocalOperation } from './local-operation.ts';
 import type { Operations } from './operations.ts';
-import { isTurnToTakeOver, chooseFollowUp } from './protocol/learn-outcome.ts';
+import { chooseFollowUp, isTurnToTakeOver } from './protocol/learn-outcome.ts';
 
 interface Asking {
   readonly operations: Operations;
   readonly call: CallAgent;
-  readonly clock: Clock;
   readonly log: Log;
   readonly agent: string;
   /** How long a host waits without a coordinator before it takes over. 0: never. */
@@ -24,23 +23,13 @@ const ASK_TIMEOUT_MS = 5000;
  * Adopts an abort or an acceptance. If the outcome is unknown and the operation has no coordinator,
  * this host takes over when its turn comes.
  */
-export async function askForOutcomes(asking: Asking, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) {
-    await asking.clock.sleep(POLL_INTERVAL_MS, signal).catch(() => undefined);
+export function askForOutcomes(asking: Asking): RepeatedJob {
+  const step = async (signal: AbortSignal): Promise<void> => {
     const operation = asking.operations.active;
-    if (operation === undefined || operation.isCoordinating) continue;
-    try {
-      await followUp(asking, operation, signal);
-    } catch (error) {
-      if (isAborted(signal)) return;
-      asking.log.error({ err: error }, 'cannot determine the outcome of the restore');
-    }
-  }
-}
-
-/** A function, because TypeScript assumes that `signal.aborted` did not change during an await. */
-function isAborted(signal: AbortSignal): boolean {
-  return signal.aborted;
+    if (operation?.isCoordinating === false) await followUp(asking, operation, signal);
+  };
+  const what = 'determine the outcome of the restore';
+  return { what, firstWaitMs: POLL_INTERVAL_MS, everyMs: POLL_INTERVAL_MS, step };
 }
 
 async function followUp(asking: Asking, operation: LocalOperation, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,4 @@
-import { messageOf } from '../../../base/agent-error.ts';
-import { sleepUnlessAborted } from '../../../base/time-limit.ts';
+import { repeat } from '../../../base/repeat.ts';
 import { etcdOfManifest, type PodEtcd } from '../../discovery/pod-etcd.ts';
 import type { SupervisorContext } from '../../supervisor/supervisor.ts';
 
@@ -16,16 +15,10 @@ export async function watchImage(
   signal: AbortSignal,
 ): Promise<void> {
   let keptImage: string | undefined;
-  let lastProblem: string | undefined;
-  do {
-    try {
-      const etcd = await etcdOfManifest(manifest);
-      if (etcd.staticPod.image !== keptImage) await keepProgram(etcd);
-      keptImage = etcd.staticPod.image;
-    } catch (error) {
-      const reason = messageOf(error);
-      if (!signal.aborted && reason !== lastProblem) log.warn({ reason }, 'cannot keep a copy of etcd');
-      lastProblem = reason;
-    }
-  } while (await sleepUnlessAborted(clock, LOOK_MS, signal));
+  const step = async (): Promise<void> => {
+    const etcd = await etcdOfManifest(manifest);
+    if (etcd.staticPod.image !== keptImage) await keepProgram(etcd);
+    keptImage = etcd.staticPod.image;
+  };
+  await repeat({ what: 'keep a copy of etcd', everyMs: LOOK_MS, step }, { clock, log }, signal).ended;
 }

@@ -13,6 +13,7 @@ import { pruneCopies } from '../../../../src/backup/offsite/prune-copies.ts';
 import { pushCopy } from '../../../../src/backup/offsite/push-copy.ts';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
+import { repeat } from '../../../../src/base/repeat.ts';
 import { sha256Of } from '../../../../src/formats/included-files.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { silentLog } from '../../../support/silent-log.ts';
@@ -123,7 +124,7 @@ test('the agent stores unchanged data again if its copy has lost the files, and 
     nowMs += 60_000;
     const context = { ...h1, log: silentLog, clock: { now: () => nowMs, sleep } };
     const schedule = { everyMs: 60_000, place: 0, isRestoring: () => false, keep: {} };
-    await keepCopyNew(context, schedule, { state: {}, signal: stop.signal });
+    await repeat(keepCopyNew(context, schedule, {}), context, stop.signal).ended;
     return (await listCopies(h1, signal)).copies
       .map(({ files, filesProblem }) => files?.count ?? filesProblem)
       .sort();

@@ -2,15 +2,16 @@ import { copyFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
-import { keepCopyNew, type CopyState } from '../../../../src/backup/offsite/keep-copy-new.ts';
 import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
+import { keepCopyNew, type CopyState } from '../../../../src/backup/offsite/keep-copy-new.ts';
 import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
+import { repeat } from '../../../../src/base/repeat.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
-import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
-import { openClaim } from '../../../support/stores/offsite-host.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { silentLog } from '../../../support/silent-log.ts';
+import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
+import { openClaim } from '../../../support/stores/offsite-host.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
 import { idOf, storeCopy } from './signed-copies.ts';
@@ -66,7 +67,7 @@ async function openHosts(agoMs = 0) {
       isRestoring: () => false,
       keep: {},
     };
-    await keepCopyNew(context, schedule, { state, signal: stop.signal });
+    await repeat(keepCopyNew(context, schedule, state), context, stop.signal).ended;
     return { waitMs, state };
   };
   return { path, secretFile, time, visit, h1: opened.h1.catalog, h2: opened.h2.catalog };

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { collectBlocks, MAX_PIECE_BYTES } from '../../../../src/backup/offsite/log/collect-blocks.ts';
 import { LogUploader } from '../../../../src/backup/offsite/log-uploader.ts';
+import { collectBlocks, MAX_PIECE_BYTES } from '../../../../src/backup/offsite/log/collect-blocks.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { entriesOf } from '../../../../src/backup/pieces/log-block.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock, type Clock } from '../../../../src/base/clock.ts';
 import { passNothing } from '../../../../src/base/crash-point.ts';
+import { repeat } from '../../../../src/base/repeat.ts';
 import { makeRecipients } from '../../../support/age-recipients.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { followMember, keysIn, type FollowedMember } from '../../../support/log/followed-member.ts';
@@ -40,12 +41,17 @@ function startUploader(host: OffsiteContext, member: FollowedMember, isStray = f
       pass: passNothing,
       log: silentLog,
     },
-    clock: { now: Date.now, sleep: (ms, closing) => systemClock.sleep(Math.min(ms, 20), closing) },
     call: () => Promise.reject(new Error('this host has no peers')),
     isStray: () => Promise.resolve(isStray),
   });
   const stopping = new AbortController();
-  const ended = uploader.run(stopping.signal);
+  const clock: Clock = {
+    now: Date.now,
+    sleep: (ms, closing) => systemClock.sleep(Math.min(ms, 20), closing),
+  };
+  const ended = repeat(uploader.job, { clock, log: silentLog }, stopping.signal).ended.then(() =>
+    uploader.close(),
+  );
   return {
     uploader,
     complete: async () => {
