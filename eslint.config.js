@@ -19,6 +19,10 @@ const supervisorKind = {
 
 const restrictedSyntax = [
   supervisorKind,
+  {
+    selector: 'ObjectExpression > SpreadElement > ObjectExpression',
+    message: 'Write the properties directly.',
+  },
   { selector: 'TSEnumDeclaration', message: 'Use a union of string literals, or an object `as const`.' },
   { selector: 'ExportDefaultDeclaration', message: 'Export by name, so that it has one name everywhere.' },
   {

@@ -73,7 +73,11 @@ function parseFields(written: readonly string[]): ReturnType<typeof parseCron> {
   }
   const at = (index: number): readonly number[] => values[index] ?? [];
   return {
-    ...{ seconds: at(0), minutes: at(1), hours: at(2), days: at(3), months: at(4) },
+    seconds: at(0),
+    minutes: at(1),
+    hours: at(2),
+    days: at(3),
+    months: at(4),
     weekdays: ascending(at(5).map((weekday) => weekday % 7)),
     isEitherDay: [words[3], words[5]].every((word) => word?.startsWith('*') === false),
   };

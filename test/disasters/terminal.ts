@@ -41,8 +41,12 @@ export async function type({ site, note }: Run, host: LabHost, command: string):
     timedOut,
   } = await execa('/bin/sh', ['-c', shell], {
     env: {
-      ...{ NODE: QUICK_NODE, PROGRAM: site.program, NO_COLOR: '1', AWS_EC2_METADATA_DISABLED: 'true' },
-      ...{ LIFEBOAT_SOCKET: host.socket, LIFEBOAT_CONFIG: host.configFile },
+      NODE: QUICK_NODE,
+      PROGRAM: site.program,
+      NO_COLOR: '1',
+      AWS_EC2_METADATA_DISABLED: 'true',
+      LIFEBOAT_SOCKET: host.socket,
+      LIFEBOAT_CONFIG: host.configFile,
       PATH: [dirname(etcdBinary('etcdctl')), process.env['PATH']].join(delimiter),
     },
     all: true,

@@ -48,14 +48,15 @@ async function upgrade(commit: string, name: 'cluster' | 'keys' | 'log', lost?: 
   await writeFile(configFile, await forThisMachine(await readFile(configFile, 'utf8'), scratch.path));
   const recorded = await filesIn(join(directory, 'state'));
   const host = {
-    ...{
-      name: 'h1',
-      directory,
-      configFile,
-      socket: join(directory, 'control.sock'),
-      dataDir: join(directory, 'etcd'),
-    },
-    ...{ clientUrl: '', peerUrl: '', monitoringUrl: '', meshPort: 0 },
+    name: 'h1',
+    directory,
+    configFile,
+    socket: join(directory, 'control.sock'),
+    dataDir: join(directory, 'etcd'),
+    clientUrl: '',
+    peerUrl: '',
+    monitoringUrl: '',
+    meshPort: 0,
   };
   const lab = new LabCluster([host], { node: QUICK_NODE });
   const dispose = async (): Promise<void> => {

@@ -67,9 +67,17 @@ export class RestoreWorld {
     this.hosts = plan.decided.hosts.map(
       ({ agent, found }) =>
         new SimulatedHost({
-          ...{ name: agent, plan, rules, found, hasPods, graceMs: GRACE_MS },
+          name: agent,
+          plan,
+          rules,
+          found,
+          hasPods,
+          graceMs: GRACE_MS,
           others: otherHostsOf(this, agent),
-          ...{ separateWal: separateWal(agent), say: this.say, nextId: network.nextId, post: network.post },
+          separateWal: separateWal(agent),
+          say: this.say,
+          nextId: network.nextId,
+          post: network.post,
           snapshots: shelves.get(agent) ?? new SimulatedSnapshots(),
           reachSnapshots: (holder) =>
             this.reach(agent, holder) === undefined ? undefined : shelves.get(holder),

@@ -55,7 +55,8 @@ test('the gate allows three repeated tests, and not four', () => {
 test('the gate fails without Go and without built programs, and says why', async () => {
   await using cache = await temporaryDirectory();
   const { exitCode, stdout } = await execa(process.execPath, ['--import', 'tsx', 'tools/gate/main.ts'], {
-    ...{ cwd: ROOT, reject: false },
+    cwd: ROOT,
+    reject: false,
     env: { PATH: cache.path, XDG_CACHE_HOME: cache.path },
   });
   expect(stdout).toMatch(
@@ -105,7 +106,9 @@ test('only a failure of the lab is repeated, and the report also has failed hook
   expect(files.toSorted((a, b) => a.path.localeCompare(b.path))).toMatchObject([
     { path: 'test/hook.test.js', passed: 0, failed: [{ error: 'no cluster' }] },
     {
-      ...{ path: 'test/tests.test.js', passed: 2, skipped: ['is skipped'] },
+      path: 'test/tests.test.js',
+      passed: 2,
+      skipped: ['is skipped'],
       failed: [{ name: 'fails', error: 'always', details: ['tests.test.js:4', 'more'] }],
       repeated: [{ name: 'is flaky', error: 'LAB FAILURE: first' }],
     },
@@ -146,7 +149,8 @@ test('the 20 slowest files are listed, the slowest first', () => {
 
 test('what could not be run is told with its reason, and counts as skipped', () => {
   const file = result('test/a.test.ts', {
-    ...{ passed: 12, skipped: ['a', 'b'] },
+    passed: 12,
+    skipped: ['a', 'b'],
     failed: [{ name: 'a host', error: 'Error: no answer' }],
     repeated: [{ name: 'a disk', error: 'Error: slow' }],
   });

@@ -58,7 +58,10 @@ export async function benchmarkRecovery(run: RecoveryRun): Promise<readonly Benc
   const { name, objects, limits, rounds, directory, say } = run;
   const node = await packagedNode(directory);
   await using lab = await startLab({
-    ...{ hosts: HOSTS, directory: join(directory, 'lab'), etcdFlags: ETCD_FLAGS, node },
+    hosts: HOSTS,
+    directory: join(directory, 'lab'),
+    etcdFlags: ETCD_FLAGS,
+    node,
     configure: (config) => ({ ...config, snapshots: {}, restore: {} }),
   });
   await lab.untilHealthy();

@@ -113,7 +113,9 @@ async function recordKeys(release: Release): Promise<void> {
   if (identity === undefined || recovery === undefined) return;
   const { configure, ...options } = await optionsFor(release, 'keys');
   await using lab = await startLab({
-    ...{ ...options, hosts: 1, started: 0 },
+    ...options,
+    hosts: 1,
+    started: 0,
     configure: (config, host) => ({
       ...configure?.(config, host),
       mesh: { listen: config['mesh']?.['listen'] },

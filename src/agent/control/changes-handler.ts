@@ -65,7 +65,11 @@ async function listChanges(
   await new HistoryWalk(
     points,
     {
-      ...{ files, replays, prefixes: query.prefixes, onProblem, onProgress },
+      files,
+      replays,
+      prefixes: query.prefixes,
+      onProblem,
+      onProgress,
       afterRevision: Math.max(afterRevision, firstRevision),
       lastRevision: Math.min(lastRevision, possibleRevision),
       onChanges: (changes) => sendChanges(changes, times, send),

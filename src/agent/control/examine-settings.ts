@@ -64,7 +64,9 @@ async function examineRecoveryFile({
   if (offsite === undefined || offsite.readOnly === true) return undefined;
   if (dirname(configFile) !== dirname(path) || !(await pathExists(path))) return undefined;
   const gap = findKitGap(await readInputText(path, MAX_SETTINGS_BYTES), {
-    ...{ mesh, offsite, signers: signerList.signers },
+    mesh,
+    offsite,
+    signers: signerList.signers,
     ca: await readBucketCa(offsite.s3?.caFile),
     certificate: mesh.tls?.isPinned === true ? await readTextIfPresent(mesh.tls.certFile) : undefined,
   });

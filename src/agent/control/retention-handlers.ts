@@ -19,7 +19,11 @@ export function retentionHandlers({
         const { id, sha256, sizeBytes } = manifest;
         await audit.append({
           event: 'snapshot-deleted',
-          ...{ snapshot: id, sha256, sizeBytes, force: false, requestedBy },
+          snapshot: id,
+          sha256,
+          sizeBytes,
+          force: false,
+          requestedBy,
         });
       }
       if (removed.size > 0) log.info({ removed: [...removed] }, 'removed old snapshots on request');

@@ -206,7 +206,11 @@ function resultOf({
   const { revision, keyCount, hash } = booted.served;
   const served = { revision, keyCount, hash };
   return {
-    ...{ manifest, etcdVersion, served, readFrom: booted.readFrom, durationMs },
+    manifest,
+    etcdVersion,
+    served,
+    readFrom: booted.readFrom,
+    durationMs,
     ...(logProof === undefined ? {} : { logProof }),
     ...(loginProblem === undefined ? {} : { warnings: [`${loginProblem.message}. ${loginProblem.hint}`] }),
   };

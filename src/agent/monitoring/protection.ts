@@ -73,7 +73,8 @@ export class Protection {
     return {
       hasStore: offsite !== undefined,
       member: withheld?.reason === 'stray' ? undefined : memberOf(reading),
-      ...{ copy: newest, log },
+      copy: newest,
+      log,
       completeAtMs: [this.#completeAtMs, log && completeAtMs, timeOf(dataAt)],
     };
   }
@@ -122,12 +123,16 @@ export class Protection {
     if (archive === undefined) return undefined;
     const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
     const facts = {
-      ...{ archive: archive.state, startedAtMs: this.#startedAtMs, stored },
+      archive: archive.state,
+      startedAtMs: this.#startedAtMs,
+      stored,
       canFollow: serves(reading) && operations.active === undefined,
     };
     return {
       ...describeLog(facts, clock.now()),
-      ...{ uploader, storeLacksBase: hasBase === false, uploadProblem: problem?.message.slice(0, 2048) },
+      uploader,
+      storeLacksBase: hasBase === false,
+      uploadProblem: problem?.message.slice(0, 2048),
       ...(withheld?.reason === 'passwords' ? { staysOnHosts: true } : {}),
       ...(withheld?.reason === 'unsigned' ? { staysOnHosts: true, cannotSign: true } : {}),
     };

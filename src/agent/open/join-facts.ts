@@ -32,7 +32,10 @@ export async function readJoinFacts(
   const identity = await localIdentity(config.etcd, signal);
   const { generations } = history.record;
   return {
-    ...{ memberName: config.etcd.memberName, peerUrls: config.etcd.peerUrls, identity, localEtcd },
+    memberName: config.etcd.memberName,
+    peerUrls: config.etcd.peerUrls,
+    identity,
+    localEtcd,
     formerMembers: membersOfAgents({ generations }).filter(({ agent }) => agent === config.agent.name),
     hasData: isWiped !== true && (await hasEtcdData(config.etcd)),
     committedRevision: localEtcd.runs === 'yes' ? undefined : data?.committedRevision,

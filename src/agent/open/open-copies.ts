@@ -31,7 +31,10 @@ export function openCopies(
     lineage: (manifest) => history.relationOf(manifest),
     call: methods.call,
     unlessRestoring: (transfer, signal) => unlessRestoring(operations, transfer, signal),
-    ...{ catalog, mesh, clock, log },
+    catalog,
+    mesh,
+    clock,
+    log,
   };
   const usesTls = config.mesh.tls !== undefined;
   const pieces = serveLog(archive?.source ?? localLog);

@@ -23,7 +23,10 @@ export function openLogUploads(
   const { self, peers } = offsite.context.identity;
   const context: BaseContext = {
     ...offsite.context,
-    ...{ archive, etcd, call, log },
+    archive,
+    etcd,
+    call,
+    log,
     everyMs: settings.everySeconds * 1000,
     place: peers.filter(({ name }) => name < self).length,
     pass: crashPoints(environment.crash),

@@ -77,7 +77,10 @@ export function openMembership(
     generations: () => history.record.generations,
     peerIdentities: () => gossip.peerIdentities,
     peerCount: config.mesh.peers.length,
-    ...{ isBound, audit, clock, log },
+    isBound,
+    audit,
+    clock,
+    log,
   });
   const member = { agent: config.agent.name, etcd, identity, stray: base.stray };
   methods.serve({
@@ -137,8 +140,15 @@ function watchLostData(
   const { supervisor, stray, emptyStart, history, audit, clock } = base;
   const { manifest } = configuredKind(config).etcdTarget;
   const lost = new LostDataFence({
-    ...{ agent: config.agent.name, hostCount: config.mesh.peers.length + 1, isBound: fencing.isBound },
-    ...{ supervisor, stray, emptyStart, audit, clock, log },
+    agent: config.agent.name,
+    hostCount: config.mesh.peers.length + 1,
+    isBound: fencing.isBound,
+    supervisor,
+    stray,
+    emptyStart,
+    audit,
+    clock,
+    log,
     survey: async (signal) => {
       const asking = planner({ ...base, config, call: fencing.methods.call });
       return (await collectFacts(asking, asking.agents, signal)).facts;
@@ -202,7 +212,10 @@ function settledParts(
   { emptyStart: guard, startMarks: marks, supervisor }: LocalParts,
 ): Omit<Parameters<typeof settleStart>[0], 'identity' | 'call'> {
   return {
-    ...{ guard, marks, supervisor, log },
+    guard,
+    marks,
+    supervisor,
+    log,
     usesConfiguredData: (signal) => configuredKind(config).usesConfiguredData(signal),
   };
 }

@@ -72,7 +72,10 @@ export function pointContextOf(
   }: Pick<LocalParts, 'catalog' | 'verifications' | 'clock' | 'etcd' | 'supervisor'>,
 ): PointContext {
   return {
-    ...{ catalog, threadProgram, clock, log },
+    catalog,
+    threadProgram,
+    clock,
+    log,
     verifier: verifications.urgent,
     agent: config.agent.name,
     ...replaySettings(config, supervisor, environment.path),

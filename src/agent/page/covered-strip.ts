@@ -16,7 +16,9 @@ export function coveredStrip(covered: CoveredList, nowMs: number): Element {
   const bars = (kind: string, all: typeof ranges): Element[] =>
     all.map(({ fromMs, toMs }) =>
       svgElement('rect', {
-        ...{ class: kind, height: '100%', x: `${percent(fromMs - startMs).toFixed(2)}%` },
+        class: kind,
+        height: '100%',
+        x: `${percent(fromMs - startMs).toFixed(2)}%`,
         width: `${Math.max(MIN_WIDTH, percent(toMs - fromMs)).toFixed(2)}%`,
       }),
     );

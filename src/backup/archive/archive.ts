@@ -55,7 +55,12 @@ export class Archive implements LogArchive {
     this.#writer = writer;
     this.keeper = new PieceKeeper(pieces, writer, options);
     this.#follower = new MemberFollower({
-      ...{ pieces, writer, walDir, clock, bases, isStray },
+      pieces,
+      writer,
+      walDir,
+      clock,
+      bases,
+      isStray,
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
       etcdVersion: () => this.state.etcdVersion,
       status: (signal) => this.#status(signal),
@@ -140,7 +145,9 @@ export class Archive implements LogArchive {
   #note(problem: string | undefined, startedMs: number): void {
     const { appender } = this.#follower.following ?? {};
     const position = appender && {
-      ...{ chain: appender.chain, lastIndex: appender.end?.index, lastTerm: appender.end?.term },
+      chain: appender.chain,
+      lastIndex: appender.end?.index,
+      lastTerm: appender.end?.term,
     };
     if (appender !== undefined) this.keeper.newest = appender.end?.pieceName;
     this.state = {

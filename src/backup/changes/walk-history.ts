@@ -122,7 +122,9 @@ export class HistoryWalk {
       await using _replayed = await replayLog(
         this.#context,
         {
-          ...{ base, runs: this.#runsOf(replay, lastRevision), target: 'end' },
+          base,
+          runs: this.#runsOf(replay, lastRevision),
+          target: 'end',
           onProgress: this.#history.onProgress,
           onRound: async ({ database, revision }) => {
             await this.#read(database, revision);

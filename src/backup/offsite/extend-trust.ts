@@ -52,7 +52,9 @@ export function extendTrust(own: OwnTrust, endorsements: readonly Endorsement[])
   const inherited = added
     .filter(({ untilMs }) => untilMs !== Infinity)
     .map(({ key: { name, certificateSha256 }, untilMs }) => ({
-      ...{ name, certificateSha256, serial: 1 },
+      name,
+      certificateSha256,
+      serial: 1,
       after: new Date(untilMs).toISOString(),
     }));
   return { keys: added.map(({ key }) => key), distrusted: [...reported, ...inherited] };

@@ -43,8 +43,17 @@ export const BLOCK_CONTENT_BYTES = 1 << 20;
 const MAX_CONTENT_BYTES = 64 << 20;
 
 const AT = {
-  ...{ dataBytes: 0, contentBytes: 4, entryCount: 8, firstIndex: 12, lastTerm: 20 },
-  ...{ afterMs: 28, atMs: 36, revisionAtMost: 44, previousDigest: 52, lastDigest: 60, sha256: 68 },
+  dataBytes: 0,
+  contentBytes: 4,
+  entryCount: 8,
+  firstIndex: 12,
+  lastTerm: 20,
+  afterMs: 28,
+  atMs: 36,
+  revisionAtMost: 44,
+  previousDigest: 52,
+  lastDigest: 60,
+  sha256: 68,
 } as const;
 export const BLOCK_HEAD_BYTES = 100;
 const DIGEST_BYTES = 8;

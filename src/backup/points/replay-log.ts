@@ -47,7 +47,9 @@ export async function replayLog(
       context,
       {
         ...options,
-        ...{ database, membersFrom: catalog.pathOf(base.id), scratchRoot: root },
+        database,
+        membersFrom: catalog.pathOf(base.id),
+        scratchRoot: root,
         etcdVersion: await context.runningVersion(signal),
         requireSpace: (bytes) => catalog.requireSpace(bytes),
         onIndex: (index) => {

@@ -32,7 +32,11 @@ interface WrittenSnapshot
 export async function keepDraft({ draft, ...written }: WrittenSnapshot): Promise<void> {
   const { origin, bodyBytes, status, trigger, startedMs } = written;
   await draft.keep({
-    ...{ version: 1, ...origin, bodyBytes, trigger, takenAt: new Date(startedMs).toISOString() },
+    version: 1,
+    ...origin,
+    bodyBytes,
+    trigger,
+    takenAt: new Date(startedMs).toISOString(),
     ...(status === undefined
       ? {}
       : { clusterId: status.clusterId, memberId: status.memberId, etcdVersion: status.version }),

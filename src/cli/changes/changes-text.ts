@@ -69,8 +69,11 @@ export function summaryDocument(summary: Summary): object {
   const { sinceMs, untilMs, writes, listed, withoutTime, gaps, followsLog, problems, next } = summary;
   const deletions = summary.deletions.map((run) => ({
     ...timeField('time', run.atMs),
-    ...{ firstRevision: run.firstRevision, lastRevision: run.lastRevision, keyCount: run.keyCount },
-    ...{ prefix: shownName(run.prefix), namespace: run.namespace && shownName(run.namespace) },
+    firstRevision: run.firstRevision,
+    lastRevision: run.lastRevision,
+    keyCount: run.keyCount,
+    prefix: shownName(run.prefix),
+    namespace: run.namespace && shownName(run.namespace),
   }));
   const times = { ...timeField('since', sinceMs), ...timeField('until', untilMs) };
   return {

@@ -62,7 +62,9 @@ function inputOf(options: ChangesOptions, nowMs: number): ChangesInput {
   if (prefixes.length > MAX_PREFIXES || prefixes.some(({ length }) => length > MAX_KEY_BYTES))
     throw new AgentError('USAGE', `use at most ${MAX_PREFIXES} prefixes, of at most ${MAX_KEY_BYTES} bytes`);
   return {
-    ...{ sinceMs, untilMs, prefixes },
+    sinceMs,
+    untilMs,
+    prefixes,
     objects: objectQueryOf(options),
     limit: limit === undefined ? undefined : wholeNumber('--limit', limit, MAX_LIMIT),
   };

@@ -123,7 +123,11 @@ export class ChangeList {
     const deletions = this.#deletions.finish();
     const [largest] = deletions;
     return {
-      ...{ ...result, ...this.#counts, sinceMs, untilMs, deletions },
+      ...result,
+      ...this.#counts,
+      sinceMs,
+      untilMs,
+      deletions,
       listed: Math.min(limit, this.#counts.writes),
       etcdPrefix: this.#etcdPrefix,
       selectsObjects: objects !== undefined,

@@ -82,7 +82,9 @@ function allowancesOf(options: PlanOptions) {
   const { discardCurrent = false, allowForeign = false, disarmAlarms = false } = options;
   const { allowNewerSnapshot, allowUntestedEtcd } = options;
   return {
-    ...{ discardCurrent, allowForeign, disarmAlarms },
+    discardCurrent,
+    allowForeign,
+    disarmAlarms,
     ...(allowNewerSnapshot === undefined ? {} : { allowNewerSnapshot }),
     ...(allowUntestedEtcd === undefined ? {} : { allowUntestedEtcd }),
   };

@@ -70,7 +70,9 @@ export async function openRestoreKeysSnapshot(
       file,
       sha256: verification.bytes.sha256,
       problems,
-      ...{ origin, revision, deletion },
+      origin,
+      revision,
+      deletion,
       source: {
         keys: source.keys,
         read: (place) => {

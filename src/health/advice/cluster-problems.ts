@@ -47,7 +47,11 @@ function noOffsiteCopy(hosts: readonly ReportingHost[]): KnownProblem {
           { what: 'Store it off-site now', host, command: commandText({ name: 'snapshot push' }) },
         ];
   return {
-    ...{ id: 'no-offsite-copy', severity: 'warning', title: 'No off-site copy is known', hosts: [], steps },
+    id: 'no-offsite-copy',
+    severity: 'warning',
+    title: 'No off-site copy is known',
+    hosts: [],
+    steps,
     found: 'Snapshots on the hosts do not survive the loss of all hosts',
   };
 }

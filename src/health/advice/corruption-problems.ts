@@ -28,7 +28,9 @@ export function corruptAlarm(facts: ProblemFacts): KnownProblem[] {
   const names = named.map((id) => memberText(id, hosts)).join(', ');
   return [
     {
-      ...{ id: 'alarm-corrupt', severity: 'critical', title: 'etcd refuses writes: alarm CORRUPT' },
+      id: 'alarm-corrupt',
+      severity: 'critical',
+      title: 'etcd refuses writes: alarm CORRUPT',
       found: `etcd has raised the alarm CORRUPT for ${names}: the data of the members differ`,
       hosts: agentsOf(hosts.filter((host) => namedBy(host).length > 0)),
       // The agents have compared all members, and etcd compares only with the leader.
@@ -44,7 +46,9 @@ export function disagreeingMembers(facts: ProblemFacts): KnownProblem[] {
   const { minority, hashes } = disagreement;
   return [
     {
-      ...{ id: 'members-disagree', severity: 'critical', title: 'The members have different data' },
+      id: 'members-disagree',
+      severity: 'critical',
+      title: 'The members have different data',
       found: `${describeHashes(disagreement)}. What a client reads depends on the member that it asks`,
       hosts: minority ?? agentsOf(hashes),
       steps: endDisagreement(outvotedIn(disagreement) ?? [], withMembers(facts.hosts)),

@@ -83,7 +83,8 @@ export function saveSurvivor(
   const access = summaries.find((summary) => summary.agent === agent)?.vitals?.access;
   return [
     {
-      ...{ action: 'start', hosts: [agent] },
+      action: 'start',
+      hosts: [agent],
       what: `first, on ${agent}: save its data, because it can be the last copy`,
       command: { name: canStream(survivor, access) ? 'snapshot save' : 'snapshot copy' },
     },

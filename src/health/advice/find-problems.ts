@@ -58,7 +58,9 @@ function fork({ hosts }: ProblemFacts): KnownProblem[] {
   });
   return [
     {
-      ...{ id: 'fork', severity: 'critical', title: 'The history of restores has forked' },
+      id: 'fork',
+      severity: 'critical',
+      title: 'The history of restores has forked',
       found: `Restores ${operationsOf(forked)} started from the same cluster, so the hosts have different data. Only you can decide which data to keep`,
       hosts: agentsOf(forked),
       steps: choices.toReversed().map(keep),
@@ -73,7 +75,9 @@ function twoClusters({ hosts }: ProblemFacts): KnownProblem[] {
     'To keep the restored cluster, rejoin this host. `lifeboat status` there shows how to keep the old one instead';
   return [
     {
-      ...{ id: 'two-clusters', severity: 'critical', title: 'Two clusters serve clients' },
+      id: 'two-clusters',
+      severity: 'critical',
+      title: 'Two clusters serve clients',
       found: `Restore ${operationsOf(rivals)} replaced the cluster on ${agentsOf(rivals).join(', ')}, but etcd still serves it there`,
       hosts: agentsOf(rivals),
       steps: rivals.map(({ agent }) => ({ what, host: agent, command: REJOIN_COMMAND })),
@@ -85,11 +89,9 @@ function servingStrays({ hosts }: ProblemFacts): KnownProblem[] {
   return hosts
     .filter(({ conflict }) => conflict?.state === 'rival' && isAboutLostData(conflict))
     .map(({ agent }) => ({
-      ...{
-        id: 'two-clusters',
-        severity: 'critical',
-        title: `etcd on ${agent} serves a cluster without your data`,
-      },
+      id: 'two-clusters',
+      severity: 'critical',
+      title: `etcd on ${agent} serves a cluster without your data`,
       found: `${strayText(agent)}. The agent stops it as soon as a majority of the hosts confirms this`,
       hosts: [agent],
       steps: [

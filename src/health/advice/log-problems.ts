@@ -38,7 +38,9 @@ function notFollowed({ agent, log }: Host): KnownProblem[] {
   };
   return [
     {
-      ...{ id: 'log-not-followed', severity: 'warning', title: `The log is not followed on ${agent}` },
+      id: 'log-not-followed',
+      severity: 'warning',
+      title: `The log is not followed on ${agent}`,
       found: `The agent gets no new entries: ${log.notFollowed}`,
       hosts: [agent],
       steps: [{ what: 'Fix the cause. The agent then goes on by itself' }, ...(isFull ? [] : [save])],
@@ -57,7 +59,9 @@ function noBase(hosts: readonly Host[]): KnownProblem[] {
   const push = { what: 'Store it off-site', host, command: commandText({ name: 'snapshot push' }) };
   return [
     {
-      ...{ id: 'log-no-base', severity: 'warning', title: 'The log has no base' },
+      id: 'log-no-base',
+      severity: 'warning',
+      title: 'The log has no base',
       found: `No ${here.length > 0 ? `snapshot on ${reporting.join(', ')}` : 'off-site copy'} fits the newest pieces, so a restore cannot use them`,
       hosts: reporting,
       steps: [
@@ -85,7 +89,9 @@ function notOffsite(hosts: readonly Host[]): KnownProblem[] {
       : { what: 'Fix the cause. The agent then uploads the missing pieces by itself' };
   return [
     {
-      ...{ id: 'log-not-offsite', severity: 'warning', title: 'The log does not reach the off-site store' },
+      id: 'log-not-offsite',
+      severity: 'warning',
+      title: 'The log does not reach the off-site store',
       found:
         log?.uploadProblem === undefined
           ? `The store lacks ${riskText(atRisk)}`
@@ -111,7 +117,9 @@ function staysOnHosts(hosts: readonly Host[]): KnownProblem[] {
   const { why, what } = keeping.some(({ log }) => log?.cannotSign === true) ? UNSIGNED : PASSWORDS;
   return [
     {
-      ...{ id: 'log-stays-on-hosts', severity: 'warning', title: 'The log stays on the hosts' },
+      id: 'log-stays-on-hosts',
+      severity: 'warning',
+      title: 'The log stays on the hosts',
       found: `${why}. So the off-site store gets only snapshots`,
       hosts: agentsOf(keeping),
       steps: [{ what }],
@@ -124,7 +132,9 @@ function failedProof({ agent, log }: Host): KnownProblem[] {
   const { at, message } = log.failedProof;
   return [
     {
-      ...{ id: 'log-proof-failed', severity: 'warning', title: `The proof of the log failed on ${agent}` },
+      id: 'log-proof-failed',
+      severity: 'warning',
+      title: `The proof of the log failed on ${agent}`,
       found: `Do not rely on the times between the two snapshots that were compared at ${at}: ${message}`,
       hosts: [agent],
       steps: [

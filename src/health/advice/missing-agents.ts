@@ -72,7 +72,8 @@ function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string |
   if (mismatch !== undefined) {
     const { reinstalled, knownBy } = mismatch;
     return {
-      ...{ action: 'start', hosts: [knownBy] },
+      action: 'start',
+      hosts: [knownBy],
       what: `${reinstalled} was reinstalled, and must join again: ${knownBy} does not know its key. Run this on ${knownBy}, and the line that it prints on ${reinstalled}`,
       command: { name: 'invite', arg: reinstalled, options: { '--replace-key': true } },
     };
@@ -82,7 +83,8 @@ function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string |
       ? ''
       : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter })}. A new host in its place joins in the same way, with \`lifeboat invite\`.`;
   return {
-    ...{ action: 'start', hosts: [agent] },
+    action: 'start',
+    hosts: [agent],
     what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}).${lostDisk} ${lostDisk === '' ? 'Run' : 'Otherwise run'} this on ${agent}`,
     command: { name: 'doctor' },
   };

@@ -19,7 +19,9 @@ function readOnlyStore(hosts: Hosts): KnownProblem[] {
   if (host === undefined || mayWrite) return [];
   return [
     {
-      ...{ id: 'offsite-read-only', severity: 'warning', title: 'The off-site store is only read' },
+      id: 'offsite-read-only',
+      severity: 'warning',
+      title: 'The off-site store is only read',
       found: `The store has the copies of another cluster, or of hosts that are gone. So there are no new copies from ${readers.join(', ')}`,
       hosts: readers,
       steps: [
@@ -40,7 +42,9 @@ function sharedStore(hosts: Hosts): KnownProblem[] {
   if (other === undefined) return [];
   return [
     {
-      ...{ id: 'offsite-shared', severity: 'warning', title: 'Two clusters use one off-site store' },
+      id: 'offsite-shared',
+      severity: 'warning',
+      title: 'Two clusters use one off-site store',
       found: `A second cluster stores its copies in the same place: ${other.clusterId}, last at ${other.storedAt} from its host ${other.by}`,
       hosts: agentsOf(reporting),
       steps: [

@@ -85,7 +85,9 @@ function chooseCluster(
   const undo =
     replacedBy === undefined ? '' : `. To keep cluster ${clusterId}, run \`${undoCommand(replacedBy)}\``;
   return {
-    ...{ action: 'decide', hosts: agents, loss: 'the writes of the cluster that you give up' },
+    action: 'decide',
+    hosts: agents,
+    loss: 'the writes of the cluster that you give up',
     what: `decide which cluster to keep: ${clusterId} serves on ${serving.join(', ')}, and the current cluster ${current} ${state}${undo}. To keep cluster ${current}, run the command below on each of ${agents.join(', ')}`,
     command: { name: 'member rejoin' },
   };
@@ -113,10 +115,7 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
   if (unseen.length > 0)
     return [checkMembers(`the cluster has quorum, but no agent reports the state of ${unseen.join(', ')}`)];
   return [
-    {
-      ...{ action: 'nothing' },
-      what: `the cluster has quorum and all members are running (${names(serving)})`,
-    },
+    { action: 'nothing', what: `the cluster has quorum and all members are running (${names(serving)})` },
   ];
 }
 
@@ -214,7 +213,8 @@ function lossOfStart({ newest }: ClusterAssessment): string {
 function startMembers(hosts: readonly HostEvidence[], why: string): Advice {
   const restarting = hosts.filter(({ found }) => found === 'restarting');
   return {
-    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent) },
+    action: 'start',
+    hosts: hosts.map(({ agent }) => agent),
     what:
       restarting.length === 0
         ? `start etcd on ${names(hosts)}: ${why}`
@@ -225,7 +225,8 @@ function startMembers(hosts: readonly HostEvidence[], why: string): Advice {
 
 function checkConnections(hosts: readonly HostEvidence[], members: number): Advice {
   return {
-    ...{ action: 'start', hosts: hosts.map(({ agent }) => agent) },
+    action: 'start',
+    hosts: hosts.map(({ agent }) => agent),
     what: `${hosts.length} of ${members} members run (${names(hosts)}) but cannot form a quorum: check the network, the clocks and the certificates between them`,
     command: { name: 'doctor', options: { '--all': true } },
   };
@@ -240,7 +241,9 @@ function rejoin(host: HostEvidence, why: string): Advice {
   const { agent, found } = host;
   const present = found === 'absent' ? '' : '; its present data is set aside';
   return {
-    ...{ action: 'rejoin', hosts: [agent], loss: LOSS_OF_JOIN },
+    action: 'rejoin',
+    hosts: [agent],
+    loss: LOSS_OF_JOIN,
     what: `${why}: add ${agent} to the running cluster with an empty data directory${present}. Run this on ${agent}`,
     command: { name: 'member rejoin', options: { '--stop-etcd': servesEmpty(host) } },
   };
@@ -253,7 +256,9 @@ function rejoinStray(host: HostEvidence): Advice {
 function replace({ host, member }: Replacement): Advice {
   const { agent } = host;
   return {
-    ...{ action: 'rejoin', hosts: [agent], loss: LOSS_OF_JOIN },
+    action: 'rejoin',
+    hosts: [agent],
+    loss: LOSS_OF_JOIN,
     what: `${agent} is new, and member ${member.name} is dead: let ${agent} take its place. Run this on ${agent}`,
     command: { name: 'member replace', arg: member.name, options: { '--stop-etcd': servesEmpty(host) } },
   };
@@ -275,7 +280,8 @@ function hasDoubt({ etcd, found, problems }: HostEvidence): boolean {
 function checkHost({ agent, etcdProblem, problems }: HostEvidence): Advice {
   const why = problems[0]?.message ?? etcdProblem ?? 'etcd has no leader';
   return {
-    ...{ action: 'start', hosts: [agent] },
+    action: 'start',
+    hosts: [agent],
     what: `check etcd and the agent on ${agent}: ${why}`,
     command: { name: 'doctor' },
   };
@@ -284,7 +290,8 @@ function checkHost({ agent, etcdProblem, problems }: HostEvidence): Advice {
 function upgradeHosts(outdated: readonly SilentHost[]): Advice {
   const hosts = outdated.map(({ agent }) => agent);
   return {
-    ...{ action: 'start', hosts },
+    action: 'start',
+    hosts,
     what: `upgrade etcd-lifeboat on ${hosts.join(', ')}, and restart the agent there: its release is too old to report its state`,
   };
 }

@@ -88,14 +88,15 @@ export function fetchProposal({ newest: { id, revision, takenAt }, planCommand, 
   if (log !== undefined) {
     const until = momentText(log.untilMs);
     return {
-      ...{ action: 'restore', command: fetchPointCommand({ by: 'now' }) },
+      action: 'restore',
+      command: fetchPointCommand({ by: 'now' }),
       what: `fetch the newest point of the off-site log (${until}), and restore it`,
       loss: `the writes after ${until}`,
     };
   }
   const copy = `the off-site copy ${id} (revision ${revision}, taken at ${takenAt})`;
   return {
-    ...{ action: 'restore' },
+    action: 'restore',
     what:
       planCommand === undefined ? `fetch ${copy}, and restore it` : `restore ${copy}, which this host has`,
     loss: `the writes after revision ${revision}`,

@@ -29,7 +29,7 @@ export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessm
   const [save] = saveFirst(assumed, assessment, undefined);
   const proposal: Advice = restoreNewest(assumed, assessment) ??
     save ?? {
-      ...{ action: 'restore' },
+      action: 'restore',
       what: 'find out what a restore would do and lose; this changes nothing',
       command: planWith(nextPlanOptions(assessment, assumed)),
     };
@@ -48,7 +48,8 @@ function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment)
   const mayServe = servingHosts(assessment.hosts).length > 0;
   const options = { '--without': declaredDead, '--at': mayServe && 'now', '--discard-current': mayServe };
   return {
-    ...{ action: 'restore', hosts: hosts.map(({ agent }) => agent) },
+    action: 'restore',
+    hosts: hosts.map(({ agent }) => agent),
     ...(loss?.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
     what: 'restore the newest point of the log. The command shows its plan and its loss before it asks',
     loss: loss === undefined ? 'the writes that did not reach the log' : lossText(loss),
@@ -74,7 +75,8 @@ export function saveFirst(
   const options = nextPlanOptions(assessment, evidence);
   return [
     {
-      ...{ action: 'restore', hosts: isStreamable ? [agent] : hosts.map((one) => one.agent) },
+      action: 'restore',
+      hosts: isStreamable ? [agent] : hosts.map((one) => one.agent),
       ...(loss.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
       what: isStreamable
         ? `save a snapshot of ${agent} first (revision ${newest.revision}). Run this on ${agent}, then \`${commandText(planWith(options))}\``

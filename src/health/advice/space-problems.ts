@@ -63,7 +63,10 @@ export function unknownQuotas({ hosts }: ProblemFacts): KnownProblem[] {
 
 export function unknownQuota(agent: string, why: string, step: RepairStep): KnownProblem {
   return {
-    ...{ id: 'quota-unknown', severity: 'warning', hosts: [agent], steps: [step] },
+    id: 'quota-unknown',
+    severity: 'warning',
+    hosts: [agent],
+    steps: [step],
     title: `It is unknown whether the database on ${agent} has room`,
     found: `The quota of etcd on ${agent} is unknown: ${why}`,
   };

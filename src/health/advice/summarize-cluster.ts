@@ -93,7 +93,9 @@ export function withOperation(status: ClusterStatus, view: OperationView | undef
     headline: isStuck ? `Restore ${operation} is stuck.` : `A restore is running: ${phase}.`,
     proposals: [
       {
-        ...{ action: isStuck ? 'decide' : 'nothing', hosts: [], loss: 'nothing' },
+        action: isStuck ? 'decide' : 'nothing',
+        hosts: [],
+        loss: 'nothing',
         what: isStuck ? `restore ${operation} needs a decision${why}` : 'follow the restore',
         ...(command === undefined ? {} : { command }),
       },

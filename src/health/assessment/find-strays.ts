@@ -47,7 +47,10 @@ export function withStraysWiped(evidence: ClusterEvidence): ClusterEvidence {
     // Without another source, a restore must still name a cluster that it replaces.
     const isOnlySource = hosts.every((other) => other === host || other.clusterId === undefined);
     return {
-      ...{ ...rest, found: 'stopped', isWiped: true, isLogMissing: true },
+      ...rest,
+      found: 'stopped',
+      isWiped: true,
+      isLogMissing: true,
       ...(isOnlySource ? { clusterId } : {}),
       stray: { revision: data.revision, hasWrites: hasWrites(data) },
     };

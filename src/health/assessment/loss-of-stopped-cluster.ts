@@ -19,7 +19,8 @@ export function lossOfStoppedCluster(
   { decided: { snapshot, discardCurrent }, measured }: RestorePlan,
 ): MeasuredLoss {
   const newest = findNewestData({
-    ...{ clusterId, generations },
+    clusterId,
+    generations,
     hosts: hosts.map((host) => ({ ...host, knownMembers: [], snapshots: [snapshot] })),
     quorum: { value: false, source: 'the restore stopped all members' },
   });

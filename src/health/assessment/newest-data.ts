@@ -72,7 +72,11 @@ export function findNewestData(known: Knowledge): NewestData | undefined {
   const decisiveLog = completeLogs(own[0], witnesses).at(-1);
   const limit = 'value' in atMost ? atMost.value : Infinity;
   return {
-    ...{ ...newest, revision: Math.min(newest.revision, limit), atMost, wiped, doubts: reasons },
+    ...newest,
+    revision: Math.min(newest.revision, limit),
+    atMost,
+    wiped,
+    doubts: reasons,
     atLeast: Math.min(Math.max(certain?.revision ?? 0, revisionOfMajority(own)), limit),
     ...(last === undefined ? {} : { logEnd: last }),
     ...(decisiveLog === undefined ? {} : { decisiveLog }),

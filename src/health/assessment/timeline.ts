@@ -77,7 +77,8 @@ function newestPeriods(
     const key = `${from} ${hours}`;
     const sum = sums.get(key) ?? { from, hours, snapshots: 0, failed: 0, restores: 0 };
     sums.set(key, {
-      ...{ from, hours },
+      from,
+      hours,
       snapshots: sum.snapshots + snapshots,
       failed: sum.failed + failed,
       restores: sum.restores + restores,

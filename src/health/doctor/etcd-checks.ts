@@ -232,7 +232,9 @@ async function retentionCheck(context: DoctorContext, facts: EtcdFacts, signal: 
   };
   const snapshots = await context.snapshots();
   return checkRetention({
-    ...{ directory, databaseBytes, freeBytes },
+    directory,
+    databaseBytes,
+    freeBytes,
     // One more is the copy from another host.
     keep: mostKept(keep) + (copies > 0 && context.config.mesh.peers.length > 0 ? 1 : 0),
     storedBytes: snapshots.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),

@@ -156,7 +156,11 @@ function dataOf({ log, tail, revision, database, members }: Counted): MemberData
   const { clusterId, memberId, lastTerm, lastIndex, firstIndex, origin } = log;
   const { writes, committedPuts, authIndex } = tail;
   return {
-    ...{ clusterId, memberId, lastTerm, lastIndex, firstIndex },
+    clusterId,
+    memberId,
+    lastTerm,
+    lastIndex,
+    firstIndex,
     ...(origin === undefined ? {} : { origin }),
     revision: revision + writes.puts,
     revisionAtMost: revision + writes.puts + writes.maybe,

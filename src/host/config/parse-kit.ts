@@ -42,7 +42,9 @@ export function parseKit(text: string, path: string): Kit {
     ? []
     : [agent.name, ...mesh.peers.map(({ name }) => name), ...(mesh.formerPeers ?? [])];
   return {
-    ...{ path, mesh, offsite },
+    path,
+    mesh,
+    offsite,
     settings: { section, ...(ca === undefined ? {} : { ca }) },
     agents: isPinned ? requireAgents(text, path) : undefined,
     signers: mergeSigners(signersIn(text, path) ?? NO_SIGNERS, { names, distrusted: [] }),

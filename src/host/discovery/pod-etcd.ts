@@ -42,7 +42,11 @@ export async function etcdOfManifest(manifest: string): Promise<PodEtcd> {
   );
   const where = pod.isParked ? `${manifest}, parked as ${parkedPathOf(manifest)}` : manifest;
   return {
-    ...{ ...etcd, pid: undefined, unit: undefined, program: undefined, owner: undefined },
+    ...etcd,
+    pid: undefined,
+    unit: undefined,
+    program: undefined,
+    owner: undefined,
     staticPod: { manifest, image: container.image },
     found: [`${where}: a static pod with the image ${container.image}`],
     unknown: [...etcd.unknown, ...unread.map((name) => `only the kubelet knows ${name} in ${manifest}`)],

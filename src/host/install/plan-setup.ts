@@ -68,7 +68,11 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
   if (etcdUnit !== undefined) await requireBus(account);
   const needs = {
-    ...{ etcdUnit, agentUnit, user: etcdAccount.user, isRootByChoice, directories },
+    etcdUnit,
+    agentUnit,
+    user: etcdAccount.user,
+    isRootByChoice,
+    directories,
     ...(await findAbilities(signal)),
     isStaticPod: etcdTarget.manifest !== undefined,
     controlSocket: config.agent.controlSocket,
@@ -86,7 +90,11 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const read = [...(newText === undefined ? [configFile] : []), ...(await filesToRead(input))];
   await requireFiles(read);
   return {
-    ...{ account, etcdAccount, agentUnit, files, missingDirectories },
+    account,
+    etcdAccount,
+    agentUnit,
+    files,
+    missingDirectories,
     changesUser: await belongsToOther(config.agent.stateDir, account),
     ...(await planNpmInstall(programFile, signal)),
     unreadable: await findUnreadable(read, account, signal),

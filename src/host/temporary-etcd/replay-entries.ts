@@ -125,7 +125,11 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
   const { stop, revision } = await runRound(
     context,
     {
-      ...{ programs, scratch, database, requestFile, revision: wanted },
+      programs,
+      scratch,
+      database,
+      requestFile,
+      revision: wanted,
       positions: stops.map(({ position }) => position),
       firstStop: round.beginsWithJump ? 0 : nextStop(-1, distanceTo(target, before), stops.length),
       // The next start would load all that is not compacted yet. At the end of the log, a cluster waits.

@@ -127,7 +127,10 @@ function plannedObject(key: KeyPlan, source: KeySource, prefix: string): Planned
   const { value } = source.read(key);
   return [
     {
-      ...{ ...named, modRevision, sub, guardRevision },
+      ...named,
+      modRevision,
+      sub,
+      guardRevision,
       requestBytes: requestBytes(key.key.length, key.valueSizeBytes),
       encryptionKey: encryptionKeyOf(value),
       ...factsOf(named.path, readObject(value)),

@@ -273,7 +273,8 @@ async function inspectSnapshots(
       if (auth !== undefined) snapshotAuth.push({ id: manifest.id, auth });
     }
     return {
-      ...{ snapshots, snapshotAuth },
+      snapshots,
+      snapshotAuth,
       snapshotFreeBytes: await freeSpaceBytes(catalog.directory),
       sharedFileSystem: await isSameFileSystem(dataDir, catalog.directory),
     };

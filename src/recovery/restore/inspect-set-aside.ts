@@ -39,7 +39,10 @@ export async function inspectSetAside(
           host,
           members.find(({ id }) => id === memberId),
         ),
-        ...{ clusterId, memberId, revision, alarms: [...alarms] },
+        clusterId,
+        memberId,
+        revision,
+        alarms: [...alarms],
         members: members.map(({ peerUrls, clientUrls, ...named }) => ({
           ...named,
           peerUrls: [...peerUrls],

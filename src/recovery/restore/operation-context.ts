@@ -92,7 +92,12 @@ function contextFor(options: OperationsOptions, plan: OperationPlan, planned: Pl
     plan,
     host: hostIn(plan, planned),
     snapshot: planSnapshotSource({
-      ...{ plan, self: host.agent, catalog, call, download, threadProgram: options.threadProgram },
+      plan,
+      self: host.agent,
+      catalog,
+      call,
+      download,
+      threadProgram: options.threadProgram,
       stagingPath: common.layout.stagedSnapshot,
     }),
     buildMember: memberBuilder(options.threadProgram),

@@ -33,7 +33,13 @@ export function restoreMethods(
     'host.facts': async (_peer, _params, signal) =>
       await inspectHost(
         {
-          ...{ host, supervisor, etcd, catalog, verifier, history, findDifferences },
+          host,
+          supervisor,
+          etcd,
+          catalog,
+          verifier,
+          history,
+          findDifferences,
           activeOperation: operations.boundBy,
           startedRevision: operations.known.startedRevision,
           skipsFsync: options.skipsFsync,

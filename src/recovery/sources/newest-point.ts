@@ -102,7 +102,9 @@ async function fromPieces(task: SourceTask, survey: PointSurvey, reach: Reach<Pi
   const point = {
     base: await bringHere(task, base.manifest, holders),
     runs: readChain(route.pieces, { afterIndex: base.index, lastIndex }, signal),
-    ...{ target: { index: lastIndex }, atMs: lastTimeOf(route), onProgress },
+    target: { index: lastIndex },
+    atMs: lastTimeOf(route),
+    onProgress,
   };
   const manifest = await makePointSnapshot(points, point, signal);
   const last = await lastEntryOf(reach, signal).catch(() => undefined);

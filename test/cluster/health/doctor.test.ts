@@ -124,14 +124,15 @@ test('an agent that runs what `config init` made of an etcd serves the same clus
   await writeFile(configFile, stringify(config), { mode: 0o600 });
 
   const host: LabHost = {
-    ...{ name: 'only', directory: directory.path, configFile, socket },
-    ...{
-      dataDir: etcd.dataDir,
-      clientUrl: etcd.endpoint,
-      peerUrl: etcd.peerUrl,
-      monitoringUrl: '',
-      meshPort: mesh,
-    },
+    name: 'only',
+    directory: directory.path,
+    configFile,
+    socket,
+    dataDir: etcd.dataDir,
+    clientUrl: etcd.endpoint,
+    peerUrl: etcd.peerUrl,
+    monitoringUrl: '',
+    meshPort: mesh,
   };
   await using lab = new LabCluster([host]);
   await lab.startAgent(host);

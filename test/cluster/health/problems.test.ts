@@ -52,7 +52,9 @@ test('the printed commands end the alarm NOSPACE, with TLS, a password and a quo
   await writeFile(passwordFile, 's3cret\n', { mode: 0o600 });
   const clientTls = { caFile, certFile: '', keyFile: '', ...certs['member'] };
   await using scene = await openHealthyScene({
-    ...{ hosts: 3, clientTls, etcdFlags: [SMALL_QUOTA, '--bcrypt-cost=4'] },
+    hosts: 3,
+    clientTls,
+    etcdFlags: [SMALL_QUOTA, '--bcrypt-cost=4'],
     overrides: ({ name }) => ({
       etcd: {
         auth: { user: 'root', passwordFile },
@@ -189,7 +191,8 @@ test('with two of three hosts off and a password, the first advice saves the sur
   const passwordFile = join(secrets.path, 'password');
   await writeFile(passwordFile, 's3cret', { mode: 0o600 });
   await using scene = await openHealthyScene({
-    ...{ hosts: 3, etcdFlags: ['--bcrypt-cost=4'] },
+    hosts: 3,
+    etcdFlags: ['--bcrypt-cost=4'],
     overrides: () => ({ etcd: { auth: { user: 'root', passwordFile } } }),
   });
   const { lab } = scene;

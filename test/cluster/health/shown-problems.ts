@@ -55,7 +55,10 @@ export async function type(host: LabHost, command: string): Promise<string> {
   const { stdout } = await execa('sh', ['-c', `${lifeboat}\n${command}`], {
     stdin: 'ignore',
     env: {
-      ...{ NODE: QUICK_NODE, LIFEBOAT, SOCKET: host.socket, CONFIG: host.configFile },
+      NODE: QUICK_NODE,
+      LIFEBOAT,
+      SOCKET: host.socket,
+      CONFIG: host.configFile,
       PATH: `${dirname(etcdBinary('etcdctl'))}:${process.env['PATH'] ?? ''}`,
     },
   });

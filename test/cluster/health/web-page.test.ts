@@ -66,7 +66,9 @@ test.skipIf(whyNoBrowser !== undefined)(
     await using store = await temporaryDirectory(MOUNTED);
     const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
     await using scene = await openHealthyScene({
-      ...{ hosts: 3, etcdProgram: etcdThatMayFail, etcdFlags: [SMALL_QUOTA] },
+      hosts: 3,
+      etcdProgram: etcdThatMayFail,
+      etcdFlags: [SMALL_QUOTA],
       overrides: () => ({ snapshots: { offsite } }),
     });
     const { lab } = scene;

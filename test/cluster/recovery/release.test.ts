@@ -29,7 +29,8 @@ type Released = ControlResult<'restore.release'>;
 
 async function openScene(hosts: number, env: Readonly<Record<string, string>> = {}): Promise<Scene> {
   const scene = await openHealthyScene({
-    ...{ hosts, env },
+    hosts,
+    env,
     etcdProgram: etcdThatMayFail,
     overrides: () => ({
       restore: { takeoverAfterSeconds: 0, peerGraceSeconds: 2, gateTimeoutSeconds: 20 },

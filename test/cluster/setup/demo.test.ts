@@ -65,7 +65,9 @@ test('after Ctrl-C during the restore, the demo leaves nothing behind', async ()
 test('a demo that fails says why, and leaves only its files', async () => {
   await using place = await placeForDemo();
   const { exitCode, stdout } = await execa('npm', ['run', 'demo'], {
-    ...{ cwd: ROOT, reject: false, stdin: 'ignore' },
+    cwd: ROOT,
+    reject: false,
+    stdin: 'ignore',
     env: { TMPDIR: place.path, LIFEBOAT_ETCD_BIN: '/without-etcd' },
   });
 
@@ -89,7 +91,12 @@ async function placeForDemo(): Promise<{ path: string } & AsyncDisposable> {
 /** Runs `npm run demo` in its own process group, with its files below `directory`. */
 function startDemo(directory: string, ...options: string[]) {
   return execa('npm', ['run', 'demo', '--', ...options], {
-    ...{ cwd: ROOT, env: { TMPDIR: directory }, stdin: 'ignore', all: true, reject: false, detached: true },
+    cwd: ROOT,
+    env: { TMPDIR: directory },
+    stdin: 'ignore',
+    all: true,
+    reject: false,
+    detached: true,
   });
 }
 

@@ -137,7 +137,9 @@ test.each(PEERS)("agents of %s and of this release copy each other's snapshots",
 
 test.each(PEERS)('a host joins an agent of %s, and can repeat that with any token', async (commit) => {
   await using scene = await openScene({
-    ...{ hosts: 2, started: 0, program: hostsWith(commit, ['h2']).program },
+    hosts: 2,
+    started: 0,
+    program: hostsWith(commit, ['h2']).program,
     configure: ({ mesh = {}, ...config }) => ({ ...config, mesh: { listen: mesh['listen'] } }),
   });
   const { lab } = scene;
@@ -159,7 +161,9 @@ test.each(PEERS)('a host joins an agent of %s, and can repeat that with any toke
 test(`a plan names the hosts that still run ${FIRST}, and after their upgrade its restore can be undone`, async () => {
   const { program, upgrade } = hostsWith(FIRST);
   await using scene = await openScene({
-    ...{ hosts: 3, program, overrides: () => KEEP_ETCD },
+    hosts: 3,
+    program,
+    overrides: () => KEEP_ETCD,
     configure: ({ snapshots: _, ...config }) => config,
   });
   const { lab } = scene;
@@ -175,7 +179,8 @@ test(`a plan names the hosts that still run ${FIRST}, and after their upgrade it
 
   for (const flags of [[], ['--without', 'h3']]) {
     expect(await refused(scene, h1, 'restore', 'plan', '--discard-current', ...flags)).toMatchObject({
-      ...{ code: 'PEER_OUTDATED', exitCode: 3 },
+      code: 'PEER_OUTDATED',
+      exitCode: 3,
       message: expect.stringMatching(/upgrade etcd-lifeboat on h2; .*upgrade etcd-lifeboat on h3$/) as string,
     });
   }

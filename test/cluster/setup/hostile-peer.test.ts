@@ -63,8 +63,12 @@ test('the false report of one peer stops no etcd, and strangers on the network d
   const forged = {
     generations: [
       {
-        ...{ operation: FORGED, clusterId: FORGED_CLUSTER, parentClusterId: clusterId },
-        ...{ restoredRevision: 1, snapshotId: 'forged', finishedAt: '2099-01-01T00:00:00Z' },
+        operation: FORGED,
+        clusterId: FORGED_CLUSTER,
+        parentClusterId: clusterId,
+        restoredRevision: 1,
+        snapshotId: 'forged',
+        finishedAt: '2099-01-01T00:00:00Z',
       },
     ],
     identity: { clusterId: FORGED_CLUSTER, memberId: FORGED_CLUSTER },

@@ -46,8 +46,12 @@ describe('the loss in a plan', () => {
     `Restore plan\n\nWhat will be lost\n  ${line}\n\nHosts (3)\n  h1  unknown`;
   const exact = { lostRevisions: 5, lostAtMost: 5, warnings: [] };
   const good: PlanOutcome = {
-    ...{ measured: exact, text: saying('5 revisions'), truth: { atLeast: 5, atMost: 5 } },
-    ...{ isAccessLost: false, hadQuorum: false, areAllLogsReadable: false },
+    measured: exact,
+    text: saying('5 revisions'),
+    truth: { atLeast: 5, atMost: 5 },
+    isAccessLost: false,
+    hadQuorum: false,
+    areAllLogsReadable: false,
   };
   const bound = {
     measured: { lostRevisions: 3, lossUnknown: 'h3 is off', warnings: [] },

@@ -7,11 +7,29 @@ const MANY = Array.from({ length: 2000 }, (_, seed) => scenarioOf(seed));
 
 /** The compiler requires each kind. */
 const KINDS: Record<Step['kind'], true> = {
-  ...{ write: true, delete: true, lease: true, compact: true, snapshot: true, restore: true },
-  ...{ 'add-user': true, 'add-role': true, 'enable-auth': true, 'respell-url': true },
-  ...{ alarm: true, grow: true, tidy: true, 'lower-quota': true },
-  ...{ kill: true, freeze: true, wipe: true, 'wipe-and-start': true, lag: true, return: true },
-  ...{ 'cut-off': true, 'break-login': true, 'stop-agent': true },
+  write: true,
+  delete: true,
+  lease: true,
+  compact: true,
+  snapshot: true,
+  restore: true,
+  'add-user': true,
+  'add-role': true,
+  'enable-auth': true,
+  'respell-url': true,
+  alarm: true,
+  grow: true,
+  tidy: true,
+  'lower-quota': true,
+  kill: true,
+  freeze: true,
+  wipe: true,
+  'wipe-and-start': true,
+  lag: true,
+  return: true,
+  'cut-off': true,
+  'break-login': true,
+  'stop-agent': true,
 };
 
 /** Returns each choice of a scenario, apart from counts and hosts. */

@@ -67,7 +67,9 @@ test('errors of sockets and programs are no errors of the file system', async ()
   const [socketError] = (await once(server, 'error').catch((error: unknown) => [error])) as [unknown];
   expect(asAgentError(socketError).code).toBe('INTERNAL');
   const spawnError = Object.assign(new Error('spawn /x ENOENT'), {
-    ...{ code: 'ENOENT', syscall: 'spawn /x', path: '/x' },
+    code: 'ENOENT',
+    syscall: 'spawn /x',
+    path: '/x',
   });
   expect(asAgentError(spawnError, 'COMMAND_FAILED').code).toBe('COMMAND_FAILED');
 });

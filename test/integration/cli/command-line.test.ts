@@ -170,8 +170,12 @@ test('sends all options to the agent and prints the plan as valid JSON', async (
   expect(asked).toEqual([
     {
       source: { from: 'file', path: '/somewhere/backup.db' },
-      ...{ skipHashCheck: true, reason: 'a copy', without: ['h2', 'h3'] },
-      ...{ discardCurrent: false, allowForeign: false, disarmAlarms: true },
+      skipHashCheck: true,
+      reason: 'a copy',
+      without: ['h2', 'h3'],
+      discardCurrent: false,
+      allowForeign: false,
+      disarmAlarms: true,
     },
   ]);
 });

@@ -43,26 +43,40 @@ const joinPlan: ControlResult<'member.plan'>['plan'] = {
   id: 'rejoin-20261123T150000Z',
   hash: PLAN_HASH,
   decided: {
-    ...{ kind: 'rejoin', clusterId: CLUSTER, memberName: 'm1', peerUrls: ['https://10.0.0.1:2380'] },
-    ...{ remove: [], asLearner: false, voters: 3, through: ['h2', 'h3'] },
+    kind: 'rejoin',
+    clusterId: CLUSTER,
+    memberName: 'm1',
+    peerUrls: ['https://10.0.0.1:2380'],
+    remove: [],
+    asLearner: false,
+    voters: 3,
+    through: ['h2', 'h3'],
   },
   setAside: [{ from: '/var/lib/etcd/member', to: '/var/lib/etcd/member.before-rejoin-20261123T150000Z' }],
 };
 
 const release: ControlResult<'restore.release'> = {
   release: {
-    ...{ operation: OPERATION, kind: 'restore', left: [], etcd: 'starts' },
+    operation: OPERATION,
+    kind: 'restore',
+    left: [],
+    etcd: 'starts',
     data: { path: '/var/lib/etcd/member', holds: 'before' },
   },
-  ...{ hash: PLAN_HASH, next: [] },
+  hash: PLAN_HASH,
+  next: [],
 };
 
 const setAside: ControlResult<'restore.clean'> = {
   olderThanMs: 1000,
   items: [
     {
-      ...{ path: `/var/lib/etcd/member.before-${OPERATION}`, operation: OPERATION, kind: 'before' },
-      ...{ sizeBytes: 2 ** 30, since: '2026-11-23T15:00:00.000Z', fate: 'removable' },
+      path: `/var/lib/etcd/member.before-${OPERATION}`,
+      operation: OPERATION,
+      kind: 'before',
+      sizeBytes: 2 ** 30,
+      since: '2026-11-23T15:00:00.000Z',
+      fate: 'removable',
     },
   ],
 };

@@ -34,7 +34,9 @@ function factsOf(host: TrueHost, cluster: TrueCluster): HostEvidence {
   const isMisread = fault === 'directory';
   const visible = isMisread ? undefined : disk;
   const common = {
-    ...{ agent: nameOf(number), memberName: `m${number}`, problems: [] },
+    agent: nameOf(number),
+    memberName: `m${number}`,
+    problems: [],
     peerUrls: [host.isRespelled ? `http://h${number}:2380` : urlOf(number)],
     knownMembers: knownMembers(number, cluster),
     peerMembers: cluster.hosts.map((peer) => ({
@@ -90,7 +92,8 @@ function runningFacts(host: TrueHost, cluster: TrueCluster): Pick<HostEvidence, 
   return {
     etcd: {
       ...identityOf(disk.generation, disk.member, cluster),
-      ...{ revision: revisionOn(disk, cluster), version: '3.6.16' },
+      revision: revisionOn(disk, cluster),
+      version: '3.6.16',
       members: membersOn(disk, cluster).map((member) => memberOf(disk.generation, member)),
       ...(isSlow ? {} : { hasQuorum: isMember }),
     },
@@ -104,8 +107,11 @@ function dataOf(disk: TrueDisk, cluster: TrueCluster): HostEvidence['data'] {
   const revision = revisionOn(disk, cluster) + uncommitted;
   return {
     ...identityOf(disk.generation, disk.member, cluster),
-    ...{ revision, revisionAtMost: revision, committedRevision: revisionOn(disk, cluster) },
-    ...{ lastTerm: term + 1, lastIndex: index + uncommitted },
+    revision,
+    revisionAtMost: revision,
+    committedRevision: revisionOn(disk, cluster),
+    lastTerm: term + 1,
+    lastIndex: index + uncommitted,
     members: membersOn(disk, cluster).map((member) => ({ id: idOf(disk.generation, member) })),
   };
 }
@@ -139,8 +145,11 @@ function restoresOf({ generations: [first, second] }: TrueCluster): Generation[]
   if (first === undefined || second === undefined) return [];
   return [
     {
-      ...{ operation: '20261122T150000Z-a1b2c3', snapshotId: 'x', finishedAt: '2026-11-22T15:00:00.000Z' },
-      ...{ clusterId: second.clusterId, parentClusterId: first.clusterId },
+      operation: '20261122T150000Z-a1b2c3',
+      snapshotId: 'x',
+      finishedAt: '2026-11-22T15:00:00.000Z',
+      clusterId: second.clusterId,
+      parentClusterId: first.clusterId,
       restoredRevision: second.firstRevision,
       supersededMemberIds: first.members.map((member) => idOf(0, member)),
       members: second.members.map((member) => ({ agent: nameOf(member), ...memberOf(1, member) })),
@@ -153,7 +162,9 @@ function manifestOf(snapshot: TrueSnapshot, host: TrueHost, cluster: TrueCluster
   const { clusterId } = generationAt(generation, cluster);
   const hash = revision * 100 + (host.isCorrupted ? host.number : 0);
   return sampleManifest({
-    ...{ id: `20261123T143000Z-h${host.number}-r${revision}-0a1b2c`, revision, clusterId },
+    id: `20261123T143000Z-h${host.number}-r${revision}-0a1b2c`,
+    revision,
+    clusterId,
     sha256: `${generation}${revision}`.padStart(64, '0'),
     takenAt: new Date(takenAtMs).toISOString(),
     hashKv: { hash, revision, compactRevision: -1 },

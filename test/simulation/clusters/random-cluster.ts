@@ -101,7 +101,9 @@ function randomHost(
   const isUp = !random.chance(trouble * 0.5);
   const disk = random.chance(trouble * 0.5) ? undefined : randomDisk(number, generations, random);
   return {
-    ...{ number, network: random.below(networks), isUp },
+    number,
+    network: random.below(networks),
+    isUp,
     ...(disk === undefined ? {} : { disk }),
     hasStartedEmpty: disk === undefined && random.chance(0.3),
     isRespelled: random.chance(0.2),
@@ -122,7 +124,9 @@ function randomDisk(number: number, generations: readonly TrueGeneration[], rand
 
 function randomGenerations(numbers: readonly number[], random: SeededRandom): TrueGeneration[] {
   const first: TrueGeneration = {
-    ...{ clusterId: '00000000000000aa', members: numbers, firstRevision: 1 },
+    clusterId: '00000000000000aa',
+    members: numbers,
+    firstRevision: 1,
     history: randomHistory(numbers, random),
   };
   if (!random.chance(0.25)) return [first];

@@ -128,7 +128,11 @@ function etcdFacts(world: RestoreWorld, host: SimulatedHost, identity: ExpectedI
 function servedBy({ plan, gateFails }: RestoreWorld, { name }: SimulatedHost, identity: ExpectedIdentity) {
   const revision = expectedRevision(plan.decided);
   return {
-    ...{ leaderId: '1', revision, alarms: [], linearizableRead: true, write: true },
+    leaderId: '1',
+    revision,
+    alarms: [],
+    linearizableRead: true,
+    write: true,
     members: [...identity.memberIds].map(([member, id]) => memberSeen(plan, member, id)),
     hashKv: { hash: gateFails ? Number(name.slice(1)) : 7, revision },
     ...(gateFails ? { keyCount: -1 } : {}),

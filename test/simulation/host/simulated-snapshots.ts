@@ -131,8 +131,14 @@ function readAll({ bytes: { sha256, revision, trailerFits }, manifest }: Copy): 
     bytes: { sizeBytes, sha256, hasTrailerSize: hasTrailer, trailerFits, ...sums },
     keyspace: trailerFits
       ? {
-          ...{ findings: [], findingCount: 0, sizeBytes, pageSizeBytes: 4096, pages: 1, pagesInUse: 1 },
-          ...{ keyCount, hashKv: { hash: 7, revision, compactRevision: 1 } },
+          findings: [],
+          findingCount: 0,
+          sizeBytes,
+          pageSizeBytes: 4096,
+          pages: 1,
+          pagesInUse: 1,
+          keyCount,
+          hashKv: { hash: 7, revision, compactRevision: 1 },
           facts: {
             revision,
             lastEntryRevision: revision,

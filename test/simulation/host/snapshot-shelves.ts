@@ -65,7 +65,11 @@ export function chooseFrom(shelves: Shelves, random: SeededRandom, choose: Rules
   const skipHashCheck = random.chance(0.3);
   const input: PlanInput = {
     snapshot: 'latest',
-    ...{ skipHashCheck, discardCurrent: false, allowForeign: false, disarmAlarms: false, without: [] },
+    skipHashCheck,
+    discardCurrent: false,
+    allowForeign: false,
+    disarmAlarms: false,
+    without: [],
     ...(skipHashCheck ? { reason: 'simulation' } : {}),
   };
   const named = { ...input, snapshot: { id: NEWER.id } };
@@ -99,7 +103,14 @@ function planned({ manifest, holders }: Candidate): Pick<Chosen, 'snapshot' | 'h
     manifest;
   return {
     snapshot: {
-      ...{ id, sha256, sizeBytes, revision, hasTrailer, grade, takenAt, takenBy: agent },
+      id,
+      sha256,
+      sizeBytes,
+      revision,
+      hasTrailer,
+      grade,
+      takenAt,
+      takenBy: agent,
       ...(clusterId === undefined ? {} : { clusterId }),
       ...(keyCount === undefined ? {} : { keyCount }),
     },

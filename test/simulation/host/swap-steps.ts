@@ -56,35 +56,47 @@ function moving(context: StepContext, { name, from, to, isDone, mark }: Move): S
 function setAsideMember(context: StepContext): SimulatedStep {
   const isAbsent = context.machine.options.found === 'absent';
   return moving(context, {
-    ...{ name: 'set-aside-member', from: 'member', to: 'member.before' },
+    name: 'set-aside-member',
+    from: 'member',
+    to: 'member.before',
     isDone: (names) => isAbsent || names.has('member.before'),
   });
 }
 
 function setAsideWal(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'set-aside-wal', from: 'wal', to: 'wal.before', mark: 'wal-set-aside.done' },
+    name: 'set-aside-wal',
+    from: 'wal',
+    to: 'wal.before',
+    mark: 'wal-set-aside.done',
     isDone: (names) => names.has('wal-set-aside.done'),
   });
 }
 
 function installWal(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'install-wal', from: 'staged-wal', to: 'wal', mark: 'wal-installed.done' },
+    name: 'install-wal',
+    from: 'staged-wal',
+    to: 'wal',
+    mark: 'wal-installed.done',
     isDone: (names) => names.has('wal-installed.done'),
   });
 }
 
 function installMember(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'install-member', from: 'staged-member', to: 'member' },
+    name: 'install-member',
+    from: 'staged-member',
+    to: 'member',
     isDone: (names) => !names.has('staged-member') && names.has('member'),
   });
 }
 
 function withdrawMember(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'withdraw-member', from: 'member', to: 'member.restored' },
+    name: 'withdraw-member',
+    from: 'member',
+    to: 'member.restored',
     isDone: (names) =>
       names.has('member.restored') || !names.has('staged.json') || names.has('staged-member'),
   });
@@ -92,21 +104,28 @@ function withdrawMember(context: StepContext): SimulatedStep {
 
 function withdrawWal(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'withdraw-wal', from: 'wal', to: 'wal.restored', mark: 'wal-withdrawn.done' },
+    name: 'withdraw-wal',
+    from: 'wal',
+    to: 'wal.restored',
+    mark: 'wal-withdrawn.done',
     isDone: (names) => !names.has('wal-set-aside.done') || names.has('wal-withdrawn.done'),
   });
 }
 
 function reinstateMember(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'reinstate-member', from: 'member.before', to: 'member' },
+    name: 'reinstate-member',
+    from: 'member.before',
+    to: 'member',
     isDone: (names) => !names.has('member.before'),
   });
 }
 
 function reinstateWal(context: StepContext): SimulatedStep {
   return moving(context, {
-    ...{ name: 'reinstate-wal', from: 'wal.before', to: 'wal' },
+    name: 'reinstate-wal',
+    from: 'wal.before',
+    to: 'wal',
     isDone: (names) => !names.has('wal.before'),
   });
 }

@@ -46,18 +46,24 @@ export async function openStaticPodFixture(options: FixtureOptions = {}): Promis
   await foundCluster(command, dataDir);
   const text = podText(basename(manifest, '.yaml'), image, dataDir, [...command, ...(options.flags ?? [])]);
   const settings = {
-    ...{ manifest, controlPlane, dataDir, holdFile, settleMs: options.settleMs ?? 200 },
-    ...{ kubeletHealthUrl: 'http://127.0.0.1:10248/healthz', kubeletUnit: 'kubelet.service' },
-    ...{
-      kubeletDir: '/var/lib/kubelet',
-      podLogDir: '/var/log/pods',
-      stopTimeoutMs: 10_000,
-      startTimeoutMs: 60_000,
-    },
+    manifest,
+    controlPlane,
+    dataDir,
+    holdFile,
+    settleMs: options.settleMs ?? 200,
+    kubeletHealthUrl: 'http://127.0.0.1:10248/healthz',
+    kubeletUnit: 'kubelet.service',
+    kubeletDir: '/var/lib/kubelet',
+    podLogDir: '/var/log/pods',
+    stopTimeoutMs: 10_000,
+    startTimeoutMs: 60_000,
   };
   let isFirst = true;
   return {
-    ...{ manifest, controlPlane, dataDir, holdFile },
+    manifest,
+    controlPlane,
+    dataDir,
+    holdFile,
     open: async () => {
       const supervisor = await openStaticPodSupervisor(
         settings,

@@ -31,8 +31,12 @@ export function followMember(
 ): FollowedMember {
   const client = connectEtcd({ endpoint, requestTimeoutMs: 10_000 });
   const archive = new Archive(new StoredPieces(snapshotDirectory, 'host-a'), {
-    ...{ walDir: join(dataDir, 'member', 'wal'), etcd: client, pass: passNothing, log: silentLog },
-    ...{ windowMs: 86_400_000, maxSizeBytes: 1 << 30 },
+    walDir: join(dataDir, 'member', 'wal'),
+    etcd: client,
+    pass: passNothing,
+    log: silentLog,
+    windowMs: 86_400_000,
+    maxSizeBytes: 1 << 30,
     isStray: () => Promise.resolve(false),
     bases: () => Promise.resolve([]),
     reservedBytes: () => Promise.resolve(0),

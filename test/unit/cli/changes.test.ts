@@ -14,7 +14,8 @@ import { typed } from '../../support/command-line.ts';
 type Step = readonly [kind: KeyChange[1], keys: string | readonly string[], second?: number];
 
 const WITH_LOG: ChangesResult = {
-  ...{ followsLog: true, problems: [] },
+  followsLog: true,
+  problems: [],
   restorable: [{ firstRevision: 1, lastRevision: 1e6 }],
 };
 const RESTORE = 'lifeboat snapshot restore-keys';

@@ -8,9 +8,20 @@ test('each final phase has its own exit status, and other phases are failures', 
   );
 
   expect(statuses).toEqual({
-    ...{ 'taking-over': 1, preparing: 1, prepared: 1, stopping: 1, stopped: 1, committing: 1, verifying: 1 },
-    ...{ aborting: 1, 'rolling-back': 1 },
-    ...{ accepted: 0, finished: 0, 'rolled-back': 4, stuck: 5, aborted: 7 },
+    'taking-over': 1,
+    preparing: 1,
+    prepared: 1,
+    stopping: 1,
+    stopped: 1,
+    committing: 1,
+    verifying: 1,
+    aborting: 1,
+    'rolling-back': 1,
+    accepted: 0,
+    finished: 0,
+    'rolled-back': 4,
+    stuck: 5,
+    aborted: 7,
   });
 });
 

@@ -25,7 +25,10 @@ function longSnapshot(random: string, changes: Partial<SnapshotManifest> = {}): 
   const revision = 1_000_005_390;
   return sampleManifest({
     id: `20261123T143000Z-${HOST}-r${revision}-${random}`,
-    ...{ agent: HOST, revision, keyCount: 1_234_567, sizeBytes: 1_288_490_188 },
+    agent: HOST,
+    revision,
+    keyCount: 1_234_567,
+    sizeBytes: 1_288_490_188,
     ...changes,
   });
 }
@@ -78,7 +81,10 @@ test('the list of snapshots fits on a terminal with long host names', () => {
 
 test('the list of off-site copies fits on a terminal with long host names', () => {
   const stored = {
-    ...{ sizeBytes: 288_490_188, sha256: 'ab'.repeat(32), at: '2026-11-23T14:31:00.000Z', by: HOST },
+    sizeBytes: 288_490_188,
+    sha256: 'ab'.repeat(32),
+    at: '2026-11-23T14:31:00.000Z',
+    by: HOST,
     encoding: ['zstd', 'age'] as ['zstd', 'age'],
   };
   const copy = (random: string) => ({ ...longSnapshot(random), stored });
@@ -126,14 +132,20 @@ test('the tables of a restore fit on a terminal with long host names', () => {
   const running = sampleView({
     coordinator: HOST,
     hosts: HOSTS.map((agent) => ({
-      ...{ agent, phase: 'preparing', reachable: true, step: 'fetch-snapshot' },
-      ...{ bytes: 120 << 20, totalBytes: 1300 << 20 },
+      agent,
+      phase: 'preparing',
+      reachable: true,
+      step: 'fetch-snapshot',
+      bytes: 120 << 20,
+      totalBytes: 1300 << 20,
     })),
   });
   const { hosts } = finishedView();
   const { id, revision, sizeBytes } = longSnapshot('a92abb');
   const finished = finishedView({
-    ...{ coordinator: HOST, hosts: named(hosts), snapshot: { id, revision, sizeBytes } },
+    coordinator: HOST,
+    hosts: named(hosts),
+    snapshot: { id, revision, sizeBytes },
   });
   const tableOf = (lines: readonly string[]): string[] => {
     const start = lines.findIndex((line) => line.includes('AGENT '));
@@ -148,11 +160,18 @@ test('the tables of a restore fit on a terminal with long host names', () => {
 
 test('the audit log fits on a terminal, and has one line for each entry elsewhere', () => {
   const record = {
-    ...{ version: 1 as const, seq: 1234, at: '2026-11-23T15:00:00.000Z' },
-    ...{ previous: 'ab'.repeat(32), sha256: 'cd'.repeat(32) },
+    version: 1 as const,
+    seq: 1234,
+    at: '2026-11-23T15:00:00.000Z',
+    previous: 'ab'.repeat(32),
+    sha256: 'cd'.repeat(32),
     event: {
-      ...{ event: 'snapshot-deleted' as const, snapshot: longSnapshot('a92abb').id, sha256: 'ab'.repeat(32) },
-      ...{ sizeBytes: 1_288_490_188, force: true, requestedBy: `anna@${HOST}` },
+      event: 'snapshot-deleted' as const,
+      snapshot: longSnapshot('a92abb').id,
+      sha256: 'ab'.repeat(32),
+      sizeBytes: 1_288_490_188,
+      force: true,
+      requestedBy: `anna@${HOST}`,
     },
   };
   expect(auditLineText(record)).not.toContain('\n');

@@ -6,7 +6,9 @@ import { sampleManifest } from '../../support/control-samples.ts';
 
 const result: TestRestoreResult = {
   manifest: sampleManifest({ grade: 'booted' }),
-  ...{ etcdVersion: '3.6.16', readFrom: 'etcd', durationMs: 4200 },
+  etcdVersion: '3.6.16',
+  readFrom: 'etcd',
+  durationMs: 4200,
   served: { revision: 1234, keyCount: 1200, hash: 99 },
 };
 

@@ -67,7 +67,10 @@ export function checkProblems(
 export function checkOfProblem({ id, severity, found, steps }: KnownProblem): Check {
   const hint = steps.map(stepText).join(' ');
   return {
-    ...{ id: CHECK_OF[id], status: severity === 'critical' ? 'fail' : 'warn', found, steps },
+    id: CHECK_OF[id],
+    status: severity === 'critical' ? 'fail' : 'warn',
+    found,
+    steps,
     hint: hint.length <= MAX_HINT_LENGTH ? hint : 'Run `lifeboat status` on this host. It shows the repair.',
   };
 }

@@ -106,7 +106,12 @@ export function planHost(host: HostFacts): PlanHost {
   const { agent, journalId, memberName, peerUrls, dataDir, walDir, etcdVersion } = host;
   const found = plannedState(host);
   return {
-    ...{ agent, journalId, memberName, peerUrls, dataDir, found },
+    agent,
+    journalId,
+    memberName,
+    peerUrls,
+    dataDir,
+    found,
     ...(walDir === undefined ? {} : { walDir }),
     ...(etcdVersion === undefined ? {} : { etcdVersion }),
   };

@@ -156,7 +156,9 @@ function decide({ input, seen, facts, undoes, best, hosts }: Findings): UndoDeci
       clusterId: best.clusterId,
       revision: best.revision,
       members: best.members.map(({ id, name, peerUrls, isLearner }) => ({
-        ...{ id, name, peerUrls },
+        id,
+        name,
+        peerUrls,
         ...(isLearner === true ? { isLearner } : {}),
       })),
     },

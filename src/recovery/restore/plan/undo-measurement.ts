@@ -43,7 +43,9 @@ export function measureUndo({
       ...warningsOf(facts, decided, newest?.revision),
     ],
     hosts: facts.map((host) => ({
-      ...{ agent: host.agent, freeBytes: host.dataFreeBytes, neededBytes: 0 },
+      agent: host.agent,
+      freeBytes: host.dataFreeBytes,
+      neededBytes: 0,
       ...revisionOf(host),
       ...ofHost(host),
     })),

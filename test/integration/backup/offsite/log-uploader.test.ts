@@ -33,14 +33,12 @@ function startUploader(host: OffsiteContext, member: FollowedMember, isStray = f
   const uploader = new LogUploader({
     ...host,
     identity: { ...host.identity, peers: [] },
-    ...{
-      archive: member.archive,
-      etcd: member.client,
-      everyMs: 20,
-      place: 0,
-      pass: passNothing,
-      log: silentLog,
-    },
+    archive: member.archive,
+    etcd: member.client,
+    everyMs: 20,
+    place: 0,
+    pass: passNothing,
+    log: silentLog,
     call: () => Promise.reject(new Error('this host has no peers')),
     isStray: () => Promise.resolve(isStray),
   });

@@ -41,13 +41,11 @@ export async function startRecording(flags: readonly string[] = []): Promise<Rec
   return {
     member,
     context: {
-      ...{
-        catalog,
-        verifier: testVerifier,
-        threadProgram: bundledThread,
-        clock: systemClock,
-        log: silentLog,
-      },
+      catalog,
+      verifier: testVerifier,
+      threadProgram: bundledThread,
+      clock: systemClock,
+      log: silentLog,
       agent: 'host-a',
       launch: { etcdPath: etcdBinary('etcd'), searchPath: process.env['PATH'] ?? '' },
       runningVersion: () => Promise.resolve(undefined),

@@ -64,7 +64,9 @@ function restoringAtRandom(root: string, snapshotPath: string, seed: number): Re
     peerUrls: Array.from({ length: 1 + random(2) }, (__, url) => `http://10.0.${url}.${index}:2380`),
   }));
   return {
-    ...{ root, snapshotPath, cluster: { token: `token-${seed}`, members } },
+    root,
+    snapshotPath,
+    cluster: { token: `token-${seed}`, members },
     name: `m${1 + random(members.length)}`,
     separateWal: random(2) === 0,
     // The tool of 3.4.23 cannot raise the revision.

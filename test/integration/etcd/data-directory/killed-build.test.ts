@@ -54,7 +54,9 @@ test.skipIf(why !== '')(
     const snapshot = join(scratch.path, 'snapshot.db');
     await writeFile(snapshot, gunzipSync(await readFile(FIXTURE)));
     const member = {
-      ...{ dataDir: join(scratch.path, 'data'), name: 'm1', cluster: { token: 'new', members: MEMBERS } },
+      dataDir: join(scratch.path, 'data'),
+      name: 'm1',
+      cluster: { token: 'new', members: MEMBERS },
       raiseRevisionTo: 5000,
     };
     const [snapDir, walDir] = ['snap', 'wal'].map((name) => join(member.dataDir, 'member', name)) as [

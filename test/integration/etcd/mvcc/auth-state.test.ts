@@ -60,7 +60,10 @@ test('the digest is the same on each member and in each etcd release', async () 
   for (const endpoint of endpoints) {
     await etcdctl(endpoint, ['get', 'a']);
     expect(await authAt(endpoint, join(place.scratch, 'saved.db'))).toEqual({
-      ...{ enabled: false, revision: 4, users: 1, roles: 1 },
+      enabled: false,
+      revision: 4,
+      users: 1,
+      roles: 1,
       digest: 'ece8bb122aef3e5910d4073ce96d75ad97d56a848ff096113f5a50c6e78d2946',
     });
   }

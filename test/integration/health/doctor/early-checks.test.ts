@@ -16,12 +16,20 @@ async function problemsOf(
   const config = {
     agent: agentSection.parse({ name: 'h1' }),
     etcd: {
-      ...{ memberName: 'm1', endpoint, peerUrls: ['http://127.0.0.1:2380'] },
-      ...{ dataDir: '/var/lib/etcd', requestTimeoutSeconds: 5 },
+      memberName: 'm1',
+      endpoint,
+      peerUrls: ['http://127.0.0.1:2380'],
+      dataDir: '/var/lib/etcd',
+      requestTimeoutSeconds: 5,
     },
     supervisor: {
-      ...{ kind: 'command' as const, start: ['/a'], stop: ['/b'], status: ['/c'] },
-      ...{ timeoutSeconds: 5, stopTimeoutSeconds: 5, startTimeoutSeconds: 5 },
+      kind: 'command' as const,
+      start: ['/a'],
+      stop: ['/b'],
+      status: ['/c'],
+      timeoutSeconds: 5,
+      stopTimeoutSeconds: 5,
+      startTimeoutSeconds: 5,
     },
     snapshots: {
       directory: '/srv/snapshots',

@@ -42,12 +42,20 @@ export async function makeHost(name: string, clock: Clock = systemClock): Promis
     };
     const stateDir = directory.path;
     const list = await AgentList.open({
-      ...{ self: name, stateDir, audit, clock, log: silentLog },
+      self: name,
+      stateDir,
+      audit,
+      clock,
+      log: silentLog,
       onChange: () => undefined,
     });
     const { peers, tls } = await meshSection(name, stateDir);
     const mesh = await openMesh({
-      ...{ self: name, release: '1.2.3', journalId: `journal-of-${name}`, peers, tls },
+      self: name,
+      release: '1.2.3',
+      journalId: `journal-of-${name}`,
+      peers,
+      tls,
       listen: { host: '127.0.0.1', port },
       reconnect: { firstMs: 20, longestMs: 100 },
       clock: systemClock,

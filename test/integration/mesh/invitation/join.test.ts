@@ -253,10 +253,7 @@ describe('refuses', () => {
     await expect(again.join(h1.address, token)).rejects.toThrow('h1 is the name of the host that you ask');
     await using h2 = await makeHost('h2');
     const self = { name: 'h2', url: h1.url };
-    const joining = joinCluster({
-      ...{ address: h1.address, token, self, signal: NEVER },
-      stateDir: h2.stateDir,
-    });
+    const joining = joinCluster({ address: h1.address, token, self, signal: NEVER, stateDir: h2.stateDir });
     await expect(joining).rejects.toThrow('h1 already has the address');
   });
 });

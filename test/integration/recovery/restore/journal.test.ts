@@ -9,8 +9,13 @@ import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const at = '2026-11-23T15:00:00.000Z';
 const opening: JournalEntry = {
-  ...{ type: 'opened', at, version: 1, operation: OPERATION, epoch: { counter: 1, agent: 'h1' } },
-  ...{ requestedBy: 'root', plan: samplePlan() },
+  type: 'opened',
+  at,
+  version: 1,
+  operation: OPERATION,
+  epoch: { counter: 1, agent: 'h1' },
+  requestedBy: 'root',
+  plan: samplePlan(),
 } as const;
 
 function step(name: string): JournalEntry {

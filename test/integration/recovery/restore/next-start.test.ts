@@ -27,9 +27,13 @@ test('a host reports the limits of its stopped etcd, and the peer names that do 
     nextStart: () => Promise.resolve({ source: 'the agent', etcd }),
   };
   const inspection = {
-    ...{ check, connection: plain, threadProgram: bundledThread, clock: systemClock },
+    check,
+    connection: plain,
+    threadProgram: bundledThread,
+    clock: systemClock,
     stopsControlPlane: false,
-    ...{ etcd: { quotaBytes: () => Promise.resolve(undefined) }, catalog: { pathOf: () => '' } },
+    etcd: { quotaBytes: () => Promise.resolve(undefined) },
+    catalog: { pathOf: () => '' },
   };
   // The resolver refuses so long a label without asking a name server.
   const unresolved = `http://${'x'.repeat(70)}:2380`;

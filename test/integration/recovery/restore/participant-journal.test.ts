@@ -13,8 +13,13 @@ import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 const at = '2026-11-23T15:00:00.000Z';
 const cause = { code: 'GATE_FAILED', message: 'h2 serves other data' };
 const opening: JournalEntry = {
-  ...{ type: 'opened', at, version: 1, operation: OPERATION, epoch: { counter: 1, agent: 'h1' } },
-  ...{ requestedBy: 'root', plan: samplePlan() },
+  type: 'opened',
+  at,
+  version: 1,
+  operation: OPERATION,
+  epoch: { counter: 1, agent: 'h1' },
+  requestedBy: 'root',
+  plan: samplePlan(),
 } as const;
 const ended: JournalEntry = { type: 'phase', at, phase: 'rolled-back' };
 

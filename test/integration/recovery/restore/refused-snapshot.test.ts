@@ -170,7 +170,10 @@ test('a host that receives the snapshot for its new database keeps no other copy
   const manifest = sampleManifest({ sha256, sizeBytes: (await stat(sent)).size });
   const open = () =>
     sourceOf({
-      ...{ plan: planOf(manifest, ['h2']), self: 'h1', catalog, stagingPath },
+      plan: planOf(manifest, ['h2']),
+      self: 'h1',
+      catalog,
+      stagingPath,
       call: (() => Promise.resolve(manifest)) as CallAgent,
       download: ({ toPath }) => copyFile(sent, toPath),
     });
@@ -215,7 +218,9 @@ test('receivers begin with different holders, and continue with the next one aft
   const askedBy = async (self: string, failures: number): Promise<string[]> => {
     const asked: string[] = [];
     const source = sourceOf({
-      ...{ plan: { ...plan, decided: { ...plan.decided, hosts } }, self, catalog: place.catalog },
+      plan: { ...plan, decided: { ...plan.decided, hosts } },
+      self,
+      catalog: place.catalog,
       stagingPath: join(place.scratch, self),
       call: (() => Promise.resolve(manifest)) as CallAgent,
       download: async ({ peer, toPath, endsAtFirstFailure }) => {

@@ -276,7 +276,10 @@ test('what was removed after it was verified is missed before the decision, and 
   for (const way of [['aborting'], ['rollback-stopping', 'rolling-back']] as const) {
     await using directory = await temporaryDirectory();
     const context = await undoingHost({
-      ...{ root: directory.path, found: 'running', separateWal: false, action: 'swap' },
+      root: directory.path,
+      found: 'running',
+      separateWal: false,
+      action: 'swap',
     });
     await using _etcd = context.supervisor;
     await prepareByHand(context);

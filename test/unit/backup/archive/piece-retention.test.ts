@@ -42,8 +42,13 @@ function hours(from: number, to: number): number[] {
 
 function decide(pieceHours: number[], baseHours: number[], changes: Partial<RetentionFacts> = {}) {
   const { expired, baseIds, needsBase } = decidePieceRetention({
-    ...{ pieces: pieceHours.map((hour) => piece(hour)), bases: baseHours.map(base), newest: 'p9' },
-    ...{ windowMs: 4 * HOUR_MS, maxSizeBytes: 1000, nowMs: 10 * HOUR_MS, ...changes },
+    pieces: pieceHours.map((hour) => piece(hour)),
+    bases: baseHours.map(base),
+    newest: 'p9',
+    windowMs: 4 * HOUR_MS,
+    maxSizeBytes: 1000,
+    nowMs: 10 * HOUR_MS,
+    ...changes,
   });
   return { expired: expired.map(({ name }) => name).join(' '), baseIds: baseIds.join(' '), needsBase };
 }

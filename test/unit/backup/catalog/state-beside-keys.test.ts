@@ -15,8 +15,13 @@ function withAuthRevision(revision: number): Pick<SnapshotManifest, 'verificatio
 
 /** It would win by its grade and by its date, which is from a wrong clock. */
 const before = sampleManifest({
-  ...{ id: '20261124T000000Z-h1-r42-000000', takenAt: '2026-11-24T00:00:00.000Z', grade: 'booted' },
-  ...{ consistentIndex: 50, authEnabled: false, leaseCount: 0, ...withAuthRevision(3) },
+  id: '20261124T000000Z-h1-r42-000000',
+  takenAt: '2026-11-24T00:00:00.000Z',
+  grade: 'booted',
+  consistentIndex: 50,
+  authEnabled: false,
+  leaseCount: 0,
+  ...withAuthRevision(3),
 });
 
 function after(changes: Partial<SnapshotManifest>): SnapshotManifest {

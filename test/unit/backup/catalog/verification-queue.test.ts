@@ -27,7 +27,8 @@ function heldVerifier(): {
   };
   return {
     verifier: {
-      ...{ verifyKeyspace: hold, verifyFile: hold },
+      verifyKeyspace: hold,
+      verifyFile: hold,
       readFacts: () => Promise.reject(REFUSAL),
       readFactsAndMembers: () => Promise.reject(REFUSAL),
       countChangedKeys: () => Promise.reject(REFUSAL),

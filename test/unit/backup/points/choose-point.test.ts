@@ -118,8 +118,13 @@ test('the newest point is the end of the last pieces that have a base, or a late
 });
 
 const RESTORE: Generation = {
-  ...{ operation: '19700101T000045Z-aaaaaa', clusterId: NEW, parentClusterId: OLD, source: OLD },
-  ...{ restoredRevision: 20, snapshotId: 's20', finishedAt: new Date(50_000).toISOString() },
+  operation: '19700101T000045Z-aaaaaa',
+  clusterId: NEW,
+  parentClusterId: OLD,
+  source: OLD,
+  restoredRevision: 20,
+  snapshotId: 's20',
+  finishedAt: new Date(50_000).toISOString(),
 };
 /** It kept the revision, and served from second 50 to 80. */
 const RESTORED = {

@@ -12,7 +12,10 @@ import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 function compared(hashes: Record<string, number>, changes: Partial<Comparison> = {}): Comparison {
   return {
-    ...{ clusterId: '00000000000000aa', revision: 7, compactRevision: -1, at: '2026-11-23T14:30:00.000Z' },
+    clusterId: '00000000000000aa',
+    revision: 7,
+    compactRevision: -1,
+    at: '2026-11-23T14:30:00.000Z',
     hashes: Object.entries(hashes).map(([agent, hash]) => ({ agent, hash, memberId: `id of ${agent}` })),
     ...changes,
   };

@@ -4,7 +4,11 @@ import type { ClusterStatus } from '../../../../src/formats/cluster-status.ts';
 import type { Proposal } from '../../../../src/formats/restore-plan.ts';
 
 const proposal = (action: Proposal['action'], command: string, ...hosts: string[]): Proposal => ({
-  ...{ action, hosts, command, what: 'do it', loss: 'nothing' },
+  action,
+  hosts,
+  command,
+  what: 'do it',
+  loss: 'nothing',
 });
 const SURVIVOR = { agent: 'h1', member: 'no quorum', revision: 90 } as const;
 const EMPTY = { agent: 'h2', member: 'stopped' } as const;

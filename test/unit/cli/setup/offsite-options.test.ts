@@ -83,8 +83,12 @@ test.each(['', '\nsnapshots:\n', '\n# Often\nsnapshots:\n  keep: {last: 5} # eno
     expect(newText.startsWith(PLAIN + end)).toBe(true);
     expect(config).toEqual(parseConfig(newText, 'config.yaml', { identity: FUTURE_IDENTITY }));
     expect(config.snapshots.offsite?.s3).toEqual({
-      ...{ bucket: 'backups', prefix: 'etcd/prod', endpoint: 'https://s3.example.org', pathStyle: true },
-      ...{ caFile: at('s3-ca.pem'), credentialsFile: at('s3-credentials') },
+      bucket: 'backups',
+      prefix: 'etcd/prod',
+      endpoint: 'https://s3.example.org',
+      pathStyle: true,
+      caFile: at('s3-ca.pem'),
+      credentialsFile: at('s3-credentials'),
     });
     expect(extraFiles).toEqual([
       { path: at('s3-ca.pem'), text: CA, isSecret: false },

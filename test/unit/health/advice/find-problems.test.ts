@@ -12,10 +12,18 @@ const corrupt = (number: number) => ({ memberId: idOf(number), alarm: 'CORRUPT' 
 
 function host(number: number, member: Partial<MemberVitals> = {}): ReportingHost {
   return {
-    ...{ agent: `h${number}`, access: { endpoint: `h${number}:2379` }, hasOffsiteStore: false },
+    agent: `h${number}`,
+    access: { endpoint: `h${number}:2379` },
+    hasOffsiteStore: false,
     member: {
-      ...{ memberId: idOf(number), revision: 7, hasQuorum: true, members: MEMBERS, alarms: [] },
-      ...{ sizeBytes: 1000, quotaBytes: 1_000_000, ...member },
+      memberId: idOf(number),
+      revision: 7,
+      hasQuorum: true,
+      members: MEMBERS,
+      alarms: [],
+      sizeBytes: 1000,
+      quotaBytes: 1_000_000,
+      ...member,
     },
   };
 }
@@ -70,8 +78,12 @@ test.each([
 test('the member that the others outvote is replaced, also if etcd names another one', () => {
   const hashes = [1, 2, 3].map((n) => ({ agent: `h${n}`, memberId: idOf(n), hash: n === 1 ? 5 : 6 }));
   const disagreement = {
-    ...{ clusterId: idOf(9), revision: 7, compactRevision: -1, at: '2026-12-23T03:00:00Z' },
-    ...{ hashes, minority: ['h1'] },
+    clusterId: idOf(9),
+    revision: 7,
+    compactRevision: -1,
+    at: '2026-12-23T03:00:00Z',
+    hashes,
+    minority: ['h1'],
   };
   const hosts = [1, 2, 3].map((n) => ({ ...host(n, { alarms: [corrupt(2)] }), disagreement }));
   expect(commandsFor(hosts)).toContain(`h2:2379 member remove ${idOf(1)}`);

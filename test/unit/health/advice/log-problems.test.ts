@@ -38,7 +38,8 @@ function logAt600(facts: Partial<LogFacts>): LogStatus {
 }
 
 const host = (agent: string, log: LogStatus, seconds = 5) => ({
-  ...{ agent, log: { ...logAt600({}), ...log } },
+  agent,
+  log: { ...logAt600({}), ...log },
   atRisk: { what: 'writes', seconds, limitSeconds: 90 } as const,
 });
 const idsOf = (...hosts: Parameters<typeof logProblems>[0]): string[] =>

@@ -64,12 +64,22 @@ function proposed(facts: HostFacts[], silent: string[] = []): string[] {
 function planOf(facts: HostFacts[]) {
   if (facts.some(({ etcd }) => etcd?.hasQuorum === true)) return undefined;
   const input = {
-    ...{ snapshot: 'latest' as const, skipHashCheck: false, discardCurrent: false, allowForeign: false },
-    ...{ disarmAlarms: false, without: [] },
+    snapshot: 'latest' as const,
+    skipHashCheck: false,
+    discardCurrent: false,
+    allowForeign: false,
+    disarmAlarms: false,
+    without: [],
   };
   return decidePlan(input, {
-    ...{ coordinator: 'h1', operation: '20261123T150000Z-a1b2c3', clusterToken: 'lifeboat-5d41402abc4b2a76' },
-    ...{ nowMs: 0, agents: facts.map(({ agent }) => agent), facts, silent: [], openUrls: [] },
+    coordinator: 'h1',
+    operation: '20261123T150000Z-a1b2c3',
+    clusterToken: 'lifeboat-5d41402abc4b2a76',
+    nowMs: 0,
+    agents: facts.map(({ agent }) => agent),
+    facts,
+    silent: [],
+    openUrls: [],
   });
 }
 

@@ -59,8 +59,13 @@ test('explains what is missing, and names the agents', () => {
 
 test('a node after `kubeadm reset` is sent to kubeadm, and a fenced one to the other hosts', () => {
   const facts = {
-    ...{ state: { state: 'stopped' } as const, heldBy: undefined, fence: undefined, hasPeers: true },
-    ...{ missingPath: '/var/lib/etcd/member', startCommand: 'start', logCommand: 'log' },
+    state: { state: 'stopped' } as const,
+    heldBy: undefined,
+    fence: undefined,
+    hasPeers: true,
+    missingPath: '/var/lib/etcd/member',
+    startCommand: 'start',
+    logCommand: 'log',
   };
   expect(explainStoppedEtcd(facts).command).toBe('lifeboat member rejoin');
   expect(explainStoppedEtcd({ ...facts, missingManifest: 'etcd.yaml' }).cause).toContain('`kubeadm join`');

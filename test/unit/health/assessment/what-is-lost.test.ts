@@ -17,29 +17,46 @@ const AUTH = { enabled: false, revision: 1, users: 0, roles: 0, digest: 'a'.repe
 type Data = NonNullable<HostFacts['data']>;
 
 const members = [1, 2, 3].map((number) => ({
-  ...{ id: `000000000000000${number}`, name: `m${number}` },
-  ...{ peerUrls: [`http://10.0.0.${number}:2380`], clientUrls: [`http://10.0.0.${number}:2379`] },
+  id: `000000000000000${number}`,
+  name: `m${number}`,
+  peerUrls: [`http://10.0.0.${number}:2380`],
+  clientUrls: [`http://10.0.0.${number}:2379`],
 }));
 
 function wiped(number: number): HostFacts {
   return {
-    ...{ agent: `h${number}`, memberName: `m${number}`, peerUrls: [`http://10.0.0.${number}:2380`] },
-    ...{
-      journalId: `00000000-0000-4000-8000-00000000000${number}`,
-      release: '0.2.0',
-      dataDir: '/var/lib/etcd',
-    },
-    ...{ dataFreeBytes: GIB, snapshotFreeBytes: GIB, sharedFileSystem: true, problems: [] },
-    ...{ found: 'absent', clusterId: CLUSTER, knownMembers: members, generations: [] },
-    ...{ snapshots: [SNAPSHOT], snapshotAuth: [{ id: SNAPSHOT.id, auth: AUTH }] },
+    agent: `h${number}`,
+    memberName: `m${number}`,
+    peerUrls: [`http://10.0.0.${number}:2380`],
+    journalId: `00000000-0000-4000-8000-00000000000${number}`,
+    release: '0.2.0',
+    dataDir: '/var/lib/etcd',
+    dataFreeBytes: GIB,
+    snapshotFreeBytes: GIB,
+    sharedFileSystem: true,
+    problems: [],
+    found: 'absent',
+    clusterId: CLUSTER,
+    knownMembers: members,
+    generations: [],
+    snapshots: [SNAPSHOT],
+    snapshotAuth: [{ id: SNAPSHOT.id, auth: AUTH }],
   };
 }
 
 function stopped(number: number, revision: number, changes: Partial<Data> = {}): HostFacts {
   const data = {
-    ...{ clusterId: CLUSTER, memberId: `000000000000000${number}`, members, auth: AUTH },
-    ...{ revision, revisionAtMost: revision, committedRevision: revision },
-    ...{ lastTerm: 2, lastIndex: revision + 10, firstIndex: 0, origin: 'first' },
+    clusterId: CLUSTER,
+    memberId: `000000000000000${number}`,
+    members,
+    auth: AUTH,
+    revision,
+    revisionAtMost: revision,
+    committedRevision: revision,
+    lastTerm: 2,
+    lastIndex: revision + 10,
+    firstIndex: 0,
+    origin: 'first',
     ...changes,
   };
   return { ...wiped(number), found: 'stopped', clusterId: data.clusterId, memberId: data.memberId, data };
@@ -50,12 +67,13 @@ function planOf(facts: HostFacts[], without: string[] = []) {
   return decidePlan(
     { ...flags, snapshot: 'latest', without },
     {
-      ...{
-        coordinator: 'h1',
-        operation: '20261123T150000Z-a1b2c3',
-        clusterToken: 'lifeboat-5d41402abc4b2a76',
-      },
-      ...{ nowMs: 0, agents: ['h1', 'h2', 'h3'], facts, openUrls: [] },
+      coordinator: 'h1',
+      operation: '20261123T150000Z-a1b2c3',
+      clusterToken: 'lifeboat-5d41402abc4b2a76',
+      nowMs: 0,
+      agents: ['h1', 'h2', 'h3'],
+      facts,
+      openUrls: [],
       silent: without.map((agent) => ({ agent, message: 'no route' })),
     },
   );
@@ -191,7 +209,8 @@ test('the survivor keeps its data after the cluster that wiped hosts founded has
   const refounded = [2, 3].map((number) => stopped(number, 160, { origin: 'second' }));
   expect(lossOf([stopped(1, 140), ...refounded])).toContain('h1 has other data with the same IDs');
   const serving = refounded.map((host) => ({
-    ...{ ...host, found: 'running' as const },
+    ...host,
+    found: 'running' as const,
     etcd: {
       clusterId: CLUSTER,
       memberId: host.memberId ?? '',
@@ -247,7 +266,9 @@ test('an empty cluster with the ID from before a restore is no rival of the surv
   ];
   const serving = (revision: number) =>
     [2, 3].map((number) => ({
-      ...{ ...stopped(number, revision, { origin: 'second' }), found: 'running' as const, generations },
+      ...stopped(number, revision, { origin: 'second' }),
+      found: 'running' as const,
+      generations,
       etcd: {
         clusterId: CLUSTER,
         memberId: `000000000000000${number}`,

@@ -47,7 +47,9 @@ test('command, args, variables and mounts give the settings of etcd with the pat
       certFile: '/srv/h1/server.crt',
       trustedCaFile: '/srv/ca.crt',
     },
-    ...{ contained: false, unknown: [], staticPod: { image: 'etcd:v3.5.1' } },
+    contained: false,
+    unknown: [],
+    staticPod: { image: 'etcd:v3.5.1' },
   });
 });
 
@@ -85,8 +87,13 @@ test('a parked manifest is read, and every other file that starts etcd is listed
   const manifest = join(directory.path, 'etcd.yaml');
   await mkdir(manifest);
   await writeFiles(directory.path, {
-    ...{ '.etcd.yaml.lifeboat-parked': ETCD, 'etcd.yaml.bak': ETCD, old: ETCD, '.hidden': ETCD },
-    ...{ 'backup/etcd.yaml': ETCD, notes: '{', 'api.yaml': podText(['kube-apiserver', '--etcd-servers=x']) },
+    '.etcd.yaml.lifeboat-parked': ETCD,
+    'etcd.yaml.bak': ETCD,
+    old: ETCD,
+    '.hidden': ETCD,
+    'backup/etcd.yaml': ETCD,
+    notes: '{',
+    'api.yaml': podText(['kube-apiserver', '--etcd-servers=x']),
   });
   expect((await etcdOfManifest(manifest)).settings.dataDir).toBe('/data/etcd');
   expect(await parkedManifestsIn(directory.path)).toEqual([manifest]);
@@ -97,20 +104,18 @@ test('a parked manifest is read, and every other file that starts etcd is listed
 test('the needed files are those that kubeadm cannot make again, also where other files name them', async () => {
   await using directory = await temporaryDirectory();
   const needed = {
-    ...{
-      'admission.yaml': 'plugins: [{path: limits.yaml}]',
-      'limits.yaml': '',
-      'audit.yaml': '',
-      'enc.yaml': '',
-    },
-    ...{
-      'hook.conf': 'users: [{user: {client-key: /k/hook.key}}]',
-      'hook.key': '',
-      'old.pub': '',
-      'sa.pub': '',
-    },
+    'admission.yaml': 'plugins: [{path: limits.yaml}]',
+    'limits.yaml': '',
+    'audit.yaml': '',
+    'enc.yaml': '',
+    'hook.conf': 'users: [{user: {client-key: /k/hook.key}}]',
+    'hook.key': '',
+    'old.pub': '',
+    'sa.pub': '',
     // The CA of the cluster is external.
-    ...{ 'ca.crt': '', 'etcd/ca.crt': '', 'etcd/ca.key': '' },
+    'ca.crt': '',
+    'etcd/ca.crt': '',
+    'etcd/ca.key': '',
   };
   const flags = [
     ...['--admission-control-config-file=/k/admission.yaml', '--audit-policy-file', '/k/audit.yaml'],
@@ -124,7 +129,9 @@ test('the needed files are those that kubeadm cannot make again, also where othe
   ];
   const volumes = { '/k': directory.path };
   await writeFiles(directory.path, {
-    ...{ ...needed, 'own.crt': '', 'audit.log': '' },
+    ...needed,
+    'own.crt': '',
+    'audit.log': '',
     'pods/.kube-apiserver.yaml.lifeboat-parked': podText(['kube-apiserver', ...flags], volumes),
     'pods/etcd.yaml': podText(
       ['etcd', '--trusted-ca-file=/k/etcd/ca.crt', '--cert-file=/k/own.crt'],

@@ -99,7 +99,9 @@ test('an etcd that does not respond is stopped only if the operator allows it', 
   );
   const allowed = { kind: 'rejoin', stopEtcd: true } as const;
   expect(decideJoin(allowed, circumstances)).toMatchObject({
-    ...{ etcdIs: 'failed', stopsEtcd: true, remove: [{ id: id(3) }] },
+    etcdIs: 'failed',
+    stopsEtcd: true,
+    remove: [{ id: id(3) }],
   });
   expect(() => decideJoin(allowed, { ...circumstances, localEtcd: running })).toThrow('etcd serves');
   const stopped = { ...circumstances, localEtcd: { runs: 'no', cause: 'stopped', evidence: '' } } as const;

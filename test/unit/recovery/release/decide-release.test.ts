@@ -11,7 +11,12 @@ const path = '/data/member';
 const identity = { clusterId: 'a1', memberId: 'b2' };
 const restore: ReleaseSubject = { operation: OPERATION, kind: 'restore', phase: 'stuck', found: 'ran' };
 const intact: FoundData = {
-  ...{ path, identity, isComplete: true, isSetAside: false, isInstalled: false, left: [] },
+  path,
+  identity,
+  isComplete: true,
+  isSetAside: false,
+  isInstalled: false,
+  left: [],
 };
 const stopped: EtcdAtRelease = { isRunning: false, fencedBy: undefined, keepStopped: false };
 
@@ -25,7 +30,11 @@ function decide(
 
 test('etcd starts on the data from before the operation, if this data is in place', () => {
   expect(decide({})).toEqual({
-    ...{ operation: OPERATION, kind: 'restore', phase: 'stuck', left: [], etcd: 'starts' },
+    operation: OPERATION,
+    kind: 'restore',
+    phase: 'stuck',
+    left: [],
+    etcd: 'starts',
     data: { path, holds: 'before', ...identity },
   });
 });

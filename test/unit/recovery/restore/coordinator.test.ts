@@ -25,8 +25,15 @@ function report(
   return {
     type: 'report',
     report: {
-      ...{ operation: OPERATION, agent, journalId: JOURNAL_ID, version: 1 },
-      ...{ epoch, phase, votes: {}, decided: {}, ...more },
+      operation: OPERATION,
+      agent,
+      journalId: JOURNAL_ID,
+      version: 1,
+      epoch,
+      phase,
+      votes: {},
+      decided: {},
+      ...more,
     },
   };
 }

@@ -34,7 +34,10 @@ test('an order from before a reason was asked for reads as it was written', () =
   const order = { without: ['h1', 'h3'], outcome: 'abort' } as const;
   const at = '2026-11-23T15:00:00.000Z';
   const forced: JournalEntry = {
-    ...{ type: 'coordinating', at, epoch: { counter: 2, agent: 'h2' }, requestedBy: 'anna@h2' },
+    type: 'coordinating',
+    at,
+    epoch: { counter: 2, agent: 'h2' },
+    requestedBy: 'anna@h2',
     order: { ...order, without: [...order.without] },
   };
   const lines = Buffer.from([...appends, [forced]].map(lineOf).join(''));

@@ -88,14 +88,24 @@ function viewAfter(...entries: JournalEntry[]) {
   const epoch = { counter: 1, agent: 'h1' };
   const usual = [step('hold', 'started', 11), step('await-api-server', 'done', 20)];
   const reports = plan.decided.hosts.map(({ agent, journalId }, index): ParticipantReport => ({
-    ...{ operation: plan.decided.operation, agent, journalId, epoch, version: 1 },
-    ...{ phase: 'finished', votes: {}, decided: {} },
+    operation: plan.decided.operation,
+    agent,
+    journalId,
+    epoch,
+    version: 1,
+    phase: 'finished',
+    votes: {},
+    decided: {},
     apiServer: (index === 0 ? entries : usual).reduce(foldApiServer, {}),
   }));
   const [own] = reports;
   if (own === undefined) throw new Error('a plan without hosts');
   return viewOf({
-    ...{ plan, own, openedAt: new Date(0).toISOString(), hooks: [], coordinatorSilentMs: 0 },
+    plan,
+    own,
+    openedAt: new Date(0).toISOString(),
+    hooks: [],
+    coordinatorSilentMs: 0,
     place: { kind: 'unknown' },
     coordinator: {
       ...openCoordinator(plan.decided, epoch, 1000),

@@ -46,7 +46,10 @@ function readable(revision: number, hasQuorum: boolean): Partial<HostFacts> {
 
 const input: PlanInput = {
   snapshot: 'latest',
-  ...{ skipHashCheck: false, discardCurrent: false, allowForeign: false, disarmAlarms: false },
+  skipHashCheck: false,
+  discardCurrent: false,
+  allowForeign: false,
+  disarmAlarms: false,
   without: [],
 };
 

@@ -12,8 +12,12 @@ const UNDO = '20261123T160000Z-d4e5f6';
 const BEGAN_AT = 1_000_000_050;
 
 const restore: Generation = {
-  ...{ operation: RESTORE, clusterId: PRESENT, parentClusterId: OLD },
-  ...{ restoredRevision: 50, revisionBump: 1_000_000_000, snapshotId: 'x' },
+  operation: RESTORE,
+  clusterId: PRESENT,
+  parentClusterId: OLD,
+  restoredRevision: 50,
+  revisionBump: 1_000_000_000,
+  snapshotId: 'x',
   finishedAt: '2026-11-23T15:01:00.000Z',
 };
 
@@ -27,14 +31,31 @@ function hostFacts(number: number, changes: Partial<HostFacts> = {}): HostFacts 
   const { id, name, peerUrls } = memberOf(number, 'b');
   const members = [1, 2, 3].map((each) => memberOf(each, 'b'));
   return {
-    ...{ agent: `h${number}`, journalId: `00000000-0000-4000-8000-00000000000${number}`, release: '0.1.0' },
-    ...{ memberName: name, peerUrls, dataDir: '/var/lib/etcd', found: 'running', etcdVersion: '3.6.16' },
+    agent: `h${number}`,
+    journalId: `00000000-0000-4000-8000-00000000000${number}`,
+    release: '0.1.0',
+    memberName: name,
+    peerUrls,
+    dataDir: '/var/lib/etcd',
+    found: 'running',
+    etcdVersion: '3.6.16',
     etcd: {
-      ...{ clusterId: PRESENT, memberId: id, version: '3.6.16', members, hasQuorum: true },
+      clusterId: PRESENT,
+      memberId: id,
+      version: '3.6.16',
+      members,
+      hasQuorum: true,
       revision: BEGAN_AT + number,
     },
-    ...{ dataFreeBytes: 1, snapshotFreeBytes: 1, sharedFileSystem: true, problems: [] },
-    ...{ clusterId: PRESENT, memberId: id, knownMembers: [], generations: [restore], snapshots: [] },
+    dataFreeBytes: 1,
+    snapshotFreeBytes: 1,
+    sharedFileSystem: true,
+    problems: [],
+    clusterId: PRESENT,
+    memberId: id,
+    knownMembers: [],
+    generations: [restore],
+    snapshots: [],
     ...changes,
   };
 }
@@ -50,7 +71,10 @@ function aside(number: number, changes: Partial<NonNullable<SetAsideFacts['data'
     agent: `h${number}`,
     path: `/var/lib/etcd/member.before-${RESTORE}`,
     data: {
-      ...{ clusterId: OLD, memberId: memberOf(number, 'a').id, revision: 60 + number, alarms: [] },
+      clusterId: OLD,
+      memberId: memberOf(number, 'a').id,
+      revision: 60 + number,
+      alarms: [],
       members: [1, 2, 3].map((each) => memberOf(each, 'a')),
       ...changes,
     },
@@ -74,8 +98,14 @@ function undo(
   return decideUndo(
     { operation, without },
     {
-      ...{ coordinator: 'h1', operation: UNDO, nowMs: Date.parse('2026-11-23T16:00:00Z') },
-      ...{ agents: ['h1', 'h2', 'h3'], facts, silent: [], openUrls: [], setAside },
+      coordinator: 'h1',
+      operation: UNDO,
+      nowMs: Date.parse('2026-11-23T16:00:00Z'),
+      agents: ['h1', 'h2', 'h3'],
+      facts,
+      silent: [],
+      openUrls: [],
+      setAside,
       ...more,
     },
   );
@@ -85,9 +115,13 @@ test('the plan names the old cluster, the data of each host and the number of lo
   const { hash, decided, measured } = undo(three, all);
   expect(hash).toBe(canonicalSha256(decided));
   expect(decided).toMatchObject({
-    ...{ operation: UNDO, undoes: { operation: RESTORE }, supersedes: { clusterId: PRESENT } },
+    operation: UNDO,
+    undoes: { operation: RESTORE },
+    supersedes: { clusterId: PRESENT },
     returnsTo: { clusterId: OLD, revision: 63 },
-    ...{ without: [], strangerUrls: [], alarms: { action: 'none' } },
+    without: [],
+    strangerUrls: [],
+    alarms: { action: 'none' },
   });
   expect(decided.returnsTo.members.map(({ id }) => id)).toEqual(
     [1, 2, 3].map((each) => memberOf(each, 'a').id),
@@ -235,7 +269,9 @@ describe('before anything is stopped', () => {
   const confirmed = undo(three, all);
   const later: Generation = {
     ...restore,
-    ...{ operation: '20261123T153000Z-0a0b0c', clusterId: OTHER, parentClusterId: PRESENT },
+    operation: '20261123T153000Z-0a0b0c',
+    clusterId: OTHER,
+    parentClusterId: PRESENT,
   };
   /** `closed`: a URL that h1 cannot reach. */
   const recheck = async (facts: readonly HostFacts[], plan = confirmed, closed = ''): Promise<void> => {

@@ -33,7 +33,10 @@ const cluster = { clusterId: older.clusterId, generations: [] };
 
 const input: PlanInput = {
   snapshot: 'latest',
-  ...{ skipHashCheck: false, discardCurrent: false, allowForeign: false, disarmAlarms: false },
+  skipHashCheck: false,
+  discardCurrent: false,
+  allowForeign: false,
+  disarmAlarms: false,
   without: [],
 };
 

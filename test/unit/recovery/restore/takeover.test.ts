@@ -32,8 +32,15 @@ function report(
   return {
     type: 'report',
     report: {
-      ...{ operation: OPERATION, agent, journalId: JOURNAL_ID, version: 1 },
-      ...{ epoch, phase, votes: {}, decided: {}, ...more },
+      operation: OPERATION,
+      agent,
+      journalId: JOURNAL_ID,
+      version: 1,
+      epoch,
+      phase,
+      votes: {},
+      decided: {},
+      ...more,
     },
   };
 }
@@ -180,7 +187,10 @@ describe('without a majority', () => {
 
 describe('an operator', () => {
   const asked = (kind: 'accept' | 'rollback', without: readonly string[] = []): CoordinatorEvent => ({
-    ...{ type: 'requested', kind, by: 'root', without },
+    type: 'requested',
+    kind,
+    by: 'root',
+    without,
   });
   const waiting = (): CoordinatorState =>
     told(

@@ -15,14 +15,22 @@ test('the audit event of an undo has the undone operation and no snapshot', () =
   const epoch = { counter: 1, agent: 'h1' };
   const opened = {
     ...({ type: 'opened', version: 1 } as const),
-    ...{ at, operation, epoch, requestedBy: 'root@h1', plan },
+    at,
+    operation,
+    epoch,
+    requestedBy: 'root@h1',
+    plan,
   };
   expect(new OperationAudit(opened).add([opened])).toEqual([
     {
       at,
       event: {
         event: 'operation-opened',
-        ...{ operation, planHash: PLAN_HASH, coordinator, requestedBy: 'root@h1', undoes: OPERATION },
+        operation,
+        planHash: PLAN_HASH,
+        coordinator,
+        requestedBy: 'root@h1',
+        undoes: OPERATION,
       },
     },
   ]);
@@ -33,7 +41,9 @@ test('the environment of a hook contains the undone operation and the restored c
   expect(
     hookEnvironment({ hook: 'postRestore', plan, host, phase: 'finished', after: 'finished' }),
   ).toMatchObject({
-    ...{ LIFEBOAT_UNDOES: OPERATION, LIFEBOAT_SNAPSHOT_ID: '', LIFEBOAT_REVISION_BUMP: '0' },
+    LIFEBOAT_UNDOES: OPERATION,
+    LIFEBOAT_SNAPSHOT_ID: '',
+    LIFEBOAT_REVISION_BUMP: '0',
     LIFEBOAT_REVISION: String(returnsTo.revision),
     LIFEBOAT_CLUSTER_ID: returnsTo.clusterId,
     LIFEBOAT_OLD_CLUSTER_ID: supersedes.clusterId,

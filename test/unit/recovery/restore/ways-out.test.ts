@@ -122,8 +122,14 @@ describe('a host that could not see again that its etcd is stopped, while the co
 
   test('looks again then', () => {
     const failed: ParticipantState = {
-      ...{ phase: 'confirming', epoch: first, votes: commit, decided: {}, working: false, failedTries: 1 },
-      ...{ resumed: false, failure },
+      phase: 'confirming',
+      epoch: first,
+      votes: commit,
+      decided: {},
+      working: false,
+      failedTries: 1,
+      resumed: false,
+      failure,
     };
     const { state } = transitionParticipant(failed, { type: 'promise', epoch: second });
     expect(state.phase).toBe('stopped');
@@ -149,8 +155,14 @@ test('a clock that was set back does not make the coordinator wait for as long a
 
 describe('a host whose etcd did not come up, in a cluster that was accepted without it', () => {
   const failed: ParticipantState = {
-    ...{ phase: 'committing', epoch: first, votes: {}, decided: {}, working: false, failedTries: 1 },
-    ...{ resumed: false, failure },
+    phase: 'committing',
+    epoch: first,
+    votes: {},
+    decided: {},
+    working: false,
+    failedTries: 1,
+    resumed: false,
+    failure,
   };
 
   test('tries again for a new coordinator, whatever the outcome is', () => {
@@ -233,7 +245,8 @@ describe('what is printed first', () => {
 describe('an undo that one host of three serves', () => {
   const { decided } = sampleUndo();
   const [only, ...others] = decided.hosts.map(({ agent, journalId }, index) => ({
-    ...{ agent, journalId },
+    agent,
+    journalId,
     action: index === 0 ? ('swap' as const) : ('vacate' as const),
   }));
   const [member] = decided.returnsTo.members;
