@@ -28,7 +28,7 @@ const HALF = 2 ** 32;
  * @param messageBytes - Size of the whole message. Only the last field can extend beyond `bytes`.
  * @returns `undefined` if the bytes are not a protobuf message.
  */
-export function parseMessage(bytes: Buffer, messageBytes: number = bytes.length): Message | undefined {
+export function parseProtobuf(bytes: Buffer, messageBytes: number = bytes.length): Message | undefined {
   const fields = new Map<number, Varint | Span>();
   let at = 0;
   while (at < messageBytes) {

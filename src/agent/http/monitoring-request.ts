@@ -84,7 +84,7 @@ function pageRoute(file: WebFile | undefined): Route | undefined {
   return () => Promise.resolve({ status: 200, ...file, headers: PAGE_HEADERS });
 }
 
-export function pathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {
+export function urlPathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {
   return splitUrl(url).path;
 }
 

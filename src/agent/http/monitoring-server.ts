@@ -4,7 +4,12 @@ import { isIP } from 'node:net';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
 import { streamEvents } from './event-stream.ts';
-import { EVENTS_PATH, handleMonitoringRequest, pathOf, type MonitoringView } from './monitoring-request.ts';
+import {
+  EVENTS_PATH,
+  handleMonitoringRequest,
+  urlPathOf,
+  type MonitoringView,
+} from './monitoring-request.ts';
 
 interface MonitoringServerOptions {
   readonly listen: { readonly host: string; readonly port: number };
@@ -90,7 +95,7 @@ function serve(
     return;
   }
   const { view, log } = options;
-  const path = pathOf(request);
+  const path = urlPathOf(request);
   if ((path === EVENTS_PATH || view.page.has(path)) && hasForeignName(request)) {
     response.writeHead(403, { 'content-type': 'text/plain', connection: 'close' });
     response.end('open this page by an IP address, or as localhost\n');

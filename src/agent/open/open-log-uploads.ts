@@ -1,6 +1,6 @@
 import { keepStoredBase, type BaseContext } from '../../backup/offsite/keep-log-base.ts';
 import { LogUploader } from '../../backup/offsite/log-uploader.ts';
-import type { LogUploads } from '../../backup/offsite/log-uploads.ts';
+import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';

@@ -3,7 +3,7 @@ import { crashPoints } from '../../base/crash-point.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { directoriesOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { replayLog } from '../../health/member-data/replay-log.ts';
+import { findLogEnd } from '../../health/member-data/find-log-end.ts';
 import { findDifferences } from '../../host/discovery/find-differences.ts';
 import { readSwitch } from '../../host/discovery/read-switch.ts';
 import type { LocatedFile } from '../../mesh/mesh-options.ts';
@@ -111,7 +111,7 @@ function planningMethods(
   const controlPlane = 'controlPlane' in config.supervisor ? config.supervisor.controlPlane : undefined;
   return {
     ...encryptionMethods({ catalog, controlPlane }),
-    'host.replay': async (_peer, _params, signal) => await replays.run(() => replayLog(source, signal)),
+    'host.replay': async (_peer, _params, signal) => await replays.run(() => findLogEnd(source, signal)),
     'member.copy': async (_peer, _params, signal) =>
       (await backup.copy({ trigger: 'restore' }, signal)).manifest,
     'host.next-start': async (_peer, request, signal) =>

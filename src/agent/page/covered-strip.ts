@@ -1,5 +1,5 @@
 import type { CoveredList } from '../../formats/log-status.ts';
-import { coveredText, gapsOf, rangesOf, rangeText } from '../../health/assessment/covered-text.ts';
+import { coveredText, timeGapsOf, timeRangesOf, rangeText } from '../../health/assessment/covered-text.ts';
 import { element, svgElement } from './element.ts';
 
 /** In percent. A gap of seconds must be visible in a day. */
@@ -8,8 +8,8 @@ const LISTED_GAPS = 3;
 
 /** The times to which a restore can go back, from the oldest one until now. */
 export function coveredStrip(covered: CoveredList, nowMs: number): Element {
-  const ranges = rangesOf(covered);
-  const gaps = gapsOf(ranges);
+  const ranges = timeRangesOf(covered);
+  const gaps = timeGapsOf(ranges);
   const startMs = ranges[0]?.fromMs ?? nowMs;
   const percent = (ms: number): number => (100 * ms) / Math.max(1, nowMs - startMs);
   // Attributes, because the page's policy forbids inline styles.

@@ -2,7 +2,7 @@ import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { KeepPolicy } from '../../backup/catalog/keep-rules.ts';
 import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
-import type { LogUploads } from '../../backup/offsite/log-uploads.ts';
+import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import type { Schedule } from '../../backup/schedule/start-schedule.ts';

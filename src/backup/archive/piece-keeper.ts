@@ -6,7 +6,7 @@ import type { PieceSummary } from '../../formats/log-piece.ts';
 import {
   chainsIn,
   decidePieceRetention,
-  sizeOf,
+  bytesOfPieces,
   type LocalBase,
   type LogLimits,
   type PieceRetention,
@@ -88,7 +88,7 @@ export class PieceKeeper {
   /** Removes the oldest pieces for a new snapshot, which is worth more. Removes none if all of them are too few. */
   async makeRoom(missingBytes: number): Promise<void> {
     const { closed } = await this.#pieces.find();
-    if (sizeOf(closed.filter(({ name }) => name !== this.newest)) >= missingBytes)
+    if (bytesOfPieces(closed.filter(({ name }) => name !== this.newest)) >= missingBytes)
       await this.#free(missingBytes);
   }
 

@@ -50,7 +50,7 @@ export function localBasesOf(manifests: readonly SnapshotManifest[]): LocalBase[
 export function decidePieceRetention(facts: RetentionFacts): PieceRetention {
   const inWindow = stretchesIn(facts.pieces).flatMap((stretch) => neededOf(stretch, facts));
   const kept = [...inWindow];
-  for (let excess = sizeOf(kept) - facts.maxSizeBytes; excess > 0 && kept[0]?.name !== facts.newest;)
+  for (let excess = bytesOfPieces(kept) - facts.maxSizeBytes; excess > 0 && kept[0]?.name !== facts.newest;)
     excess -= kept.shift()?.sizeBytes ?? Infinity;
   const stretches = stretchesIn(kept);
   const current = stretches.find(({ pieces }) => pieces.some(({ name }) => name === facts.newest));
@@ -63,7 +63,7 @@ export function decidePieceRetention(facts: RetentionFacts): PieceRetention {
   };
 }
 
-export function sizeOf(pieces: readonly PieceSummary[]): number {
+export function bytesOfPieces(pieces: readonly PieceSummary[]): number {
   return pieces.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
@@ -123,7 +123,7 @@ function needsBase(stretch: Stretch, facts: RetentionFacts): boolean {
   const later = stretch.pieces.filter(({ firstIndex }) => firstIndex > base.index);
   const startMs = facts.nowMs - facts.windowMs;
   const isOld = base.takenAtMs < startMs && later.some(({ firstMs = Infinity }) => firstMs < startMs);
-  return isOld || sizeOf(later) > facts.maxSizeBytes / 2;
+  return isOld || bytesOfPieces(later) > facts.maxSizeBytes / 2;
 }
 
 function basesIn(stretch: Stretch, { bases }: RetentionFacts): LocalBase[] {

@@ -5,7 +5,7 @@ import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-mani
 import { onlyDisputed } from '../catalog/find-latest.ts';
 import { isSameButForEnding } from '../catalog/snapshot-id.ts';
 import { hasAllOf } from '../catalog/state-beside-keys.ts';
-import { findNewestData, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
+import { findNewestCopy, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
@@ -16,7 +16,7 @@ interface Chooser extends Pick<OffsiteContext, 'lineage' | 'cluster' | 'recipien
 }
 
 /**
- * Returns the best usable copy. The history of this host orders its own copies, and `findNewestData` those of other
+ * Returns the best usable copy. The history of this host orders its own copies, and `findNewestCopy` those of other
  * clusters.
  *
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `FORMAT_TOO_NEW`
@@ -30,7 +30,7 @@ export function chooseLatest(
   if (first === undefined) refuseLatest({ copies, unusable });
   const relation = lineage(first.manifest);
   const others = relation === 'own' ? [] : usable.filter(({ manifest }) => lineage(manifest) === relation);
-  return preferRecipients(findNewestData(others, pieces)?.copy ?? first, usable, recipients).manifest;
+  return preferRecipients(findNewestCopy(others, pieces)?.copy ?? first, usable, recipients).manifest;
 }
 
 /**
@@ -105,7 +105,7 @@ export function findNewestOfAll(
     lineage(copy.manifest) === 'foreign' &&
     !earlier.has(writerOf(copy)) &&
     !clusterIds.includes(writerOf(copy) ?? '');
-  const newest = findNewestData(
+  const newest = findNewestCopy(
     usable.filter((copy) => !isRival(copy)),
     pieces,
   );

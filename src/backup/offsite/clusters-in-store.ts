@@ -68,7 +68,7 @@ export interface NewestOfClusters {
  * @param copies - The usable ones, the best of each cluster first.
  * @param pieces - Of the log in the store. They show long before the next copy that a cluster goes on, as after an undo.
  */
-export function findNewestData(
+export function findNewestCopy(
   copies: readonly OffsiteCopy[],
   pieces: readonly PieceSummary[] = [],
 ): NewestOfClusters | undefined {

@@ -11,7 +11,7 @@ import {
 import type { StoredFiles } from '../../formats/offsite/upload-record.ts';
 import { openSealed, sealFile } from '../sealing/sealed-file.ts';
 import { filesNameOf } from './copy-names.ts';
-import { fingerprintOf } from './listed-files.ts';
+import { digestOfFiles } from './listed-files.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 
@@ -54,7 +54,7 @@ export async function sealFiles(
     const stored = await sealFile(threadProgram, { from, content, to, recipients }, { signal });
     return {
       path: to,
-      files: { content, stored, count: included.files.length, fingerprint: fingerprintOf(included) },
+      files: { content, stored, count: included.files.length, fingerprint: digestOfFiles(included) },
     };
   } finally {
     await rm(from, { force: true });

@@ -30,7 +30,7 @@ export function findListedFiles(
   return { filesProblem: `${name} has ${found.sizeBytes} bytes, expected ${files.stored.sizeBytes}` };
 }
 
-export function fingerprintOf(included: IncludedFiles): string {
+export function digestOfFiles(included: IncludedFiles): string {
   return canonicalSha256(describeIncludedFiles(included));
 }
 
@@ -42,7 +42,7 @@ export function hasOlderFiles(
   { manifest, files }: OffsiteCopy,
   included: IncludedFiles | undefined,
 ): boolean {
-  if (included === undefined || files?.fingerprint === fingerprintOf(included)) return false;
+  if (included === undefined || files?.fingerprint === digestOfFiles(included)) return false;
   return (
     Date.parse(included.readAt) > Date.parse(manifest.stored.at) || included.agent === manifest.stored.by
   );

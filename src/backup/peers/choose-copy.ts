@@ -38,7 +38,7 @@ export function isWorthCopying(manifest: SnapshotManifest, lineage: CopyRule['li
  *
  * @param hosts - All hosts that respond, also `self`.
  */
-export function chooseCopy(
+export function chooseMissingCopy(
   hosts: readonly HostSnapshots[],
   self: string,
   { copies, lineage }: CopyRule,

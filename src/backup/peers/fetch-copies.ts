@@ -7,7 +7,7 @@ import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { isReceived, type Lineage } from '../catalog/ranking.ts';
-import { chooseCopy, isWorthCopying, type HostSnapshots, type MissingCopy } from './choose-copy.ts';
+import { chooseMissingCopy, isWorthCopying, type HostSnapshots, type MissingCopy } from './choose-copy.ts';
 import { fetchIncludedFiles } from './included-transfer.ts';
 
 export interface PeerCopyOptions {
@@ -133,7 +133,7 @@ async function fetchMissingCopy(
 ): Promise<string | undefined> {
   const { catalog, self, log } = options;
   const hosts = [{ agent: self, snapshots: await newestSnapshots(options) }, ...others];
-  const missing = chooseCopy(hosts, self, options);
+  const missing = chooseMissingCopy(hosts, self, options);
   if (missing === undefined) return undefined;
   const { id, revision, sizeBytes } = missing.manifest;
   // The next snapshot of this host also needs space, and is worth more.

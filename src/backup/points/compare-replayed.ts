@@ -1,4 +1,4 @@
-import { bytesIn, idIn, parseMessage } from '../../base/protobuf-message.ts';
+import { bytesIn, idIn, parseProtobuf } from '../../base/protobuf-message.ts';
 import type { SoundKeyspace } from '../catalog/check-structure.ts';
 
 // Compares a replayed database with the snapshot that it must equal. Pure.
@@ -25,11 +25,11 @@ export class Uncertain {
   enablesAuth = false;
 
   add(request: Buffer): void {
-    const message = parseMessage(request) ?? new Map<number, never>();
+    const message = parseProtobuf(request) ?? new Map<number, never>();
     this.enablesAuth ||= message.has(AUTH_ENABLE);
     for (const fields of LEASE_REQUESTS) {
       const span = bytesIn(message, fields.request);
-      const lease = span && parseMessage(request.subarray(span.start, span.end));
+      const lease = span && parseProtobuf(request.subarray(span.start, span.end));
       const id = lease && idIn(lease, fields.id);
       if (id !== undefined) this.leaseIds.add(id);
     }

@@ -19,7 +19,7 @@ interface Answer {
  *
  * @throws {AgentError} `REMOTE_FILE_UNKNOWN`, or after several attempts `REMOTE_UNAVAILABLE`.
  */
-export async function* readObject(
+export async function* readS3Object(
   bucket: S3Bucket,
   name: string,
   { range, signal }: { readonly range: ByteRange; readonly signal: AbortSignal },

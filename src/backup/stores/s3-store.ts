@@ -19,7 +19,7 @@ import { openS3Client, SILENCE_TIMEOUT_MS } from './s3-client.ts';
 import { answerOf, withAdvice } from './s3-errors.ts';
 import { listedSize, listObjects, listUploads } from './s3-list.ts';
 import { probeBucket } from './s3-probe.ts';
-import { readObject } from './s3-read.ts';
+import { readS3Object } from './s3-read.ts';
 import { abortUpload, firstPartTime, uploadInParts, type FileToUpload } from './s3-upload.ts';
 import { watchServerClock } from './server-clock.ts';
 
@@ -95,7 +95,7 @@ export class S3Store implements RemoteStore {
 
   read(name: string, range: ByteRange, signal: AbortSignal): AsyncIterable<Uint8Array> {
     requireRemoteName(name);
-    return readObject(this.#bucket, name, { range, signal });
+    return readS3Object(this.#bucket, name, { range, signal });
   }
 
   async list(prefix: string, signal: AbortSignal): Promise<RemoteFile[]> {

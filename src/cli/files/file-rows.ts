@@ -35,7 +35,7 @@ export function headingOf({ id, agent, readAt }: FoundFiles, nowMs: number): str
 }
 
 /** Says what the snapshot lacks. */
-export function gapsOf({ files, leftOut, kubeadmConfig, unusableId }: FoundFiles): string[] {
+export function fileWarnings({ files, leftOut, kubeadmConfig, unusableId }: FoundFiles): string[] {
   const byHand = 'Write it by hand, or take it from your own records.';
   const noConfig = {
     read: undefined,

@@ -18,7 +18,7 @@ const PARTIAL_PREFIX = '.lifeboat-';
  *
  * @throws {AgentError} As `openDirectory`. Also throws the file system's error.
  */
-export async function compareFile(path: string, content: Buffer): Promise<FileState> {
+export async function compareContent(path: string, content: Buffer): Promise<FileState> {
   await using directory = await openDirectory(dirname(path));
   return directory === undefined ? 'absent' : await compareIn(directory, path, content);
 }

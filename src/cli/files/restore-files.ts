@@ -2,9 +2,9 @@ import { dirname, join, resolve } from 'node:path';
 import { pathExists } from '../../base/files/directories.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { Session } from '../session.ts';
-import { gapsOf, headingOf, problemOf, rowOf } from './file-rows.ts';
+import { fileWarnings, headingOf, problemOf, rowOf } from './file-rows.ts';
 import { findFiles, type FoundFiles, type SourceOptions } from './find-files.ts';
-import { compareFile, createFile, createPrivateDirectory } from './host-files.ts';
+import { compareContent, createFile, createPrivateDirectory } from './host-files.ts';
 import { isCoveredBy, modeToWrite, placeFiles, type PlacedFile } from './place-files.ts';
 import { restoredText, type RestoredFile } from './restored-text.ts';
 
@@ -43,10 +43,10 @@ export async function restoreFiles(
   for (const file of placeFiles(found.files)) files.push(await restoreFile(file, { root, dryRun, include }));
   const isComplete = hasAll(found, files);
   const next = isComplete ? await nextCommands(found, { root, dryRun }) : [];
-  session.print({ ...found, dryRun, complete: isComplete, files, warnings: gapsOf(found), next }, () => [
-    headingOf(found, clock.now()),
-    ...restoredText(found, { files, next, root, userId }),
-  ]);
+  session.print(
+    { ...found, dryRun, complete: isComplete, files, warnings: fileWarnings(found), next },
+    () => [headingOf(found, clock.now()), ...restoredText(found, { files, next, root, userId })],
+  );
   return isComplete ? 0 : 1;
 }
 
@@ -66,9 +66,9 @@ async function restoreFile(file: PlacedFile, { root, dryRun, include }: Restorin
   const own = join(root, path);
   const row = { ...rowOf(file), target: join(root, asidePath ?? path), isAside: asidePath !== undefined };
   try {
-    if (row.isAside && (await compareFile(own, content)) === 'equal')
+    if (row.isAside && (await compareContent(own, content)) === 'equal')
       return { ...row, target: own, isAside: false, state: 'equal' };
-    const state = await compareFile(row.target, content);
+    const state = await compareContent(row.target, content);
     if (state !== 'absent') return { ...row, state };
     if (include !== undefined && !isCoveredBy(include, path)) {
       const problem =

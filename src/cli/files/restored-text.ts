@@ -1,5 +1,5 @@
 import { formatTable, indent } from '../terminal/table.ts';
-import { gapsOf, type FileRow } from './file-rows.ts';
+import { fileWarnings, type FileRow } from './file-rows.ts';
 import type { FoundFiles } from './find-files.ts';
 import type { FileState } from './host-files.ts';
 
@@ -24,7 +24,7 @@ interface Restored {
 export function restoredText(found: FoundFiles, restored: Restored): string[] {
   const { files, next } = restored;
   const rows = files.map(({ state, target }) => [state === 'absent' ? 'would write' : state, target]);
-  const paragraphs = [gapsOf(found), ...notesOn(restored), ...problemsIn(restored), nextText(next)];
+  const paragraphs = [fileWarnings(found), ...notesOn(restored), ...problemsIn(restored), nextText(next)];
   return [
     ...indent(formatTable([{ header: 'RESULT' }, { header: 'PATH' }], rows)),
     ...paragraphs.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])),

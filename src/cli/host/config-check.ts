@@ -8,7 +8,7 @@ import type { Session } from '../session.ts';
 import { formatFields, indent, type Field } from '../terminal/table.ts';
 
 /** Prints the settings in the configuration file. Throws the errors of `loadConfig`. */
-export async function checkConfig(session: Session): Promise<void> {
+export async function runConfigCheck(session: Session): Promise<void> {
   const file = session.configFile;
   const config = await session.readConfig({ scheduleProblem: validateCron, toleratesMixture: false });
   const unseen = uncheckedSettings(config, await readEtcdFile(config.supervisor));

@@ -12,8 +12,8 @@ export function addConfigCommand(program: Command, run: RunInSession): void {
     .action((_options: object, command: Command) =>
       run(command, async (session) => {
         // On demand, so that other commands start fast.
-        const { checkConfig } = await import('./config-check.ts');
-        await checkConfig(session);
+        const { runConfigCheck } = await import('./config-check.ts');
+        await runConfigCheck(session);
         return 0;
       }),
     );

@@ -10,7 +10,7 @@ import type { AgentStatus } from '../../formats/control.ts';
 import { STATUS_COMMAND } from '../../health/advice/commands.ts';
 import { isAboutLostData } from '../../health/advice/describe-fence.ts';
 import { snapshotAheadText, type SnapshotAhead } from '../../health/advice/find-snapshot-ahead.ts';
-import { coveredText, gapsOf, rangesOf, rangeText } from '../../health/assessment/covered-text.ts';
+import { coveredText, timeGapsOf, timeRangesOf, rangeText } from '../../health/assessment/covered-text.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { riskText } from '../../health/assessment/writes-at-risk.ts';
 import { shortIdOf } from '../ids/match-id.ts';
@@ -302,7 +302,7 @@ function offsiteFields(
 function logFields(log: AgentStatus['log']): Field[] {
   if (log === undefined) return [];
   const { covered, sizeBytes, uploader } = log;
-  const lastGap = gapsOf(rangesOf(covered ?? [])).at(-1);
+  const lastGap = timeGapsOf(timeRangesOf(covered ?? [])).at(-1);
   return [
     ['goes back', covered === undefined ? 'unknown' : coveredText(covered)],
     ['last gap', lastGap && rangeText(lastGap)],

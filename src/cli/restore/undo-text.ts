@@ -2,7 +2,7 @@ import { shownHash } from '../../base/shown-hash.ts';
 import { formatCount } from '../../base/units.ts';
 import type { UndoHost, UndoPlan } from '../../formats/restore-plan.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
-import { servingHosts } from '../../recovery/restore/expected-cluster.ts';
+import { memberHosts } from '../../recovery/restore/expected-cluster.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
@@ -122,7 +122,7 @@ function hostFields({ decided }: UndoPlan, host: UndoHost): (readonly [string, s
 function clusterLines({ decided, measured }: UndoPlan): string[] {
   const { returnsTo, without, alarms, strangerUrls } = decided;
   const { faultTolerance } = measured;
-  const serving = servingHosts(decided).length;
+  const serving = memberHosts(decided).length;
   return formatFields([
     ['id', returnsTo.clusterId],
     [

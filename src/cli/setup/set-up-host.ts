@@ -19,7 +19,7 @@ import { finishSetup } from './finish-setup.ts';
 import { readBucketCredentials, takeOffsiteSettings } from './offsite-settings.ts';
 import { askOtherHosts, joinAdvice } from './other-hosts.ts';
 import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
-import { otherUnitText, planText, resultText, type OffsiteTakeover } from './setup-text.ts';
+import { otherUnitText, setupText, resultText, type OffsiteTakeover } from './setup-text.ts';
 
 export interface SetupOptions extends ConfigOptions {
   readonly yes?: boolean;
@@ -47,7 +47,7 @@ export async function setUpHost(
   const credentials = await credentialsOf(session, chosen, options);
   const plan = await makePlan(session, chosen, signal);
   if (options.dryRun === true) {
-    session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => planText(plan, chosen));
+    session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => setupText(plan, chosen));
     return 0;
   }
   const { userId } = session.surroundings;
@@ -150,7 +150,7 @@ async function showAndAsk(
   { yes }: SetupOptions,
 ): Promise<void> {
   requirePrompt(session, yes, YES_OR_DRY_RUN);
-  if (!session.isJson) session.printText(planText(plan, chosen));
+  if (!session.isJson) session.printText(setupText(plan, chosen));
   await confirmChange(session, {
     consequences: {
       action: `Set up the agent with ${chosen.path}`,

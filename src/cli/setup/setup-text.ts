@@ -39,7 +39,7 @@ export interface SetupResult {
 }
 
 /** Shows each file with its content, and everything else that changes. */
-export function planText(plan: SetupPlan, { config, path, remarks }: ChosenConfig): string[] {
+export function setupText(plan: SetupPlan, { config, path, remarks }: ChosenConfig): string[] {
   const { account, agentUnit, files, missingDirectories, unreadable } = plan;
   const { memberName, dataDir } = config.etcd;
   const { description } = configuredKind(config);

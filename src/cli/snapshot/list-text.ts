@@ -63,9 +63,9 @@ export function snapshotListText(
     ...disputeLines(snapshots, shownId, paint),
     ...damaged.flatMap(({ id, message }) =>
       // The path contains the whole ID.
-      problemLines(`damaged: ${shownId(id)}`, message.replace(`${directory}/${id}/`, ''), paint),
+      faultLines(`damaged: ${shownId(id)}`, message.replace(`${directory}/${id}/`, ''), paint),
     ),
-    ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
+    ...needUpgrade.flatMap(({ id, message }) => faultLines(`too new: ${shownId(id)}`, message, paint)),
     ...(elsewhere.length === 0
       ? []
       : [
@@ -97,11 +97,11 @@ export function disputeLines(
 ): string[] {
   return listed.flatMap((manifest) => {
     const dispute = disputeOf(manifest);
-    return dispute === undefined ? [] : problemLines(`disputed: ${shownId(manifest.id)}`, dispute, paint);
+    return dispute === undefined ? [] : faultLines(`disputed: ${shownId(manifest.id)}`, dispute, paint);
   });
 }
 
-export function problemLines(what: string, problem: string, paint: Paint): string[] {
+export function faultLines(what: string, problem: string, paint: Paint): string[] {
   return lineWithText(`${what}:`, problem, ' ').map((line) => paint('red', line));
 }
 

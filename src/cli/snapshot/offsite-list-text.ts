@@ -3,7 +3,7 @@ import { formatBytes, formatCount } from '../../base/units.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatSnapshotAge } from '../terminal/times.ts';
-import { disputeLines, problemLines, styleFor, type Target } from './list-text.ts';
+import { disputeLines, faultLines, styleFor, type Target } from './list-text.ts';
 
 type ListedCopies = ControlResult<'snapshot.list-offsite'>;
 type ListedCopy = ListedCopies['copies'][number];
@@ -50,13 +50,13 @@ export function offsiteListText(
     ...copies.flatMap(({ id, signatureProblem }) =>
       signatureProblem === undefined
         ? []
-        : problemLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
+        : faultLines(`not trusted: ${shownId(id)}`, signatureProblem, paint),
     ),
     ...copies.flatMap(({ id, filesProblem }) =>
-      filesProblem === undefined ? [] : problemLines(`files lost: ${shownId(id)}`, filesProblem, paint),
+      filesProblem === undefined ? [] : faultLines(`files lost: ${shownId(id)}`, filesProblem, paint),
     ),
-    ...damaged.flatMap(({ id, message }) => problemLines(`damaged: ${shownId(id)}`, message, paint)),
-    ...needUpgrade.flatMap(({ id, message }) => problemLines(`too new: ${shownId(id)}`, message, paint)),
+    ...damaged.flatMap(({ id, message }) => faultLines(`damaged: ${shownId(id)}`, message, paint)),
+    ...needUpgrade.flatMap(({ id, message }) => faultLines(`too new: ${shownId(id)}`, message, paint)),
     ...(isExpired ? ['Remove expired copies: `lifeboat snapshot prune --offsite`'] : []),
   ];
 }

@@ -38,13 +38,13 @@ export function wantedPointOf(
   // The agent finds the best snapshot for a revision by itself.
   return {
     by: 'revision',
-    revision: revisionOf(revision),
+    revision: parseRevision(revision),
     ...(snapshot === undefined || snapshot === 'latest' ? {} : { snapshot }),
   };
 }
 
 /** Also takes a number with commas, as plans print it. @throws {AgentError} `USAGE` */
-export function revisionOf(text: string): number {
+export function parseRevision(text: string): number {
   return wholeNumber('--revision', /^\d{1,3}(,\d{3})+$/.test(text) ? text.replaceAll(',', '') : text);
 }
 

@@ -5,7 +5,7 @@ import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { namesSnapshot } from './find-snapshot.ts';
 import { ETCD_PREFIX_OPTION, namespaceOption, objectQueryOf, type ObjectOptions } from './object-options.ts';
-import { revisionOf, TIME_FORMS, wantedPointOf, type PointOptions } from './point-options.ts';
+import { parseRevision, TIME_FORMS, wantedPointOf, type PointOptions } from './point-options.ts';
 import type { RestoreKeysInput } from './restore-keys.ts';
 
 interface RestoreKeysOptions extends ObjectOptions, PointOptions {
@@ -97,7 +97,7 @@ function inputOf(
     which,
     selection: { keys: keys.map(keyOfText), prefixes: prefix.map(keyOfText) },
     namespace,
-    ...(revision === undefined ? {} : { revision: revisionOf(revision) }),
+    ...(revision === undefined ? {} : { revision: parseRevision(revision) }),
     scratchDirectory: scratch,
     beforeDeletion: options.beforeDeletion === true,
     missingOnly: options.missing === true,

@@ -27,7 +27,10 @@ export interface VerifiedFile {
 }
 
 /** @throws {AgentError} as `findSnapshot` */
-export async function findFiles(session: Session, paths: readonly string[]): Promise<FoundSnapshot[]> {
+export async function findSnapshotFiles(
+  session: Session,
+  paths: readonly string[],
+): Promise<FoundSnapshot[]> {
   const files: FoundSnapshot[] = [];
   for (const path of paths) files.push(await findSnapshot(session, path));
   return files;

@@ -6,7 +6,7 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { namesFile, requireId } from './find-snapshot.ts';
 import {
-  findFiles,
+  findSnapshotFiles,
   verifyFiles,
   type VerifiedFile,
   verifyText,
@@ -29,7 +29,7 @@ async function verify(session: Session, words: readonly string[], isAll: boolean
   if (isAll === words.length > 0) throw new AgentError('USAGE', 'name the snapshots to verify, or use --all');
   const [paths, ids] = await splitArguments(session, words);
   // Find all files first: a wrong name is a usage error, not a damaged snapshot.
-  const files = await findFiles(session, paths);
+  const files = await findSnapshotFiles(session, paths);
   const verified: (VerifiedSnapshot | VerifiedFile)[] = [];
   if (isAll || ids.length > 0) {
     verified.push(...(await session.call('snapshot.verify', { ids: isAll ? 'all' : ids })).verified);

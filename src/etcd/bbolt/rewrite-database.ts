@@ -5,7 +5,7 @@ import { encodeBucket, encodePage } from './encode-page.ts';
 import { encodeMetaPage } from './meta.ts';
 import { openPageFile } from './page-file.ts';
 import { treeOf, type AddPage } from './tree-of.ts';
-import { writeFully } from './write-changes.ts';
+import { writeFullySync } from './write-changes.ts';
 
 /**
  * Writes the buckets of a verified database to a new file without free pages, as a defragmentation does.
@@ -23,7 +23,7 @@ export function rewriteDatabase({ from, to }: { readonly from: string; readonly 
     const add: AddPage = (content) => {
       const id = highWaterPage;
       const bytes = encodePage(id, content, pageSizeBytes);
-      writeFully(fd, { position: id * pageSizeBytes, bytes });
+      writeFullySync(fd, { position: id * pageSizeBytes, bytes });
       highWaterPage += bytes.length / pageSizeBytes;
       return id;
     };
@@ -36,7 +36,7 @@ export function rewriteDatabase({ from, to }: { readonly from: string; readonly 
     const rootPage = add({ entries: buckets });
     for (const page of [0, 1] as const) {
       const meta = { pageSizeBytes, rootPage, highWaterPage, transactionId: BigInt(2 + page) };
-      writeFully(fd, { position: page * pageSizeBytes, bytes: encodeMetaPage(page, meta) });
+      writeFullySync(fd, { position: page * pageSizeBytes, bytes: encodeMetaPage(page, meta) });
     }
     fsyncSync(fd);
   } finally {

@@ -12,17 +12,17 @@ import type { DatabaseChanges, FileWrite } from './change-buckets.ts';
 export function writeChanges(path: string, { pages, sizeBytes, meta }: DatabaseChanges): void {
   const fd = openSync(path, 'r+');
   try {
-    for (const page of pages) writeFully(fd, page);
+    for (const page of pages) writeFullySync(fd, page);
     ftruncateSync(fd, sizeBytes);
     fsyncSync(fd);
-    writeFully(fd, meta);
+    writeFullySync(fd, meta);
     fsyncSync(fd);
   } finally {
     closeSync(fd);
   }
 }
 
-export function writeFully(fd: number, { position, bytes }: FileWrite): void {
+export function writeFullySync(fd: number, { position, bytes }: FileWrite): void {
   for (let written = 0; written < bytes.length;) {
     written += writeSync(fd, bytes, written, bytes.length - written, position + written);
   }

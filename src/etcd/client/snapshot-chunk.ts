@@ -1,5 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { bytesIn, numberIn, parseMessage } from '../../base/protobuf-message.ts';
+import { bytesIn, numberIn, parseProtobuf } from '../../base/protobuf-message.ts';
 
 /** One message of `Maintenance.Snapshot`. */
 export interface SnapshotChunk {
@@ -23,7 +23,7 @@ const SHOWN_BYTES = 16;
  * @throws {AgentError} `ETCD_REFUSED` for an invalid message.
  */
 export function decodeSnapshotChunk(message: Buffer): SnapshotChunk {
-  const fields = parseMessage(message);
+  const fields = parseProtobuf(message);
   const remainingBytes = fields && numberIn(fields, REMAINING_BYTES_FIELD);
   const blob = fields && bytesIn(fields, BLOB_FIELD);
   if (remainingBytes !== undefined && blob !== undefined)

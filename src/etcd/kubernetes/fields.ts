@@ -1,4 +1,4 @@
-import { bytesIn, fieldAt, numberIn, parseMessage, type Span } from '../../base/protobuf-message.ts';
+import { bytesIn, fieldAt, numberIn, parseProtobuf, type Span } from '../../base/protobuf-message.ts';
 
 /** A field: its name in JSON and CBOR, and its number in protobuf. */
 export type ObjectField = readonly [name: string, number: number];
@@ -23,7 +23,7 @@ export const MAX_LIST_LENGTH = 10_000;
 
 /** @returns `undefined` if the bytes are not a protobuf message. */
 export function protobufFields(bytes: Buffer): Fields | undefined {
-  const message = parseMessage(bytes);
+  const message = parseProtobuf(bytes);
   if (message === undefined) return undefined;
   const last = ([, number]: ObjectField): Span | undefined =>
     message.has(number) ? bytesIn(message, number) : undefined;

@@ -1,4 +1,4 @@
-import { idIn, numberIn, parseMessage } from '../../base/protobuf-message.ts';
+import { idIn, numberIn, parseProtobuf } from '../../base/protobuf-message.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
 import { findBucket, readValue, rootBucket, type Bucket } from '../bbolt/bucket.ts';
 import { entries, lastKey } from '../bbolt/cursor.ts';
@@ -147,7 +147,7 @@ const NO_MEMBER = '0'.repeat(16);
  * `undefined` for an invalid one.
  */
 export function parseAlarmKey(key: Buffer): StoredAlarm | undefined {
-  const message = key.length > MAX_ALARM_KEY_BYTES ? undefined : parseMessage(key);
+  const message = key.length > MAX_ALARM_KEY_BYTES ? undefined : parseProtobuf(key);
   if (message === undefined) return undefined;
   const memberId = message.has(MEMBER_ID_FIELD) ? idIn(message, MEMBER_ID_FIELD) : NO_MEMBER;
   const alarm = numberIn(message, ALARM_FIELD);

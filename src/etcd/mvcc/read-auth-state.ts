@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { allBytesIn, bytesIn, numberIn, parseMessage, type Span } from '../../base/protobuf-message.ts';
+import { allBytesIn, bytesIn, numberIn, parseProtobuf, type Span } from '../../base/protobuf-message.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
 import { findBucket, readValue, rootBucket } from '../bbolt/bucket.ts';
 import { entries, type Entry } from '../bbolt/cursor.ts';
@@ -60,7 +60,7 @@ function entriesOf(file: PageFile, name: string): Iterable<Entry> {
 }
 
 function hasPassword(user: Buffer): boolean {
-  const message = parseMessage(user);
+  const message = parseProtobuf(user);
   const password = message && bytesIn(message, USER.password);
   return password === undefined || password.end > password.start;
 }
@@ -77,7 +77,7 @@ function permissionsOf(role: Buffer): string[] {
 }
 
 function describePermission(bytes: Buffer): string {
-  const message = parseMessage(bytes);
+  const message = parseProtobuf(bytes);
   if (message === undefined) return bytes.toString('hex');
   const range = [PERMISSION.key, PERMISSION.rangeEnd].map((field) => hexOf(bytes, bytesIn(message, field)));
   return [numberIn(message, PERMISSION.type), ...range].join(' ');

@@ -1,4 +1,4 @@
-import { allBytesIn, bytesIn, parseMessage } from '../../base/protobuf-message.ts';
+import { allBytesIn, bytesIn, parseProtobuf } from '../../base/protobuf-message.ts';
 import { findBucket, readValue, rootBucket } from '../bbolt/bucket.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
 import { damagedKeyspace } from './damaged-keyspace.ts';
@@ -23,7 +23,7 @@ export function readStoredUser(file: PageFile, name: string): StoredUser | undef
   const users = findBucket(rootBucket(file), 'authUsers');
   const value = users === undefined ? undefined : readValue(users, name);
   if (value === undefined) return undefined;
-  const message = parseMessage(value);
+  const message = parseProtobuf(value);
   const password = message === undefined ? undefined : bytesIn(message, PASSWORD_FIELD);
   const roles = allBytesIn(value, ROLES_FIELD);
   // The value contains the hash of the password, so the error does not show it.

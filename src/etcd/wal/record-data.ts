@@ -3,7 +3,7 @@ import {
   bytesIn,
   idIn,
   numberIn,
-  parseMessage,
+  parseProtobuf,
   type Message,
 } from '../../base/protobuf-message.ts';
 
@@ -56,7 +56,7 @@ export interface SnapshotMark extends LogPosition {
 
 /** etcd: api/etcdserverpb/etcdserver.proto, Metadata. */
 export function parseMetadata({ bytes, sizeBytes }: RecordData): LogIdentity | undefined {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   const memberId = message && idIn(message, 1);
   const clusterId = message && idIn(message, 2);
   if (memberId === undefined || clusterId === undefined) return undefined;
@@ -65,7 +65,7 @@ export function parseMetadata({ bytes, sizeBytes }: RecordData): LogIdentity | u
 
 /** etcd: raft/raftpb/raft.proto, Entry. Its payload is the last field, so it can be incomplete. */
 export function parseEntry({ bytes, sizeBytes }: RecordData): RaftEntry | undefined {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   const position = message && positionIn(message, { indexField: 3, termField: 2 });
   const type = message && numberIn(message, 1);
   const span = message && bytesIn(message, 4);
@@ -79,7 +79,7 @@ const MEMBER_ACTIONS = ['add', 'remove', 'update', 'add-learner'] as const;
 
 /** etcd: raft/raftpb/raft.proto, ConfChange. */
 export function parseMemberChange({ bytes, sizeBytes }: RecordData): MemberChange | undefined {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   const action = message && MEMBER_ACTIONS[numberIn(message, 2) ?? -1];
   const memberId = message && idIn(message, 3);
   const context = message && bytesIn(message, 4);
@@ -89,7 +89,7 @@ export function parseMemberChange({ bytes, sizeBytes }: RecordData): MemberChang
 
 /** etcd: server/storage/wal/walpb/record.proto, Snapshot. */
 export function parseSnapshot({ bytes, sizeBytes }: RecordData): SnapshotMark | undefined {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   const position = message && positionIn(message, { indexField: 1, termField: 2 });
   if (position === undefined) return undefined;
   const span = message?.has(3) === true ? bytesIn(message, 3) : undefined;
@@ -110,13 +110,13 @@ export function parseConfState(bytes: Buffer): Configuration['members'] | undefi
 
 /** etcd: raft/raftpb/raft.proto, HardState. Returns the commit index. */
 export function parseCommit({ bytes, sizeBytes }: RecordData): number | undefined {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   return message && numberIn(message, 3);
 }
 
 /** Like `parseCommit`, with the term in which the member was. */
 export function parseState({ bytes, sizeBytes }: RecordData): LogPosition | undefined {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   return message && positionIn(message, { indexField: 3, termField: 1 });
 }
 

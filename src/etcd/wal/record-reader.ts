@@ -1,6 +1,12 @@
 import { continueCrc } from './checksum.ts';
 import type { RecordData } from './record-data.ts';
-import { decodeFrame, FRAME_LENGTH_BYTES, parseRecord, type RecordHead, type RecordType } from './record.ts';
+import {
+  decodeWalFrame,
+  FRAME_LENGTH_BYTES,
+  parseRecord,
+  type RecordHead,
+  type RecordType,
+} from './record.ts';
 import { WINDOW_BYTES, type SegmentFile } from './segment-file.ts';
 
 /** A record with a correct checksum. `data` is valid until the next read. */
@@ -70,7 +76,7 @@ export class RecordReader {
    */
   nextInMemory(): Reading | undefined {
     const bytes = this.#file.inMemory(this.#offset);
-    const frame = bytes.length < FRAME_LENGTH_BYTES ? undefined : decodeFrame(bytes);
+    const frame = bytes.length < FRAME_LENGTH_BYTES ? undefined : decodeWalFrame(bytes);
     if (frame?.isAligned !== true) return undefined;
     const recordEnd = FRAME_LENGTH_BYTES + frame.recordBytes;
     if (recordEnd + frame.paddingBytes > bytes.length) return undefined;
@@ -96,7 +102,7 @@ export class RecordReader {
     const start = this.#offset + FRAME_LENGTH_BYTES;
     const length = (await this.#file.view(this.#offset, FRAME_LENGTH_BYTES)).subarray(0, FRAME_LENGTH_BYTES);
     if (length.length < FRAME_LENGTH_BYTES) return atFileEnd(length, start);
-    const frame = decodeFrame(length);
+    const frame = decodeWalFrame(length);
     if (frame === undefined) return { kind: 'end' };
     const { recordBytes, paddingBytes, isAligned } = frame;
     const end = start + recordBytes + paddingBytes;

@@ -1,4 +1,4 @@
-import { bytesIn, numberIn, parseMessage, type Span } from '../../base/protobuf-message.ts';
+import { bytesIn, numberIn, parseProtobuf, type Span } from '../../base/protobuf-message.ts';
 
 /** etcd: server/storage/wal/wal.go, MetadataType and the following types. The first one is 1. */
 const RECORD_TYPES = ['metadata', 'entry', 'state', 'crc', 'snapshot'] as const;
@@ -40,7 +40,7 @@ const LARGEST_CRC = 0xffff_ffff;
  *
  * @returns `undefined` for 8 zeros, which are preallocated space.
  */
-export function decodeFrame(bytes: Buffer): Frame | undefined {
+export function decodeWalFrame(bytes: Buffer): Frame | undefined {
   const low = bytes.readUInt32LE(0);
   const high = bytes.readUInt32LE(4);
   if (low === 0 && high === 0) return undefined;
@@ -59,7 +59,7 @@ export function decodeFrame(bytes: Buffer): Frame | undefined {
  * @returns `undefined` for an invalid record.
  */
 export function parseRecord(bytes: Buffer, recordBytes: number): RecordHead | undefined {
-  const message = parseMessage(bytes, recordBytes);
+  const message = parseProtobuf(bytes, recordBytes);
   if (message === undefined) return undefined;
   const type = RECORD_TYPES[(numberIn(message, TYPE_FIELD) ?? 0) - 1];
   const crc = numberIn(message, CRC_FIELD);

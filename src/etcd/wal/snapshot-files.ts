@@ -1,7 +1,7 @@
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { namesIn } from '../../base/files/directories.ts';
-import { bytesIn, fieldAt, numberIn, parseMessage, type Span } from '../../base/protobuf-message.ts';
+import { bytesIn, fieldAt, numberIn, parseProtobuf, type Span } from '../../base/protobuf-message.ts';
 import { parseConfState, type Configuration } from './record-data.ts';
 
 /** The name of a raft snapshot: its term and its index (etcd: server/etcdserver/api/snap/snapshotter.go). */
@@ -30,14 +30,14 @@ async function readConfiguration(path: string): Promise<Configuration | undefine
   try {
     const { size } = await handle.stat();
     // etcd: server/etcdserver/api/snap/snappb/snap.proto. The data is the last field.
-    const fields = parseMessage(await read(handle, { start: 0, end: size }), size);
+    const fields = parseProtobuf(await read(handle, { start: 0, end: size }), size);
     const snapshot = fields && bytesIn(fields, 2);
     if (snapshot === undefined) return undefined;
     // etcd: raft/raftpb/raft.proto, Snapshot. The metadata follows the data.
     const data = fieldAt(await read(handle, snapshot), 0);
     const start = data?.number === 1 ? snapshot.start + data.value.end : snapshot.start;
     const rest = await read(handle, { start, end: snapshot.end });
-    const metadata = bytesIn(parseMessage(rest) ?? new Map(), 2);
+    const metadata = bytesIn(parseProtobuf(rest) ?? new Map(), 2);
     return metadata && parseMetadata(rest.subarray(metadata.start, metadata.end));
   } finally {
     await handle.close();
@@ -52,7 +52,7 @@ async function read(handle: FileHandle, { start, end }: Span): Promise<Buffer> {
 
 /** etcd: raft/raftpb/raft.proto, SnapshotMetadata. */
 function parseMetadata(bytes: Buffer): Configuration | undefined {
-  const message = parseMessage(bytes);
+  const message = parseProtobuf(bytes);
   const index = message && numberIn(message, 2);
   const span = message && bytesIn(message, 1);
   const members = span && parseConfState(bytes.subarray(span.start, span.end));

@@ -1,4 +1,4 @@
-import { bytesIn, fieldAt, parseMessage } from '../../base/protobuf-message.ts';
+import { bytesIn, fieldAt, parseProtobuf } from '../../base/protobuf-message.ts';
 import type { RecordData } from './record-data.ts';
 
 /**
@@ -75,7 +75,7 @@ function kindOf(request: number): WriteKind {
  * `ignore_lease` for a missing key, etcd refuses the put (etcd: api/etcdserverpb/rpc.proto, PutRequest).
  */
 function isPlainPut({ bytes, sizeBytes }: RecordData): boolean {
-  const message = parseMessage(bytes, sizeBytes);
+  const message = parseProtobuf(bytes, sizeBytes);
   if (message === undefined || bytesIn(message, 1) === undefined) return false;
   return [...message.keys()].every((field) => field <= 2);
 }

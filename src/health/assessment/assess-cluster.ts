@@ -1,7 +1,7 @@
 import type { Generation } from '../../formats/generation.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { generationsOf } from '../history/merge-generations.ts';
-import { assessLoss, hasLog, isLogReplaced, type Loss } from './assess-loss.ts';
+import { assessLoss, hasLogEnd, isLogReplaced, type Loss } from './assess-loss.ts';
 import { assessQuorum } from './assess-quorum.ts';
 import { findClusters, type ClustersOnHosts } from './current-cluster.ts';
 import type { Answer, ClusterEvidence, HostEvidence } from './evidence.ts';
@@ -48,7 +48,7 @@ export function assessCluster(collected: ClusterEvidence): ClusterAssessment {
 
 /** Whether a snapshot has all entries of the newest log of a member. */
 export function hasNewestLog({ clusterId, newest }: ClusterAssessment, snapshot: SnapshotPosition): boolean {
-  return newest !== undefined && !isLogReplaced(snapshot, clusterId, newest) && hasLog(snapshot, newest);
+  return newest !== undefined && !isLogReplaced(snapshot, clusterId, newest) && hasLogEnd(snapshot, newest);
 }
 
 /** Returns what a restore from this snapshot loses, in the current cluster and in every other one on the hosts. */

@@ -50,7 +50,7 @@ function countLoss({
   const isReplaced = isLogReplaced(snapshot, clusterId, newest);
   const common = isReplaced ? committedRevisionOf(snapshot) : snapshot.revision;
   const known = lostSince(snapshot.revision, newest.atLeast);
-  const hasAll = !isReplaced && known === 0 && hasLog(snapshot, newest);
+  const hasAll = !isReplaced && known === 0 && hasLogEnd(snapshot, newest);
   const isInLog = isReplaced || (!hasAll && lostSince(common, highestInLog(newest)) > 0);
   if ('unknown' in atMost) return { known, isInLog, atMost };
   return { known, isInLog, atMost: { ...atMost, value: hasAll ? 0 : lostSince(common, atMost.value) } };
@@ -74,7 +74,7 @@ export function isLogReplaced(
 }
 
 /** Whether a snapshot has all entries of the newest log. Its exact revision is known only after etcd has applied them. */
-export function hasLog({ logEnd }: SnapshotPosition, { logEnd: newest }: NewestData): boolean {
+export function hasLogEnd({ logEnd }: SnapshotPosition, { logEnd: newest }: NewestData): boolean {
   if (logEnd === undefined || newest === undefined) return false;
   return logEnd.term > newest.lastTerm || logEnd.index >= newest.lastIndex;
 }

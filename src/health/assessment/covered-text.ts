@@ -4,17 +4,17 @@ import type { CoveredList } from '../../formats/log-status.ts';
 
 // Shows the times to which a restore can go back. The web page uses this too. Pure.
 
-export function rangesOf(covered: CoveredList): TimeRange[] {
+export function timeRangesOf(covered: CoveredList): TimeRange[] {
   return covered.map(({ from, to }) => ({ fromMs: Date.parse(from), toMs: Date.parse(to) }));
 }
 
-export function gapsOf(ranges: readonly TimeRange[]): TimeRange[] {
+export function timeGapsOf(ranges: readonly TimeRange[]): TimeRange[] {
   return ranges.slice(1).map(({ fromMs }, index) => ({ fromMs: ranges[index]?.toMs ?? 0, toMs: fromMs }));
 }
 
 /** Returns `from … to …`, and the number of gaps. `--at` takes both times as they are. */
 export function coveredText(covered: CoveredList): string {
-  const ranges = rangesOf(covered);
+  const ranges = timeRangesOf(covered);
   const [first, last] = [ranges[0], ranges.at(-1)];
   if (first === undefined || last === undefined) return 'to no time yet';
   const gaps = ranges.length - 1;

@@ -1,6 +1,6 @@
 import { joined, type TimeRange } from '../../backup/pieces/coverage.ts';
 import { MAX_COVERED_TIMES, type CoveredList } from '../../formats/log-status.ts';
-import { rangesOf } from './covered-text.ts';
+import { timeRangesOf } from './covered-text.ts';
 
 // The times to which a restore can go back, as the status has them. Pure.
 
@@ -13,5 +13,5 @@ export function coveredListOf(ranges: readonly TimeRange[]): CoveredList {
 /** Returns the times that any host covers. `undefined` if no host tells. */
 export function mergeCovered(hosts: readonly (CoveredList | undefined)[]): CoveredList | undefined {
   const lists = hosts.filter((list) => list !== undefined);
-  return lists.length === 0 ? undefined : coveredListOf(rangesOf(lists.flat()));
+  return lists.length === 0 ? undefined : coveredListOf(timeRangesOf(lists.flat()));
 }

@@ -1,6 +1,6 @@
 import type { AuthState } from '../../formats/auth-state.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
-import { hasLog, isLogReplaced } from './assess-loss.ts';
+import { hasLogEnd, isLogReplaced } from './assess-loss.ts';
 import type { HostEvidence } from './evidence.ts';
 import type { NewestData } from './newest-data.ts';
 
@@ -48,7 +48,7 @@ function indexInLog({ snapshot, clusterId, newest }: Compared, { index }: AuthPo
   if (snapshot.clusterId !== clusterId) return -1;
   if (newest === undefined) return index;
   if (isLogReplaced(snapshot, clusterId, newest)) return -1;
-  return hasLog(snapshot, newest) ? Infinity : index;
+  return hasLogEnd(snapshot, newest) ? Infinity : index;
 }
 
 function pointOf({ id, authEnabled }: SnapshotPosition, hosts: readonly Evidence[]): AuthPoint {

@@ -14,7 +14,7 @@ type Position = Pick<MemberLog, 'lastTerm' | 'lastIndex'>;
  * that any of them contains. Others can have more entries that were never committed. Of equal logs, that of a
  * member with the alarm CORRUPT is last.
  */
-export function newestFirst(logs: readonly MemberLog[]): MemberLog[] {
+export function rankLogs(logs: readonly MemberLog[]): MemberLog[] {
   return logs.toSorted(
     (a, b) => Number(isAhead(b, a)) - Number(isAhead(a, b)) || Number(isCorrupt(a)) - Number(isCorrupt(b)),
   );

@@ -7,7 +7,7 @@ import {
   findWiped,
   isRival,
   isUnconnected,
-  newestFirst,
+  rankLogs,
   type MemberLog,
   type SnapshotSeen,
 } from './member-logs.ts';
@@ -55,7 +55,7 @@ export function findNewestData(known: Knowledge): NewestData | undefined {
     data?.clusterId === clusterId ? [{ ...data, agent }] : [],
   );
   const wiped = findWiped(found, snapshotsOf(known)).map(({ agent }) => agent);
-  const all = newestFirst(found.filter(({ agent }) => !wiped.includes(agent)));
+  const all = rankLogs(found.filter(({ agent }) => !wiped.includes(agent)));
   const [last] = all;
   const committed = committedFindings(known, all, wiped);
   const logs = last === undefined ? [] : [findingOf(last.agent, last.revision)];

@@ -21,7 +21,7 @@ export function sealRecord(
 }
 
 /** Returns the line without a line end. */
-export function lineOf(record: AuditRecord): string {
+export function auditLineOf(record: AuditRecord): string {
   return canonicalJson(record);
 }
 
@@ -43,7 +43,7 @@ export function readLine(text: string): ReadLine | undefined {
   const actual = canonicalSha256(body);
   if (actual !== sha256)
     return { record, problem: `was changed: its SHA-256 is ${actual}, expected ${sha256}` };
-  if (lineOf(record) !== text)
+  if (auditLineOf(record) !== text)
     return { record, problem: 'was changed: its format differs from the format that the agent writes' };
   return { record };
 }

@@ -9,11 +9,11 @@ import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuditEvent, AuditHead, AuditRecord } from '../../formats/audit-record.ts';
 import { auditHeadPath, auditPath, findAuditFiles, fullAuditPath } from './audit-files.ts';
-import { lineOf, sealRecord } from './audit-line.ts';
+import { auditLineOf, sealRecord } from './audit-line.ts';
 import { AuditTally, type AuditCounts } from './audit-tally.ts';
 import { ChainCheck, type TornEnd } from './chain-check.ts';
 import { readAudit } from './read-audit.ts';
-import { fingerprintOf, scanAudit, type AuditTail } from './scan-audit.ts';
+import { fileStampOf, scanAudit, type AuditTail } from './scan-audit.ts';
 
 interface AuditLogOptions {
   readonly stateDir: string;
@@ -156,7 +156,7 @@ export class AuditLog {
   async #lookAgain(): Promise<void> {
     const { stateDir } = this.#options;
     if (this.#damage !== undefined) {
-      const { text } = await fingerprintOf(auditHeadPath(stateDir));
+      const { text } = await fileStampOf(auditHeadPath(stateDir));
       if (text !== this.#headSeen) this.#tail = undefined;
       this.#headSeen = text;
     }
@@ -232,14 +232,14 @@ export class AuditLog {
     this.#tail = undefined;
     const file = await open(path, 'a', 0o600);
     try {
-      await file.writeFile(`${before}${lineOf(record)}\n`);
+      await file.writeFile(`${before}${auditLineOf(record)}\n`);
       await file.sync();
     } finally {
       await file.close();
     }
     if (tail.fingerprint === '-') await syncDirectory(stateDir);
     this.#tally.add(record);
-    const { text: fingerprint, sizeBytes } = await fingerprintOf(path);
+    const { text: fingerprint, sizeBytes } = await fileStampOf(path);
     const { seq, at, sha256 } = record;
     this.#tail = { fingerprint, sizeBytes, firstSeq: tail.firstSeq, follows: { seq, sha256 } };
     this.#head = { seq, at, sha256 };
@@ -259,7 +259,7 @@ export class AuditLog {
   async #requireTail(): Promise<AuditTail> {
     const { stateDir, log } = this.#options;
     const known = this.#tail;
-    const { text } = await fingerprintOf(auditPath(stateDir));
+    const { text } = await fileStampOf(auditPath(stateDir));
     if (known?.fingerprint === text) return known;
     const { tail, tally, damage, head, isHeadWritten } = await scanAudit(stateDir);
     if (damage !== undefined && damage !== this.#damage) {

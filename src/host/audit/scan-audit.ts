@@ -43,7 +43,7 @@ export async function scanAudit(stateDir: string): Promise<AuditScan> {
   const path = auditPath(stateDir);
   const named = await headOf(stateDir);
   const check = new ChainCheck(named.head === undefined ? [] : [named.head]);
-  const { text: fingerprint, sizeBytes } = await fingerprintOf(path);
+  const { text: fingerprint, sizeBytes } = await fileStampOf(path);
   const read = await readAll(stateDir, check, named.head);
   const { tornEnd, last, lacksLineEnd } = check;
   check.end({ mayBeTorn: true });
@@ -115,7 +115,7 @@ function damageIn({ findings, findingCount }: ChainCheck, problem: string | unde
 }
 
 /** The fingerprint and size of an audit log. They differ from the last ones if another program changed the file. */
-export async function fingerprintOf(path: string): Promise<{ text: string; sizeBytes: number }> {
+export async function fileStampOf(path: string): Promise<{ text: string; sizeBytes: number }> {
   const stats = await ifPresent(stat(path, { bigint: true }));
   if (stats === undefined) return { text: '-', sizeBytes: 0 };
   return { text: fileFingerprint(stats), sizeBytes: Number(stats.size) };

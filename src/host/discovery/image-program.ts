@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
-import { isBelow } from '../procfs/files-below.ts';
+import { isBelowAny } from '../procfs/files-below.ts';
 import { readKubelet } from './kubelet.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -55,7 +55,7 @@ async function programBelow(root: string, image: string): Promise<string> {
     if (!(await pathExists(path))) continue;
     // An absolute link would lead to a file of the host.
     const real = await realpath(path).catch(() => '');
-    if (isBelow(real, [root])) return real;
+    if (isBelowAny(real, [root])) return real;
   }
   throw new AgentError('COMMAND_NOT_FOUND', `the image ${image} has no etcd in /${DIRECTORIES.join(', /')}`);
 }

@@ -3,7 +3,7 @@ import { relative, resolve } from 'node:path/posix';
 import {
   isAbove,
   leadsElsewhere,
-  locationOf,
+  fileLocationOf,
   mountAbove,
   mountsOf,
   type MountEntry,
@@ -50,7 +50,7 @@ export function podOfMounts(
 /** Maps the paths of a container by its mounts. A file of its image has no path on the host. */
 export function toHostByMounts(inside: readonly MountEntry[], outside: readonly MountEntry[]): ToHost {
   return (path) => {
-    const location = locationOf(inside, path);
+    const location = fileLocationOf(inside, path);
     if (location === undefined) return undefined;
     if (!leadsElsewhere(path, inside, outside)) return path;
     const isOfImage = mountAbove(inside, path)?.mountPoint === '/';

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { systemCodeOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
-import { locationOf, mountsOf, type FileLocation } from './mount-table.ts';
+import { fileLocationOf, mountsOf, type FileLocation } from './mount-table.ts';
 
 /** The files in some directories and their subdirectories. */
 export interface FilesBelow {
@@ -48,7 +48,7 @@ export async function listFilesBelow(directories: readonly string[]): Promise<Fi
       const stats = await ifPresent(stat(inner));
       if (stats?.isDirectory() === true) {
         const target = await realPathOf(inner);
-        if (!isBelow(target, [...roots])) waiting.push(target);
+        if (!isBelowAny(target, [...roots])) waiting.push(target);
         roots.add(target);
       } else if (stats !== undefined) {
         names.add(entry.isFile() ? entry.name : basename(await realPathOf(inner)));
@@ -61,8 +61,8 @@ export async function listFilesBelow(directories: readonly string[]): Promise<Fi
 
 async function locationsOf(roots: readonly string[]): Promise<FileLocation[]> {
   const mounts = await mountsOf('self');
-  const inner = mounts.map(({ mountPoint }) => mountPoint).filter((path) => isBelow(path, roots));
-  return [...roots, ...inner].flatMap((path) => locationOf(mounts, path) ?? []);
+  const inner = mounts.map(({ mountPoint }) => mountPoint).filter((path) => isBelowAny(path, roots));
+  return [...roots, ...inner].flatMap((path) => fileLocationOf(mounts, path) ?? []);
 }
 
 /** Also reads the directory, because the kernel remembers paths on a file server that hangs. */
@@ -86,7 +86,7 @@ export async function ownerOf(path: string): Promise<number> {
  * Reports whether `path` is one of the directories or inside one. Works also for ` (deleted)` names
  * from /proc.
  */
-export function isBelow(path: string, directories: readonly string[]): boolean {
+export function isBelowAny(path: string, directories: readonly string[]): boolean {
   return directories.some((directory) => path === directory || path.startsWith(`${directory}/`));
 }
 

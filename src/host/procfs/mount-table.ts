@@ -30,7 +30,7 @@ export async function mountsOf(pid: number | 'self'): Promise<MountEntry[]> {
 }
 
 /** Returns `undefined` if no mount contains the path. Does not follow symbolic links. */
-export function locationOf(mounts: readonly MountEntry[], path: string): FileLocation | undefined {
+export function fileLocationOf(mounts: readonly MountEntry[], path: string): FileLocation | undefined {
   const mount = mountAbove(mounts, path);
   return mount && { device: mount.device, path: resolve(mount.root, relative(mount.mountPoint, path)) };
 }
@@ -46,7 +46,7 @@ export function leadsElsewhere(
   inside: readonly MountEntry[],
   outside: readonly MountEntry[],
 ): boolean {
-  const [one, other] = [locationOf(inside, path), locationOf(outside, path)];
+  const [one, other] = [fileLocationOf(inside, path), fileLocationOf(outside, path)];
   return one !== undefined && other !== undefined && (one.device !== other.device || one.path !== other.path);
 }
 

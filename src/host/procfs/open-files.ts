@@ -5,13 +5,13 @@ import { systemCodeOf, AgentError, messageOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import {
   fileIdentity,
-  isBelow,
+  isBelowAny,
   listFilesBelow,
   ownerOf,
   realPathOf,
   type FilesBelow,
 } from './files-below.ts';
-import { isLocatedIn, leadsElsewhere, locationOf, mountsOf, type MountEntry } from './mount-table.ts';
+import { isLocatedIn, leadsElsewhere, fileLocationOf, mountsOf, type MountEntry } from './mount-table.ts';
 import { OpenFileScan, type OpenLink, type OpenLinks } from './open-file-scan.ts';
 import { effectiveUserOf, identifyProcess } from './process-identity.ts';
 
@@ -99,7 +99,7 @@ async function findOpenFile(
  * an etcd.
  */
 function isCandidate(path: string, { roots, names }: FilesBelow): boolean {
-  return isBelow(path, roots) || names.has(basename(path)) || DELETED_OF_ETCD.test(path);
+  return isBelowAny(path, roots) || names.has(basename(path)) || DELETED_OF_ETCD.test(path);
 }
 
 /** How a process sees the file systems. */
@@ -131,12 +131,14 @@ async function isInDirectories(
   { link, path }: { readonly link: string; readonly path: string },
   view: MountView,
 ): Promise<boolean> {
-  if (view === 'as this process' || locations.length === 0) return isBelow(path, roots);
+  if (view === 'as this process' || locations.length === 0) return isBelowAny(path, roots);
   const mountId = /^mnt_id:\s*(\d+)$/m.exec(await readFile(link.replace('/fd/', '/fdinfo/'), 'utf8'))?.[1];
   const ownMount = view.mounts.filter(({ id }) => id === Number(mountId));
   // After chroot(2), the path of a file begins with the new root, and the mount points do not.
-  const location = locationOf(ownMount, join('/', relative(view.root, path)));
-  return location === undefined ? isBelow(path, roots) : locations.some((own) => isLocatedIn(location, own));
+  const location = fileLocationOf(ownMount, join('/', relative(view.root, path)));
+  return location === undefined
+    ? isBelowAny(path, roots)
+    : locations.some((own) => isLocatedIn(location, own));
 }
 
 async function isAnyOf(
@@ -169,7 +171,7 @@ async function unreadableEtcd(pid: number, wanted: FilesBelow): Promise<FileUser
 
 async function isOtherDirectory(pid: number, path: string, { locations }: FilesBelow): Promise<boolean> {
   const inside = await mountsOf(pid);
-  const location = locationOf(inside, path);
+  const location = fileLocationOf(inside, path);
   if (location === undefined || locations.some((own) => isLocatedIn(location, own))) return false;
   return leadsElsewhere(path, inside, await mountsOf('self'));
 }

@@ -8,7 +8,7 @@ import { encodeRequests } from '../../etcd/wal/request-file.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import type { REPLAY_JOBS } from './drive-etcd.ts';
 import { findPrograms, type EtcdPrograms } from './find-programs.ts';
-import { nextStop, revisionOf, Round, type Stop } from './replay-round.ts';
+import { nextStop, targetRevision, Round, type Stop } from './replay-round.ts';
 import type { ReplayContext, Replayed, ReplayOptions, ReplayTarget } from './replay-types.ts';
 import { RunReader } from './run-reader.ts';
 import { runRound } from './run-round.ts';
@@ -118,7 +118,7 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
     { requestFile, mayBeUncommitted, revision: before.revision },
     signal,
   );
-  const wanted = revisionOf(target);
+  const wanted = targetRevision(target);
   if (runs.failure !== undefined && wanted === undefined) throw runs.failure.error;
   await replay.requireSpace?.(WAL_BYTES + SPACE_PER_BYTE * round.sizeBytes);
   const { stops } = round;

@@ -79,7 +79,7 @@ export class Round {
   }
 }
 
-export function revisionOf(target: ReplayTarget): number | undefined {
+export function targetRevision(target: ReplayTarget): number | undefined {
   return target !== 'end' && 'revision' in target ? target.revision : undefined;
 }
 
@@ -93,7 +93,7 @@ export function nextStop(reached: number, missingRevisions: number, stopCount: n
 }
 
 function isBelowTarget(revisionAtMost: number | undefined, target: ReplayTarget): boolean {
-  const revision = revisionOf(target);
+  const revision = targetRevision(target);
   return revision === undefined || (revisionAtMost ?? Infinity) < revision;
 }
 

@@ -49,7 +49,7 @@ export async function openScratch(root: string, neededBytes: number): Promise<Sc
  * @throws {AgentError} `DIRECTORY_UNRESPONSIVE`. The removal then continues when the directory
  *   responds. Also the file system's error.
  */
-export async function removeLeftovers(root: string, clock: Clock, signal: AbortSignal): Promise<string[]> {
+export async function clearScratch(root: string, clock: Clock, signal: AbortSignal): Promise<string[]> {
   // Only a temporary etcd has this directory on its command line.
   await endProcesses((args) => args.some((arg) => arg.startsWith(`--data-dir=${root}/`)), clock, signal);
   return await lookAt(dirname(root), async () => {

@@ -1,6 +1,6 @@
 import type { ConnectionOptions } from 'node:tls';
 import { AgentError } from '../../base/agent-error.ts';
-import { dialError, printable } from '../link/dial.ts';
+import { dialError, asciiLine } from '../link/dial.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';
@@ -96,7 +96,7 @@ async function checkHead(
 ): Promise<number> {
   const { expected, fileId } = wanted;
   if (status !== 200 && status !== 206) {
-    const text = printable(await exchange.readText(MAX_TEXT_CHARS));
+    const text = asciiLine(await exchange.readText(MAX_TEXT_CHARS));
     throw statusError(status, `${peer.name} returned status ${status} for ${fileId}: ${text}`);
   }
   // A peer that ignores the range sends the complete file.

@@ -110,10 +110,10 @@ async function startOfBody(response: IncomingMessage): Promise<string> {
   } catch {
     // The connection was closed. Return the text that arrived.
   }
-  return printable(text.slice(0, MAX_BODY_CHARS));
+  return asciiLine(text.slice(0, MAX_BODY_CHARS));
 }
 
 /** Reduces text from another host to one line of printable ASCII. */
-export function printable(text: string): string {
+export function asciiLine(text: string): string {
   return text.replace(/[^ -~]+/g, ' ').trim();
 }

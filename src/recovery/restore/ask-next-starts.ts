@@ -3,7 +3,7 @@ import type { EtcdLimits, NextStartFacts, NextStartRequest } from '../../formats
 import type { OperationDecision } from '../../formats/restore-plan.ts';
 import { FACTS_TIMEOUT_MS } from '../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { servingHosts } from './expected-cluster.ts';
+import { memberHosts } from './expected-cluster.ts';
 import type { NextStarts } from './plan/next-starts.ts';
 
 /**
@@ -17,7 +17,7 @@ export async function askNextStarts(
   signal: AbortSignal,
   { findsKubernetes = false } = {},
 ): Promise<NextStarts> {
-  const hosts = servingHosts(decided);
+  const hosts = memberHosts(decided);
   const answers = hosts.map(async ({ agent }) => {
     const peerUrls = hosts.filter((other) => other.agent !== agent).flatMap((other) => other.peerUrls);
     const isHolder = !('undoes' in decided) && decided.holders.includes(agent);
@@ -40,7 +40,7 @@ export async function askLimits(
 ): Promise<EtcdLimits[]> {
   const options = { timeoutMs: LIMITS_TIMEOUT_MS, signal };
   const answers = await Promise.allSettled(
-    servingHosts(decided).map(({ agent }) => call(agent, 'host.next-start', { peerUrls: [] }, options)),
+    memberHosts(decided).map(({ agent }) => call(agent, 'host.next-start', { peerUrls: [] }, options)),
   );
   signal.throwIfAborted();
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value.limits] : []));

@@ -11,7 +11,7 @@ import { coordinatorEntries } from './journal/journal-entries.ts';
 import {
   follows,
   goalFor,
-  isOver,
+  hasRetired,
   servedHosts,
   type CoordinatorEffect,
   type CoordinatorEvent,
@@ -85,7 +85,7 @@ export class CoordinatorRunner {
 
   /** @param resumed - The state was read back from the journal after a restart. */
   async start(resumed: boolean): Promise<void> {
-    if (isOver(this.#state)) return;
+    if (hasRetired(this.#state)) return;
     if (resumed) await this.dispatch({ type: 'resumed' });
     for (const agent of this.#state.hosts) this.#track(this.#drive(agent));
     this.#track(this.#watchTime());
@@ -140,7 +140,7 @@ export class CoordinatorRunner {
     }
     this.#options.onChange();
     for (const effect of effects) this.#perform(effect);
-    if (isOver(state)) this.#stop.abort();
+    if (hasRetired(state)) this.#stop.abort();
   }
 
   async #drive(agent: string): Promise<void> {

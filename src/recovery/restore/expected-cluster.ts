@@ -13,7 +13,7 @@ type HostAction = Pick<PlanHost, 'agent'> & { readonly action?: UndoHost['action
  * Returns the hosts whose etcd is a member of the resulting cluster. In a restore, these are all
  * hosts. In an undo, these are the hosts with the action `swap`.
  */
-export function servingHosts({ hosts }: Pick<OperationDecision, 'hosts'>): readonly PlanHost[] {
+export function memberHosts({ hosts }: Pick<OperationDecision, 'hosts'>): readonly PlanHost[] {
   return hosts.filter(isServing);
 }
 

@@ -76,7 +76,7 @@ export interface ClusterOfHost {
  * Returns the cluster of a host whose etcd is unreachable. Reads the cluster ID from the WAL. If
  * the WAL is missing or unreadable, returns the cluster in which the agent last saw the member.
  */
-export async function clusterOfHost(host: UnreachableMember, signal: AbortSignal): Promise<ClusterOfHost> {
+export async function readOwnCluster(host: UnreachableMember, signal: AbortSignal): Promise<ClusterOfHost> {
   const { dataDir, walDir, lastSeen } = host;
   const directory = walDirOf({ dataDir, walDir });
   let identity: LogIdentity;

@@ -22,7 +22,7 @@ import type { MemberResponse } from '../../host/discovery/find-differences.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { BootUnit } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import { foundState } from './found-state.ts';
-import { clusterOfHost, type ClusterOfHost, findRemarks } from './host-remarks.ts';
+import { readOwnCluster, type ClusterOfHost, findRemarks } from './host-remarks.ts';
 
 /** The configured identity of this host and its etcd. */
 export interface HostIdentity extends ProgramSources {
@@ -159,7 +159,7 @@ async function clusterOf(
   signal: AbortSignal,
 ): Promise<ClusterOfHost> {
   if (answered !== undefined) return { clusterId: answered.clusterId, memberId: answered.memberId };
-  return await clusterOfHost({ ...host, lastSeen: history.record.clusterId }, signal);
+  return await readOwnCluster({ ...host, lastSeen: history.record.clusterId }, signal);
 }
 
 /** Reads the data files of the member. A member that responds also reports what it has applied. */

@@ -8,7 +8,7 @@ import { compareEpochs } from './epochs.ts';
 import { isPending, hookKey, type HookRecord } from './hooks/hook-record.ts';
 import type { ParticipantRunner } from './participant-runner.ts';
 import { isClosed, isEnded } from './phases.ts';
-import { isOver, type CoordinatorState } from './protocol/coordinator-state.ts';
+import { hasRetired, type CoordinatorState } from './protocol/coordinator-state.ts';
 import { viewOf } from './report/operation-view.ts';
 
 interface Facts {
@@ -76,7 +76,7 @@ export class LocalOperation {
 
   /** Whether this host coordinates the operation, and the operation has not ended. */
   get isCoordinating(): boolean {
-    return this.#coordinator !== undefined && !isOver(this.#coordinator.state);
+    return this.#coordinator !== undefined && !hasRetired(this.#coordinator.state);
   }
 
   /** Clears the recorded end, because a stuck operation continues or this host took it over. */

@@ -30,7 +30,7 @@ import type { OperationsOptions } from './operations-options.ts';
 import { ParticipantRunner } from './participant-runner.ts';
 import { isClosed, isEnded } from './phases.ts';
 import {
-  isOver,
+  hasRetired,
   openCoordinator,
   openTakeover,
   type CoordinatorState,
@@ -215,7 +215,7 @@ export class Operations {
     if (refusal !== undefined) throw new AgentError('OPERATION_REFUSED', `${operation.id}: ${refusal}`);
     this.#audits.recordRequest({ operation: operation.id, kind, without, requestedBy });
     const event = { type: 'requested', kind, without, by: requestedBy } as const;
-    if (!isOver(state)) {
+    if (!hasRetired(state)) {
       await coordinator.dispatch(event);
       return;
     }

@@ -1,5 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { removeLeftovers, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
+import { clearScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 import { runTestRestore, type TestRestoreReport, type TestRestoreRequest } from './run-test-restore.ts';
 
@@ -34,7 +34,7 @@ export class TestRestores {
     const { catalog, clock, log } = context;
     const root = scratchRoot(catalog.directory);
     try {
-      return new TestRestores(context, await removeLeftovers(root, clock, signal));
+      return new TestRestores(context, await clearScratch(root, clock, signal));
     } catch (error) {
       signal.throwIfAborted();
       log.error({ err: error, root }, 'cannot remove the leftovers of test restores');

@@ -10,7 +10,7 @@ import { participantEntries } from '../../../src/recovery/restore/journal/journa
 import { foldJournal } from '../../../src/recovery/restore/journal/replay-journal.ts';
 import { isClosed } from '../../../src/recovery/restore/phases.ts';
 import {
-  isOver,
+  hasRetired,
   openCoordinator,
   openTakeover,
   type CoordinatorState,
@@ -97,7 +97,7 @@ export class SimulatedAgent {
   }
 
   get isDriven(): boolean {
-    return this.coordinator !== undefined && !isOver(this.coordinator.state);
+    return this.coordinator !== undefined && !hasRetired(this.coordinator.state);
   }
 
   /** The coordinator state, if this host is the coordinator. */
@@ -188,7 +188,7 @@ export class SimulatedAgent {
     const refusal = refusalOf(state, { kind, without });
     if (refusal !== undefined) throw new CallFailed('OPERATION_REFUSED', refusal);
     const event = { type: 'requested', kind, without, by: 'operator' } as const;
-    if (!isOver(state)) {
+    if (!hasRetired(state)) {
       coordinator.dispatch(event);
       return;
     }

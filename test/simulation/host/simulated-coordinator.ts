@@ -4,7 +4,7 @@ import { coordinatorEntries } from '../../../src/recovery/restore/journal/journa
 import {
   follows,
   goalFor,
-  isOver,
+  hasRetired,
   type CoordinatorEffect,
   type CoordinatorEvent,
   type CoordinatorState,
@@ -52,7 +52,7 @@ export class SimulatedCoordinator {
   }
 
   get isStopped(): boolean {
-    return isOver(this.#state);
+    return hasRetired(this.#state);
   }
 
   get waitsForJournal(): boolean {
@@ -60,7 +60,7 @@ export class SimulatedCoordinator {
   }
 
   start(resumed: boolean): void {
-    if (resumed && !isOver(this.#state)) this.report({ type: 'resumed' });
+    if (resumed && !hasRetired(this.#state)) this.report({ type: 'resumed' });
   }
 
   dispatch(event: CoordinatorEvent): void {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { bytesIn, idIn, numberIn, parseMessage } from '../../../src/base/protobuf-message.ts';
+import { bytesIn, idIn, numberIn, parseProtobuf } from '../../../src/base/protobuf-message.ts';
 
-function parse(hex: string, messageBytes?: number): ReturnType<typeof parseMessage> {
-  return parseMessage(Buffer.from(hex, 'hex'), messageBytes);
+function parse(hex: string, messageBytes?: number): ReturnType<typeof parseProtobuf> {
+  return parseProtobuf(Buffer.from(hex, 'hex'), messageBytes);
 }
 
 test.each([

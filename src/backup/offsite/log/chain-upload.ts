@@ -4,7 +4,7 @@ import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
 import type { LogArchive } from '../../archive/log-archive.ts';
 import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
 import { isWrite } from './entry-kinds.ts';
-import type { Withheld } from '../log-uploads.ts';
+import type { Withheld } from '../log-upload-state.ts';
 import { endOf, gapsOf, mergeFacts, type Lack } from './stored-facts.ts';
 
 /** What this host has of one chain, and what the store has. */

@@ -1,4 +1,4 @@
-import { bytesIn, numberIn, parseMessage, type Message } from '../../../base/protobuf-message.ts';
+import { bytesIn, numberIn, parseProtobuf, type Message } from '../../../base/protobuf-message.ts';
 import { requestTypeOf } from '../../../etcd/wal/write-kind.ts';
 import type { LogEntry } from '../../pieces/log-block.ts';
 
@@ -34,7 +34,7 @@ export function hasPassword({ request }: LogEntry): boolean {
 }
 
 function partOf(request: Buffer, field: number): Message | undefined {
-  const message = parseMessage(request);
+  const message = parseProtobuf(request);
   const span = message && bytesIn(message, field);
-  return span && parseMessage(request.subarray(span.start, span.end));
+  return span && parseProtobuf(request.subarray(span.start, span.end));
 }

@@ -1,7 +1,7 @@
 import type { EtcdClient } from '../../../etcd/client/client.ts';
 import { canSign } from '../../../mesh/agent-signature.ts';
 import type { OffsiteContext } from '../offsite-context.ts';
-import type { Withheld } from '../log-uploads.ts';
+import type { Withheld } from '../log-upload-state.ts';
 
 export interface UploadingMember {
   readonly etcd: Pick<EtcdClient, 'status' | 'clusterVersion'>;

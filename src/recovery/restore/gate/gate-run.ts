@@ -4,7 +4,7 @@ import type { Epoch } from '../../../formats/restore-journal.ts';
 import type { GateFacts, GateRequest } from '../../../formats/restore-messages.ts';
 import type { OperationDecision } from '../../../formats/restore-plan.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
-import { expectedRevision, servingHosts } from '../expected-cluster.ts';
+import { expectedRevision, memberHosts } from '../expected-cluster.ts';
 import { evaluateGate, type GateVerdict, evaluateWrites } from './gate-verdict.ts';
 
 interface GateOptions {
@@ -124,7 +124,7 @@ export class GateRun {
     for (;;) {
       signal.throwIfAborted();
       const facts = await this.#ask(baseRequest, signal);
-      const verdict = evaluateWrites(servingHosts(plan).length, facts, served());
+      const verdict = evaluateWrites(memberHosts(plan).length, facts, served());
       if (verdict !== 'unknown') return verdict !== 'none';
       this.#setStatus(['checking whether clients have written to the new cluster']);
       const mustWait =
@@ -151,7 +151,7 @@ export class GateRun {
   async #ask(request: Omit<GateRequest, 'disarm'>, signal: AbortSignal): Promise<Facts> {
     const { plan, without, call } = this.#options;
     const timeoutMs = request.hashAtRevision === undefined ? ASK_TIMEOUT_MS : HASH_TIMEOUT_MS;
-    const hosts = servingHosts(plan).filter(({ agent }) => !without.includes(agent));
+    const hosts = memberHosts(plan).filter(({ agent }) => !without.includes(agent));
     const disarming = plan.alarms.action === 'disarm' ? hosts[0]?.agent : undefined;
     const answers = await Promise.all(
       hosts.map(async ({ agent }) => {

@@ -2,7 +2,7 @@ import { majorityOf } from '../../../base/majority.ts';
 import type { Failure } from '../../../formats/identifiers.ts';
 import type { GateFacts } from '../../../formats/restore-messages.ts';
 import type { OperationDecision } from '../../../formats/restore-plan.ts';
-import { expectedRevision, firstRevision, expectedPeerUrls, servingHosts } from '../expected-cluster.ts';
+import { expectedRevision, firstRevision, expectedPeerUrls, memberHosts } from '../expected-cluster.ts';
 import { expectedIdentity } from './expected-identity.ts';
 
 /** The result of one evaluation of the acceptance gate. */
@@ -34,7 +34,7 @@ export function evaluateGate(
 ): GateVerdict {
   const waitingFor: string[] = [];
   let unreachable = false;
-  const asked = servingHosts(plan).filter((host) => !without.includes(host.agent));
+  const asked = memberHosts(plan).filter((host) => !without.includes(host.agent));
   if (asked.length === 0)
     return { type: 'waiting', waitingFor: ['no host with a new member is left'], unreachable: true };
   for (const { agent } of asked) {

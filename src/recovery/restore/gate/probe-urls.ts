@@ -5,7 +5,7 @@ import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
 import { probeFrom } from '../../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
-import { servingHosts } from '../expected-cluster.ts';
+import { memberHosts } from '../expected-cluster.ts';
 
 const PROBE_TIMEOUT_MS = 1500;
 /** A busy host can miss the time limit of one probe. */
@@ -49,7 +49,7 @@ export async function requireReachablePeers(
   facts: readonly HostFacts[],
   signal: AbortSignal,
 ): Promise<void> {
-  const serving = servingHosts(decided);
+  const serving = memberHosts(decided);
   const running = facts.filter(({ found }) => found === 'running').map(({ agent }) => agent);
   const targets = serving.filter(({ agent }) => running.includes(agent));
   const found = await Promise.all(

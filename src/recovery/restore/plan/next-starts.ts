@@ -2,7 +2,7 @@ import { AgentError } from '../../../base/agent-error.ts';
 import { formatBytes } from '../../../base/units.ts';
 import type { NextStartFacts } from '../../../formats/restore-messages.ts';
 import type { OperationDecision, PlanDecision } from '../../../formats/restore-plan.ts';
-import { servingHosts } from '../expected-cluster.ts';
+import { memberHosts } from '../expected-cluster.ts';
 
 /** By agent. `undefined` for an agent of an older release, which cannot tell. */
 export type NextStarts = ReadonlyMap<string, NextStartFacts | undefined>;
@@ -24,7 +24,7 @@ export function refuseFailingStarts(decided: OperationDecision, starts: NextStar
     credentialProblems.map((problem) => `${agent}: ${problem}`),
   );
   refuse('GUARD_PEERS_UNREACHABLE', (agent, { unresolvedUrls, mayUseOtherResolver = false }) =>
-    servingHosts(decided)
+    memberHosts(decided)
       .filter(({ peerUrls }) => !mayUseOtherResolver && peerUrls.every((url) => unresolvedUrls.includes(url)))
       .map((host) => `${agent} cannot resolve the name in ${host.peerUrls.join(', ')} of ${host.agent}`),
   );

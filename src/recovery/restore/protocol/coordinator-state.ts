@@ -221,6 +221,6 @@ export function servedHosts({ hosts, reports }: CoordinatorState): ReadonlySet<s
 }
 
 /** Whether this coordinator has nothing more to do. */
-export function isOver({ phase, deposedBy }: CoordinatorState): boolean {
+export function hasRetired({ phase, deposedBy }: CoordinatorState): boolean {
   return deposedBy !== undefined || isEnded(phase);
 }

@@ -5,7 +5,7 @@ import { compareEpochs } from '../epochs.ts';
 import {
   all,
   expectedHosts,
-  isOver,
+  hasRetired,
   type CoordinatorEffect,
   type CoordinatorEvent,
   type CoordinatorTransition,
@@ -24,7 +24,7 @@ export function transitionCoordinator(
   state: CoordinatorState,
   event: CoordinatorEvent,
 ): CoordinatorTransition {
-  if (isOver(state) && event.type !== 'requested') return unchanged(state);
+  if (hasRetired(state) && event.type !== 'requested') return unchanged(state);
   const seen = observe(state, event);
   const effects: CoordinatorEffect[] = [...seen.effects];
   let current = seen.state;
@@ -138,7 +138,7 @@ function resume(state: CoordinatorState): CoordinatorTransition {
 
 /** Returns the next transition that the state allows, or `undefined`. */
 function step(state: CoordinatorState, event: CoordinatorEvent): CoordinatorTransition | undefined {
-  if (isOver(state)) return undefined;
+  if (hasRetired(state)) return undefined;
   const atMs = event.type === 'tick' ? event.atMs : undefined;
   if (canAbort(state)) {
     const failure = findAbortReason(state, atMs);

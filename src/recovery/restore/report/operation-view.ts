@@ -6,7 +6,7 @@ import type { ApiServerRecord, ParticipantReport } from '../../../formats/restor
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
 import { lossOfPlan } from '../../../health/assessment/loss-text.ts';
 import type { Successor } from '../../../health/history/successors.ts';
-import { servingHosts } from '../expected-cluster.ts';
+import { memberHosts } from '../expected-cluster.ts';
 import type { GateRun } from '../gate/gate-run.ts';
 import type { HookRecord } from '../hooks/hook-record.ts';
 import { isEnding } from '../phases.ts';
@@ -182,7 +182,7 @@ function apiDowntimeOf(
 ): number | undefined {
   if (coordinator === undefined) return undefined;
   const { reports, without } = coordinator;
-  const records = servingHosts(decided)
+  const records = memberHosts(decided)
     .filter(({ agent }) => !without.includes(agent))
     .flatMap<ApiServerRecord>(({ agent }) =>
       reports[agent] === undefined ? {} : (reports[agent].apiServer ?? []),

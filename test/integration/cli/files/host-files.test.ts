@@ -2,7 +2,7 @@ import { chmod, lchown, mkdir, readdir, readFile, stat, symlink, writeFile } fro
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { compareFile, createFile } from '../../../../src/cli/files/host-files.ts';
+import { compareContent, createFile } from '../../../../src/cli/files/host-files.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const KEY = Buffer.from('key');
@@ -52,5 +52,5 @@ test('only a link that no other user can change is followed', async () => {
     });
   expect(await readdir(at('real'))).toEqual([]);
   expect(await createFile(at('own/key'), KEY, 0o600)).toBe('written');
-  expect(await compareFile(at('real/key'), KEY)).toBe('equal');
+  expect(await compareContent(at('real/key'), KEY)).toBe('equal');
 });

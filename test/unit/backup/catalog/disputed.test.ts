@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { findLatest } from '../../../../src/backup/catalog/find-latest.ts';
 import { withVerification } from '../../../../src/backup/catalog/grade.ts';
 import { chooseExpired, chooseForRoom, findEndedHistory } from '../../../../src/backup/catalog/retention.ts';
-import { chooseCopy } from '../../../../src/backup/peers/choose-copy.ts';
+import { chooseMissingCopy } from '../../../../src/backup/peers/choose-copy.ts';
 import { isDisputed, withContradiction } from '../../../../src/formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
@@ -46,5 +46,5 @@ test('peers copy the newest undisputed snapshot, also to the host with a dispute
     { agent: 'h1', snapshots: [sound(5)] },
     { agent: 'h2', snapshots: [disputed(6), { ...disputed(5), id: 'other' }] },
   ];
-  expect(chooseCopy(hosts, 'h2', { copies: 1, lineage: () => 'own' })?.manifest).toEqual(sound(5));
+  expect(chooseMissingCopy(hosts, 'h2', { copies: 1, lineage: () => 'own' })?.manifest).toEqual(sound(5));
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { newestFirst, rankCandidates } from '../../../../src/backup/catalog/ranking.ts';
 import { chooseExpired } from '../../../../src/backup/catalog/retention.ts';
 import { authRecords, hasAllOf } from '../../../../src/backup/catalog/state-beside-keys.ts';
-import { chooseCopy } from '../../../../src/backup/peers/choose-copy.ts';
+import { chooseMissingCopy } from '../../../../src/backup/peers/choose-copy.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -42,7 +42,7 @@ function copyForH1(ofH2: SnapshotManifest): SnapshotManifest | undefined {
     { agent: 'h1', snapshots: [before] },
     { agent: 'h2', snapshots: [ofH2] },
   ];
-  return chooseCopy(hosts, 'h1', { copies: 1, lineage })?.manifest;
+  return chooseMissingCopy(hosts, 'h1', { copies: 1, lineage })?.manifest;
 }
 
 test.each<[string, Partial<SnapshotManifest>]>([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findNewestData, findOtherCluster } from '../../../../src/backup/offsite/clusters-in-store.ts';
+import { findNewestCopy, findOtherCluster } from '../../../../src/backup/offsite/clusters-in-store.ts';
 import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -33,7 +33,7 @@ const STORIES: [string, Row[], string, string | undefined][] = [
 ];
 
 test.each(STORIES)('the newest data: %s', (_name, rows, newest, rival) => {
-  const found = findNewestData(copiesOf(rows));
+  const found = findNewestCopy(copiesOf(rows));
   expect([found?.copy.manifest.id, found?.rival?.manifest.id]).toEqual([newest, rival]);
 });
 
@@ -42,7 +42,7 @@ test('the log shows that a cluster goes on after an undo, but entries that were 
   const copies = copiesOf([['a', 1, 100], ['undone', 2, RAISED + 90]]);
   const piece = { name: '', clusterId: 'a', firstIndex: 1, lastIndex: 2, sizeBytes: 1, lastMs: 4 * HOUR_MS };
   const newestWith = (afterHour: number, firstHour: number) =>
-    findNewestData(copies, [{ ...piece, afterMs: afterHour * HOUR_MS, firstMs: firstHour * HOUR_MS }])?.copy
+    findNewestCopy(copies, [{ ...piece, afterMs: afterHour * HOUR_MS, firstMs: firstHour * HOUR_MS }])?.copy
       .manifest.id;
   expect([newestWith(3, 4), newestWith(1.5, 3), newestWith(1.5, 4)]).toEqual(['a 1', 'a 1', 'undone 2']);
 });

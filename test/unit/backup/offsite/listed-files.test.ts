@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { fingerprintOf, hasOlderFiles } from '../../../../src/backup/offsite/listed-files.ts';
+import { digestOfFiles, hasOlderFiles } from '../../../../src/backup/offsite/listed-files.ts';
 import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
 import type { IncludedFiles } from '../../../../src/formats/included-files.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
@@ -32,7 +32,7 @@ test.each([
   const copy: OffsiteCopy = {
     manifest: { ...manifest, stored: { ...stored, by: 'h1', at: STORED_AT } },
     storedAtMs: 0,
-    files: { content, stored, count: 1, fingerprint: fingerprintOf(included('h1', EARLIER, 0o600)) },
+    files: { content, stored, count: 1, fingerprint: digestOfFiles(included('h1', EARLIER, 0o600)) },
   };
   expect(hasOlderFiles(copy, files)).toBe(expected);
 });

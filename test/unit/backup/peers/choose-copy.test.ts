@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
-  chooseCopy,
+  chooseMissingCopy,
   findNewerElsewhere,
   type HostSnapshots,
 } from '../../../../src/backup/peers/choose-copy.ts';
@@ -21,7 +21,7 @@ function hostsWith(snapshots: Readonly<Record<string, readonly SnapshotManifest[
 
 function receiversOf(hosts: readonly HostSnapshots[], copies: number): string[] {
   return hosts
-    .filter(({ agent }) => chooseCopy(hosts, agent, { copies, lineage }) !== undefined)
+    .filter(({ agent }) => chooseMissingCopy(hosts, agent, { copies, lineage }) !== undefined)
     .map(({ agent }) => agent);
 }
 
@@ -58,7 +58,7 @@ test('as many hosts as wanted fetch the newest snapshot, and then nobody does', 
 test('names the hosts that have the snapshot', () => {
   const hosts = hostsWith({ h1: [taken(5)], h2: [taken(5), taken(4)], h3: [taken(4)] });
 
-  expect(chooseCopy(hosts, 'h3', { copies: 2, lineage })).toEqual({
+  expect(chooseMissingCopy(hosts, 'h3', { copies: 2, lineage })).toEqual({
     manifest: taken(5),
     holders: ['h1', 'h2'],
   });
@@ -83,7 +83,7 @@ test.each<[string, SnapshotManifest]>([
   const hosts = hostsWith({ h1: [manifest], h2: [] });
   const relation = ({ clusterId }: SnapshotManifest) => (clusterId === 'discarded' ? 'discarded' : 'own');
 
-  expect(chooseCopy(hosts, 'h2', { copies: 2, lineage: relation })).toBeUndefined();
+  expect(chooseMissingCopy(hosts, 'h2', { copies: 2, lineage: relation })).toBeUndefined();
 });
 
 test('lists what other hosts have and this host lacks, if it is newer', () => {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { AuditRecord } from '../../../../src/formats/audit-record.ts';
-import { BEGINNING, lineOf, readLine, sealRecord } from '../../../../src/host/audit/audit-line.ts';
+import { BEGINNING, auditLineOf, readLine, sealRecord } from '../../../../src/host/audit/audit-line.ts';
 import { ChainCheck } from '../../../../src/host/audit/chain-check.ts';
 
 const AT = '2026-11-23T15:00:00.000Z';
@@ -34,7 +34,7 @@ function findingsIn(text: string, expected: readonly Pick<AuditRecord, 'seq' | '
 }
 
 function textOf(records: readonly AuditRecord[]): string {
-  return records.map((record) => `${lineOf(record)}\n`).join('');
+  return records.map((record) => `${auditLineOf(record)}\n`).join('');
 }
 
 function at<T>(items: readonly T[], index: number): T {
@@ -95,7 +95,7 @@ test('detects removed or rewritten lines at the end if a line is known', () => {
 
 test('accepts an incomplete line if the next record documents exactly its bytes', () => {
   for (const cut of [1, 40, 200]) {
-    const piece = lineOf(at(records, 2)).slice(0, cut);
+    const piece = auditLineOf(at(records, 2)).slice(0, cut);
     const torn = textOf(records.slice(0, 2)) + piece;
     const end = checked(torn).tornEnd;
     expect(end).toMatchObject({
@@ -107,8 +107,8 @@ test('accepts an incomplete line if the next record documents exactly its bytes'
 
     const { sizeBytes, sha256 } = end ?? { sizeBytes: 0, sha256: '' };
     const note = sealRecord(at(records, 1), AT, { event: 'torn-line', sizeBytes, sha256 });
-    expect(findingsIn(`${torn}\n${lineOf(note)}\n`)).toEqual([]);
-    const otherBytes = `${torn.slice(0, -1)}#\n${lineOf(note)}\n`;
+    expect(findingsIn(`${torn}\n${auditLineOf(note)}\n`)).toEqual([]);
+    const otherBytes = `${torn.slice(0, -1)}#\n${auditLineOf(note)}\n`;
     expect(findingsIn(otherBytes)).toEqual([expect.stringMatching(/^3 is not a line of an audit log/)]);
   }
 });

@@ -21,7 +21,7 @@ const MAX_DATABASE_BYTES = 256 * 1024 ** 2;
  * @returns No `end` if the database is too large.
  * @throws {AgentError} The errors of `copyUnchanged` and `ApplyLog`.
  */
-export async function replayLog(
+export async function findLogEnd(
   { files, verifier, applyLog, catalog, threadProgram }: Source,
   signal: AbortSignal,
 ): Promise<ReplayedLog> {
