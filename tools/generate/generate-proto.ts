@@ -22,6 +22,7 @@ const TS_PROTO_OPTIONS = [
   'unrecognizedEnum=false',
   'outputServices=grpc-js',
   'outputJsonMethods=false',
+  'outputPartialMethods=false',
 ];
 
 /** Generates the TypeScript code for proto/ in `directory`. */

@@ -163,19 +163,6 @@ export const Member: MessageFns<Member> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<Member>, I>>(base?: I): Member {
-    return Member.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<Member>, I>>(object: I): Member {
-    const message = createBaseMember();
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    message.name = object.name ?? "";
-    message.peerURLs = object.peerURLs?.map((e) => e) || [];
-    message.clientURLs = object.clientURLs?.map((e) => e) || [];
-    message.isLearner = object.isLearner ?? false;
-    return message;
-  },
 };
 
 function createBaseMemberAddRequest(): MemberAddRequest {
@@ -232,16 +219,6 @@ export const MemberAddRequest: MessageFns<MemberAddRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<MemberAddRequest>, I>>(base?: I): MemberAddRequest {
-    return MemberAddRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberAddRequest>, I>>(object: I): MemberAddRequest {
-    const message = createBaseMemberAddRequest();
-    message.peerURLs = object.peerURLs?.map((e) => e) || [];
-    message.isLearner = object.isLearner ?? false;
-    return message;
   },
 };
 
@@ -311,21 +288,6 @@ export const MemberAddResponse: MessageFns<MemberAddResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<MemberAddResponse>, I>>(base?: I): MemberAddResponse {
-    return MemberAddResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberAddResponse>, I>>(object: I): MemberAddResponse {
-    const message = createBaseMemberAddResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.member = (object.member !== undefined && object.member !== null)
-      ? Member.fromPartial(object.member)
-      : undefined;
-    message.members = object.members?.map((e) => Member.fromPartial(e)) || [];
-    return message;
-  },
 };
 
 function createBaseMemberRemoveRequest(): MemberRemoveRequest {
@@ -374,15 +336,6 @@ export const MemberRemoveRequest: MessageFns<MemberRemoveRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<MemberRemoveRequest>, I>>(base?: I): MemberRemoveRequest {
-    return MemberRemoveRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberRemoveRequest>, I>>(object: I): MemberRemoveRequest {
-    const message = createBaseMemberRemoveRequest();
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    return message;
   },
 };
 
@@ -441,18 +394,6 @@ export const MemberRemoveResponse: MessageFns<MemberRemoveResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<MemberRemoveResponse>, I>>(base?: I): MemberRemoveResponse {
-    return MemberRemoveResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberRemoveResponse>, I>>(object: I): MemberRemoveResponse {
-    const message = createBaseMemberRemoveResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.members = object.members?.map((e) => Member.fromPartial(e)) || [];
-    return message;
-  },
 };
 
 function createBaseMemberListRequest(): MemberListRequest {
@@ -498,15 +439,6 @@ export const MemberListRequest: MessageFns<MemberListRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<MemberListRequest>, I>>(base?: I): MemberListRequest {
-    return MemberListRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberListRequest>, I>>(object: I): MemberListRequest {
-    const message = createBaseMemberListRequest();
-    message.linearizable = object.linearizable ?? false;
-    return message;
   },
 };
 
@@ -565,18 +497,6 @@ export const MemberListResponse: MessageFns<MemberListResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<MemberListResponse>, I>>(base?: I): MemberListResponse {
-    return MemberListResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberListResponse>, I>>(object: I): MemberListResponse {
-    const message = createBaseMemberListResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.members = object.members?.map((e) => Member.fromPartial(e)) || [];
-    return message;
-  },
 };
 
 function createBaseMemberPromoteRequest(): MemberPromoteRequest {
@@ -625,15 +545,6 @@ export const MemberPromoteRequest: MessageFns<MemberPromoteRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<MemberPromoteRequest>, I>>(base?: I): MemberPromoteRequest {
-    return MemberPromoteRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberPromoteRequest>, I>>(object: I): MemberPromoteRequest {
-    const message = createBaseMemberPromoteRequest();
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    return message;
   },
 };
 
@@ -691,18 +602,6 @@ export const MemberPromoteResponse: MessageFns<MemberPromoteResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<MemberPromoteResponse>, I>>(base?: I): MemberPromoteResponse {
-    return MemberPromoteResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<MemberPromoteResponse>, I>>(object: I): MemberPromoteResponse {
-    const message = createBaseMemberPromoteResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.members = object.members?.map((e) => Member.fromPartial(e)) || [];
-    return message;
   },
 };
 
@@ -824,22 +723,7 @@ export const ClusterClient = makeGenericClientConstructor(ClusterService, "etcds
   serviceName: string;
 };
 
-type Builtin = Date | Function | Uint8Array | string | number | boolean | bigint | undefined;
-
-export type DeepPartial<T> = T extends bigint ? string | number | bigint
-  : T extends Builtin ? T : T extends globalThis.Array<infer U> ? globalThis.Array<DeepPartial<U>>
-  : T extends ReadonlyArray<infer U> ? ReadonlyArray<DeepPartial<U>>
-  : T extends { $case: string; value: unknown } ? { $case: T["$case"]; value?: DeepPartial<T["value"]> }
-  : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
-  : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
 }

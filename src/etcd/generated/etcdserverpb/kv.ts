@@ -274,24 +274,6 @@ export const RangeRequest: MessageFns<RangeRequest> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<RangeRequest>, I>>(base?: I): RangeRequest {
-    return RangeRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<RangeRequest>, I>>(object: I): RangeRequest {
-    const message = createBaseRangeRequest();
-    message.key = object.key ?? Buffer.alloc(0);
-    message.rangeEnd = object.rangeEnd ?? Buffer.alloc(0);
-    message.limit = (object.limit !== undefined && object.limit !== null) ? BigInt(object.limit) : 0n;
-    message.revision = (object.revision !== undefined && object.revision !== null) ? BigInt(object.revision) : 0n;
-    message.serializable = object.serializable ?? false;
-    message.keysOnly = object.keysOnly ?? false;
-    message.countOnly = object.countOnly ?? false;
-    message.minModRevision = (object.minModRevision !== undefined && object.minModRevision !== null)
-      ? BigInt(object.minModRevision)
-      : 0n;
-    return message;
-  },
 };
 
 function createBaseRangeResponse(): RangeResponse {
@@ -374,20 +356,6 @@ export const RangeResponse: MessageFns<RangeResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<RangeResponse>, I>>(base?: I): RangeResponse {
-    return RangeResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<RangeResponse>, I>>(object: I): RangeResponse {
-    const message = createBaseRangeResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.kvs = object.kvs?.map((e) => KeyValue.fromPartial(e)) || [];
-    message.more = object.more ?? false;
-    message.count = (object.count !== undefined && object.count !== null) ? BigInt(object.count) : 0n;
-    return message;
-  },
 };
 
 function createBasePutRequest(): PutRequest {
@@ -459,17 +427,6 @@ export const PutRequest: MessageFns<PutRequest> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<PutRequest>, I>>(base?: I): PutRequest {
-    return PutRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<PutRequest>, I>>(object: I): PutRequest {
-    const message = createBasePutRequest();
-    message.key = object.key ?? Buffer.alloc(0);
-    message.value = object.value ?? Buffer.alloc(0);
-    message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
-    return message;
-  },
 };
 
 function createBasePutResponse(): PutResponse {
@@ -515,17 +472,6 @@ export const PutResponse: MessageFns<PutResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<PutResponse>, I>>(base?: I): PutResponse {
-    return PutResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<PutResponse>, I>>(object: I): PutResponse {
-    const message = createBasePutResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    return message;
   },
 };
 
@@ -583,16 +529,6 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<DeleteRangeRequest>, I>>(base?: I): DeleteRangeRequest {
-    return DeleteRangeRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<DeleteRangeRequest>, I>>(object: I): DeleteRangeRequest {
-    const message = createBaseDeleteRangeRequest();
-    message.key = object.key ?? Buffer.alloc(0);
-    message.rangeEnd = object.rangeEnd ?? Buffer.alloc(0);
-    return message;
   },
 };
 
@@ -653,18 +589,6 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<DeleteRangeResponse>, I>>(base?: I): DeleteRangeResponse {
-    return DeleteRangeResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<DeleteRangeResponse>, I>>(object: I): DeleteRangeResponse {
-    const message = createBaseDeleteRangeResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.deleted = (object.deleted !== undefined && object.deleted !== null) ? BigInt(object.deleted) : 0n;
-    return message;
   },
 };
 
@@ -789,43 +713,6 @@ export const Compare: MessageFns<Compare> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<Compare>, I>>(base?: I): Compare {
-    return Compare.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<Compare>, I>>(object: I): Compare {
-    const message = createBaseCompare();
-    message.result = object.result ?? 0;
-    message.target = object.target ?? 0;
-    message.key = object.key ?? Buffer.alloc(0);
-    switch (object.targetUnion?.$case) {
-      case "version": {
-        if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
-          message.targetUnion = { $case: "version", value: BigInt(object.targetUnion.value) };
-        }
-        break;
-      }
-      case "createRevision": {
-        if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
-          message.targetUnion = { $case: "createRevision", value: BigInt(object.targetUnion.value) };
-        }
-        break;
-      }
-      case "modRevision": {
-        if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
-          message.targetUnion = { $case: "modRevision", value: BigInt(object.targetUnion.value) };
-        }
-        break;
-      }
-      case "value": {
-        if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
-          message.targetUnion = { $case: "value", value: object.targetUnion.value };
-        }
-        break;
-      }
-    }
-    return message;
-  },
 };
 
 function createBaseRequestOp(): RequestOp {
@@ -898,37 +785,6 @@ export const RequestOp: MessageFns<RequestOp> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<RequestOp>, I>>(base?: I): RequestOp {
-    return RequestOp.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<RequestOp>, I>>(object: I): RequestOp {
-    const message = createBaseRequestOp();
-    switch (object.request?.$case) {
-      case "requestRange": {
-        if (object.request?.value !== undefined && object.request?.value !== null) {
-          message.request = { $case: "requestRange", value: RangeRequest.fromPartial(object.request.value) };
-        }
-        break;
-      }
-      case "requestPut": {
-        if (object.request?.value !== undefined && object.request?.value !== null) {
-          message.request = { $case: "requestPut", value: PutRequest.fromPartial(object.request.value) };
-        }
-        break;
-      }
-      case "requestDeleteRange": {
-        if (object.request?.value !== undefined && object.request?.value !== null) {
-          message.request = {
-            $case: "requestDeleteRange",
-            value: DeleteRangeRequest.fromPartial(object.request.value),
-          };
-        }
-        break;
-      }
-    }
-    return message;
   },
 };
 
@@ -1003,37 +859,6 @@ export const ResponseOp: MessageFns<ResponseOp> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<ResponseOp>, I>>(base?: I): ResponseOp {
-    return ResponseOp.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<ResponseOp>, I>>(object: I): ResponseOp {
-    const message = createBaseResponseOp();
-    switch (object.response?.$case) {
-      case "responseRange": {
-        if (object.response?.value !== undefined && object.response?.value !== null) {
-          message.response = { $case: "responseRange", value: RangeResponse.fromPartial(object.response.value) };
-        }
-        break;
-      }
-      case "responsePut": {
-        if (object.response?.value !== undefined && object.response?.value !== null) {
-          message.response = { $case: "responsePut", value: PutResponse.fromPartial(object.response.value) };
-        }
-        break;
-      }
-      case "responseDeleteRange": {
-        if (object.response?.value !== undefined && object.response?.value !== null) {
-          message.response = {
-            $case: "responseDeleteRange",
-            value: DeleteRangeResponse.fromPartial(object.response.value),
-          };
-        }
-        break;
-      }
-    }
-    return message;
-  },
 };
 
 function createBaseTxnRequest(): TxnRequest {
@@ -1101,17 +926,6 @@ export const TxnRequest: MessageFns<TxnRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<TxnRequest>, I>>(base?: I): TxnRequest {
-    return TxnRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<TxnRequest>, I>>(object: I): TxnRequest {
-    const message = createBaseTxnRequest();
-    message.compare = object.compare?.map((e) => Compare.fromPartial(e)) || [];
-    message.success = object.success?.map((e) => RequestOp.fromPartial(e)) || [];
-    message.failure = object.failure?.map((e) => RequestOp.fromPartial(e)) || [];
-    return message;
   },
 };
 
@@ -1181,19 +995,6 @@ export const TxnResponse: MessageFns<TxnResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<TxnResponse>, I>>(base?: I): TxnResponse {
-    return TxnResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<TxnResponse>, I>>(object: I): TxnResponse {
-    const message = createBaseTxnResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.succeeded = object.succeeded ?? false;
-    message.responses = object.responses?.map((e) => ResponseOp.fromPartial(e)) || [];
-    return message;
-  },
 };
 
 function createBaseCompactionRequest(): CompactionRequest {
@@ -1254,16 +1055,6 @@ export const CompactionRequest: MessageFns<CompactionRequest> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<CompactionRequest>, I>>(base?: I): CompactionRequest {
-    return CompactionRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<CompactionRequest>, I>>(object: I): CompactionRequest {
-    const message = createBaseCompactionRequest();
-    message.revision = (object.revision !== undefined && object.revision !== null) ? BigInt(object.revision) : 0n;
-    message.physical = object.physical ?? false;
-    return message;
-  },
 };
 
 function createBaseCompactionResponse(): CompactionResponse {
@@ -1309,17 +1100,6 @@ export const CompactionResponse: MessageFns<CompactionResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<CompactionResponse>, I>>(base?: I): CompactionResponse {
-    return CompactionResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<CompactionResponse>, I>>(object: I): CompactionResponse {
-    const message = createBaseCompactionResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    return message;
   },
 };
 
@@ -1458,22 +1238,7 @@ export const KVClient = makeGenericClientConstructor(KVService, "etcdserverpb.KV
   serviceName: string;
 };
 
-type Builtin = Date | Function | Uint8Array | string | number | boolean | bigint | undefined;
-
-export type DeepPartial<T> = T extends bigint ? string | number | bigint
-  : T extends Builtin ? T : T extends globalThis.Array<infer U> ? globalThis.Array<DeepPartial<U>>
-  : T extends ReadonlyArray<infer U> ? ReadonlyArray<DeepPartial<U>>
-  : T extends { $case: string; value: unknown } ? { $case: T["$case"]; value?: DeepPartial<T["value"]> }
-  : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
-  : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
 }

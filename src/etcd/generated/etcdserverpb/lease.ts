@@ -119,16 +119,6 @@ export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<LeaseGrantRequest>, I>>(base?: I): LeaseGrantRequest {
-    return LeaseGrantRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseGrantRequest>, I>>(object: I): LeaseGrantRequest {
-    const message = createBaseLeaseGrantRequest();
-    message.TTL = (object.TTL !== undefined && object.TTL !== null) ? BigInt(object.TTL) : 0n;
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    return message;
-  },
 };
 
 function createBaseLeaseGrantResponse(): LeaseGrantResponse {
@@ -214,20 +204,6 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<LeaseGrantResponse>, I>>(base?: I): LeaseGrantResponse {
-    return LeaseGrantResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseGrantResponse>, I>>(object: I): LeaseGrantResponse {
-    const message = createBaseLeaseGrantResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    message.TTL = (object.TTL !== undefined && object.TTL !== null) ? BigInt(object.TTL) : 0n;
-    message.error = object.error ?? "";
-    return message;
-  },
 };
 
 function createBaseLeaseRevokeRequest(): LeaseRevokeRequest {
@@ -277,15 +253,6 @@ export const LeaseRevokeRequest: MessageFns<LeaseRevokeRequest> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<LeaseRevokeRequest>, I>>(base?: I): LeaseRevokeRequest {
-    return LeaseRevokeRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseRevokeRequest>, I>>(object: I): LeaseRevokeRequest {
-    const message = createBaseLeaseRevokeRequest();
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    return message;
-  },
 };
 
 function createBaseLeaseRevokeResponse(): LeaseRevokeResponse {
@@ -332,17 +299,6 @@ export const LeaseRevokeResponse: MessageFns<LeaseRevokeResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<LeaseRevokeResponse>, I>>(base?: I): LeaseRevokeResponse {
-    return LeaseRevokeResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseRevokeResponse>, I>>(object: I): LeaseRevokeResponse {
-    const message = createBaseLeaseRevokeResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    return message;
-  },
 };
 
 function createBaseLeaseLeasesRequest(): LeaseLeasesRequest {
@@ -377,14 +333,6 @@ export const LeaseLeasesRequest: MessageFns<LeaseLeasesRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<LeaseLeasesRequest>, I>>(base?: I): LeaseLeasesRequest {
-    return LeaseLeasesRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseLeasesRequest>, I>>(_: I): LeaseLeasesRequest {
-    const message = createBaseLeaseLeasesRequest();
-    return message;
   },
 };
 
@@ -434,15 +382,6 @@ export const LeaseStatus: MessageFns<LeaseStatus> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<LeaseStatus>, I>>(base?: I): LeaseStatus {
-    return LeaseStatus.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseStatus>, I>>(object: I): LeaseStatus {
-    const message = createBaseLeaseStatus();
-    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
-    return message;
   },
 };
 
@@ -500,18 +439,6 @@ export const LeaseLeasesResponse: MessageFns<LeaseLeasesResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<LeaseLeasesResponse>, I>>(base?: I): LeaseLeasesResponse {
-    return LeaseLeasesResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<LeaseLeasesResponse>, I>>(object: I): LeaseLeasesResponse {
-    const message = createBaseLeaseLeasesResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.leases = object.leases?.map((e) => LeaseStatus.fromPartial(e)) || [];
-    return message;
   },
 };
 
@@ -606,22 +533,7 @@ export const LeaseClient = makeGenericClientConstructor(LeaseService, "etcdserve
   serviceName: string;
 };
 
-type Builtin = Date | Function | Uint8Array | string | number | boolean | bigint | undefined;
-
-export type DeepPartial<T> = T extends bigint ? string | number | bigint
-  : T extends Builtin ? T : T extends globalThis.Array<infer U> ? globalThis.Array<DeepPartial<U>>
-  : T extends ReadonlyArray<infer U> ? ReadonlyArray<DeepPartial<U>>
-  : T extends { $case: string; value: unknown } ? { $case: T["$case"]; value?: DeepPartial<T["value"]> }
-  : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
-  : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
 }

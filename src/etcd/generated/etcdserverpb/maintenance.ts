@@ -177,17 +177,6 @@ export const AlarmRequest: MessageFns<AlarmRequest> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<AlarmRequest>, I>>(base?: I): AlarmRequest {
-    return AlarmRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<AlarmRequest>, I>>(object: I): AlarmRequest {
-    const message = createBaseAlarmRequest();
-    message.action = object.action ?? 0;
-    message.memberID = (object.memberID !== undefined && object.memberID !== null) ? BigInt(object.memberID) : 0n;
-    message.alarm = object.alarm ?? 0;
-    return message;
-  },
 };
 
 function createBaseAlarmMember(): AlarmMember {
@@ -248,16 +237,6 @@ export const AlarmMember: MessageFns<AlarmMember> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<AlarmMember>, I>>(base?: I): AlarmMember {
-    return AlarmMember.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<AlarmMember>, I>>(object: I): AlarmMember {
-    const message = createBaseAlarmMember();
-    message.memberID = (object.memberID !== undefined && object.memberID !== null) ? BigInt(object.memberID) : 0n;
-    message.alarm = object.alarm ?? 0;
-    return message;
-  },
 };
 
 function createBaseAlarmResponse(): AlarmResponse {
@@ -315,18 +294,6 @@ export const AlarmResponse: MessageFns<AlarmResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<AlarmResponse>, I>>(base?: I): AlarmResponse {
-    return AlarmResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<AlarmResponse>, I>>(object: I): AlarmResponse {
-    const message = createBaseAlarmResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.alarms = object.alarms?.map((e) => AlarmMember.fromPartial(e)) || [];
-    return message;
-  },
 };
 
 function createBaseStatusRequest(): StatusRequest {
@@ -361,14 +328,6 @@ export const StatusRequest: MessageFns<StatusRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<StatusRequest>, I>>(base?: I): StatusRequest {
-    return StatusRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<StatusRequest>, I>>(_: I): StatusRequest {
-    const message = createBaseStatusRequest();
-    return message;
   },
 };
 
@@ -544,30 +503,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<StatusResponse>, I>>(base?: I): StatusResponse {
-    return StatusResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<StatusResponse>, I>>(object: I): StatusResponse {
-    const message = createBaseStatusResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.version = object.version ?? "";
-    message.dbSize = (object.dbSize !== undefined && object.dbSize !== null) ? BigInt(object.dbSize) : 0n;
-    message.leader = (object.leader !== undefined && object.leader !== null) ? BigInt(object.leader) : 0n;
-    message.raftIndex = (object.raftIndex !== undefined && object.raftIndex !== null) ? BigInt(object.raftIndex) : 0n;
-    message.raftTerm = (object.raftTerm !== undefined && object.raftTerm !== null) ? BigInt(object.raftTerm) : 0n;
-    message.raftAppliedIndex = (object.raftAppliedIndex !== undefined && object.raftAppliedIndex !== null)
-      ? BigInt(object.raftAppliedIndex)
-      : 0n;
-    message.errors = object.errors?.map((e) => e) || [];
-    message.dbSizeInUse = (object.dbSizeInUse !== undefined && object.dbSizeInUse !== null)
-      ? BigInt(object.dbSizeInUse)
-      : 0n;
-    message.isLearner = object.isLearner ?? false;
-    return message;
-  },
 };
 
 function createBaseDefragmentRequest(): DefragmentRequest {
@@ -602,14 +537,6 @@ export const DefragmentRequest: MessageFns<DefragmentRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<DefragmentRequest>, I>>(base?: I): DefragmentRequest {
-    return DefragmentRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<DefragmentRequest>, I>>(_: I): DefragmentRequest {
-    const message = createBaseDefragmentRequest();
-    return message;
   },
 };
 
@@ -656,17 +583,6 @@ export const DefragmentResponse: MessageFns<DefragmentResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<DefragmentResponse>, I>>(base?: I): DefragmentResponse {
-    return DefragmentResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<DefragmentResponse>, I>>(object: I): DefragmentResponse {
-    const message = createBaseDefragmentResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    return message;
   },
 };
 
@@ -716,15 +632,6 @@ export const HashKVRequest: MessageFns<HashKVRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<HashKVRequest>, I>>(base?: I): HashKVRequest {
-    return HashKVRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<HashKVRequest>, I>>(object: I): HashKVRequest {
-    const message = createBaseHashKVRequest();
-    message.revision = (object.revision !== undefined && object.revision !== null) ? BigInt(object.revision) : 0n;
-    return message;
   },
 };
 
@@ -811,24 +718,6 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
   },
-
-  create<I extends Exact<DeepPartial<HashKVResponse>, I>>(base?: I): HashKVResponse {
-    return HashKVResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<HashKVResponse>, I>>(object: I): HashKVResponse {
-    const message = createBaseHashKVResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.hash = object.hash ?? 0;
-    message.compactRevision = (object.compactRevision !== undefined && object.compactRevision !== null)
-      ? BigInt(object.compactRevision)
-      : 0n;
-    message.hashRevision = (object.hashRevision !== undefined && object.hashRevision !== null)
-      ? BigInt(object.hashRevision)
-      : 0n;
-    return message;
-  },
 };
 
 function createBaseSnapshotRequest(): SnapshotRequest {
@@ -863,14 +752,6 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<SnapshotRequest>, I>>(base?: I): SnapshotRequest {
-    return SnapshotRequest.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<SnapshotRequest>, I>>(_: I): SnapshotRequest {
-    const message = createBaseSnapshotRequest();
-    return message;
   },
 };
 
@@ -953,22 +834,6 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
     } finally {
       (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
     }
-  },
-
-  create<I extends Exact<DeepPartial<SnapshotResponse>, I>>(base?: I): SnapshotResponse {
-    return SnapshotResponse.fromPartial(base ?? ({} as any));
-  },
-  fromPartial<I extends Exact<DeepPartial<SnapshotResponse>, I>>(object: I): SnapshotResponse {
-    const message = createBaseSnapshotResponse();
-    message.header = (object.header !== undefined && object.header !== null)
-      ? ResponseHeader.fromPartial(object.header)
-      : undefined;
-    message.remainingBytes = (object.remainingBytes !== undefined && object.remainingBytes !== null)
-      ? BigInt(object.remainingBytes)
-      : 0n;
-    message.blob = object.blob ?? Buffer.alloc(0);
-    message.version = object.version ?? "";
-    return message;
   },
 };
 
@@ -1107,22 +972,7 @@ export const MaintenanceClient = makeGenericClientConstructor(
   serviceName: string;
 };
 
-type Builtin = Date | Function | Uint8Array | string | number | boolean | bigint | undefined;
-
-export type DeepPartial<T> = T extends bigint ? string | number | bigint
-  : T extends Builtin ? T : T extends globalThis.Array<infer U> ? globalThis.Array<DeepPartial<U>>
-  : T extends ReadonlyArray<infer U> ? ReadonlyArray<DeepPartial<U>>
-  : T extends { $case: string; value: unknown } ? { $case: T["$case"]; value?: DeepPartial<T["value"]> }
-  : T extends {} ? { [K in keyof T]?: DeepPartial<T[K]> }
-  : Partial<T>;
-
-type KeysOfUnion<T> = T extends T ? keyof T : never;
-export type Exact<P, I extends P> = P extends Builtin ? P
-  : P & { [K in keyof P]: Exact<P[K], I[K]> } & { [K in Exclude<keyof I, KeysOfUnion<P>>]: never };
-
 export interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
-  create<I extends Exact<DeepPartial<T>, I>>(base?: I): T;
-  fromPartial<I extends Exact<DeepPartial<T>, I>>(object: I): T;
 }
