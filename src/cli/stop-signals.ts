@@ -1,4 +1,4 @@
-import type { Surroundings } from './session.ts';
+import type { Surroundings, Session } from './session.ts';
 
 /** The stop signals and their exit statuses: 128 + signal number. */
 export const SIGNAL_EXIT_STATUS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
@@ -38,4 +38,15 @@ export function interruptedBy(
       for (const { name, listen } of listeners) signals.off(name, listen);
     },
   };
+}
+
+export async function withStop(
+  session: Session,
+  work: (signal: AbortSignal) => Promise<number>,
+): Promise<number> {
+  const { signals, endNow } = session.surroundings;
+  using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
+    endNow(1);
+  });
+  return await work(stop.signal);
 }

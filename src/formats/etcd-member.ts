@@ -1,4 +1,5 @@
 import { _default, array, boolean, nullish, object, safeParse, string } from 'zod/mini';
+import { jsonIfValid } from '../base/stored-json.ts';
 
 // Worker threads load this file. The functions of zod/mini can be bundled without the rest of the
 // library, so a thread starts faster.
@@ -34,7 +35,7 @@ export interface EtcdDowngrade {
 
 /** Parses a member. Returns `undefined` if the text is invalid. */
 export function parseEtcdMember(text: string): StoredMember | undefined {
-  const parsed = safeParse(etcdMember, jsonOf(text)).data;
+  const parsed = safeParse(etcdMember, jsonIfValid(text)).data;
   if (parsed === undefined) return undefined;
   const { name, peerURLs, clientURLs, isLearner } = parsed;
   return { name, peerUrls: peerURLs ?? [], clientUrls: clientURLs ?? [], isLearner };
@@ -42,14 +43,6 @@ export function parseEtcdMember(text: string): StoredMember | undefined {
 
 /** Parses a downgrade. Returns `undefined` if the text is invalid. */
 export function parseEtcdDowngrade(text: string): EtcdDowngrade | undefined {
-  const parsed = safeParse(etcdDowngrade, jsonOf(text)).data;
+  const parsed = safeParse(etcdDowngrade, jsonIfValid(text)).data;
   return parsed && { enabled: parsed.enabled, targetVersion: parsed['target-version'] };
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,7 +1,7 @@
-import { isIP } from 'node:net';
 import { AgentError } from '../base/agent-error.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
+import { isLoopbackAddress } from '../base/loopback.ts';
 import type { Admission, NewHostRequest } from '../formats/new-host.ts';
 
 export interface MeshPeer {
@@ -127,16 +127,6 @@ export function resolveOptions(options: MeshOptions): MeshSettings {
     requestTimeoutMs: options.requestTimeoutMs ?? 10_000,
     reconnect: options.reconnect ?? { firstMs: 250, longestMs: 10_000 },
   };
-}
-
-/**
- * Returns true for 127.0.0.0/8 and `::1`. Host names do not count, because their address can
- * change.
- */
-function isLoopbackAddress(host: string): boolean {
-  const bare = host.replace(/^\[(.*)\]$/, '$1');
-  if (isIP(bare) === 4) return bare.startsWith('127.');
-  return isIP(bare) === 6 && new URL(`http://[${bare}]`).hostname === '[::1]';
 }
 
 function checkPeers({ self, peers, tls }: MeshOptions): void {

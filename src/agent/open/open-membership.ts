@@ -61,7 +61,7 @@ export function openMembership(
   opened: ShutdownStack,
 ): MembershipParts {
   const { config, log } = options;
-  const { audit, clock, history, supervisor, etcd } = base;
+  const { history, supervisor, etcd } = base;
   const { operations, methods } = running;
   const identity = (signal: AbortSignal) => localIdentity(config.etcd, signal);
   const gossip = new HistoryExchange({ history, identity, call: methods.call, log });
@@ -70,7 +70,7 @@ export function openMembership(
   const joins = openJoins(options, base, running);
   const isBound = (): boolean => operations.boundBy !== undefined || joins.unfinished !== undefined;
   const fence = new FenceController({
-    supervisor,
+    ...base,
     identity,
     quorum: (signal) =>
       quorumOfRunningEtcd({ etcd, planner: planner({ ...base, config, call: methods.call }) }, signal),
@@ -78,8 +78,6 @@ export function openMembership(
     peerIdentities: () => gossip.peerIdentities,
     peerCount: config.mesh.peers.length,
     isBound,
-    audit,
-    clock,
     log,
   });
   const member = { agent: config.agent.name, etcd, identity, stray: base.stray };
@@ -137,23 +135,18 @@ function watchLostData(
   fencing: Fencing,
   opened: ShutdownStack,
 ): MembershipParts['fence'] {
-  const { supervisor, stray, emptyStart, history, audit, clock } = base;
+  const { supervisor, history } = base;
   const { manifest } = configuredKind(config).etcdTarget;
   const lost = new LostDataFence({
+    ...base,
     agent: config.agent.name,
     hostCount: config.mesh.peers.length + 1,
     isBound: fencing.isBound,
-    supervisor,
-    stray,
-    emptyStart,
-    audit,
-    clock,
     log,
     survey: async (signal) => {
       const asking = planner({ ...base, config, call: fencing.methods.call });
       return (await collectFacts(asking, asking.agents, signal)).facts;
     },
-    ownLog: base.ownLog,
     hasManifest: manifest === undefined ? undefined : () => hasManifest(new ManifestFile(manifest, log)),
   });
   const check = async (signal: AbortSignal): Promise<number> => {
@@ -211,13 +204,8 @@ function settledParts(
   { config, log }: AgentOptions,
   { emptyStart: guard, startMarks: marks, supervisor }: LocalParts,
 ): Omit<Parameters<typeof settleStart>[0], 'identity' | 'call'> {
-  return {
-    guard,
-    marks,
-    supervisor,
-    log,
-    usesConfiguredData: (signal) => configuredKind(config).usesConfiguredData(signal),
-  };
+  const usesConfiguredData = (signal: AbortSignal) => configuredKind(config).usesConfiguredData(signal);
+  return { guard, marks, supervisor, log, usesConfiguredData };
 }
 
 function openJoins(
@@ -225,15 +213,14 @@ function openJoins(
   base: LocalParts & Pick<AgentParts, 'agentList'>,
   { operations, methods }: Running,
 ): JoinRunner {
-  const { audit, clock, history, supervisor, etcd, joinStore, agentList } = base;
+  const { clock, history, etcd, joinStore, agentList } = base;
   const own = (signal: AbortSignal) => readJoinFacts(config, base, signal);
   const kind = configuredKind(config);
   const peers = config.mesh.peers.map(({ name }) => name);
   return new JoinRunner({
+    ...base,
     store: joinStore,
     directories: config.etcd,
-    supervisor,
-    etcd,
     decide: (input, signal) =>
       planJoin({ self: config.agent.name, peers, own, call: methods.call, clock, log }, input, signal),
     insteadOfJoin: { stopped: kind.startCommand, failed: kind.logCommand },
@@ -250,8 +237,6 @@ function openJoins(
     },
     formerAgents: formerAgents({ list: agentList, peers, call: methods.call, log }),
     call: methods.call,
-    audit,
-    clock,
     log,
   });
 }

@@ -12,20 +12,10 @@ import { repeatWrite } from '../background/repeat-write.ts';
 import type { AgentParts, Offsite } from '../parts/agent-parts.ts';
 import { keepPolicyOf, remoteSettingsOf } from '../parts/settings.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
+import type { LocalParts } from './open-local-parts.ts';
 
-type Parts = Pick<
-  AgentParts,
-  | 'config'
-  | 'catalog'
-  | 'clock'
-  | 'etcd'
-  | 'history'
-  | 'operations'
-  | 'agentList'
-  | 'signerList'
-  | 'call'
-  | 'log'
->;
+type Parts = LocalParts &
+  Pick<AgentParts, 'config' | 'operations' | 'agentList' | 'signerList' | 'call' | 'log'>;
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export async function openOffsite(

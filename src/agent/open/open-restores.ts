@@ -39,14 +39,14 @@ export async function openRestores(
   opened: ShutdownStack,
 ): Promise<Restores> {
   const { config, environment, threadProgram, log } = options;
-  const { audit, clock, verifications, catalog, history, supervisor, etcd, journalId, release } = base;
+  const { audit, clock, verifications, catalog, supervisor, journalId, release } = base;
   const self = config.agent.name;
   const peerCalls = new PeerCallAudit(audit, clock);
   const methods = new PeerMethods(self, peerCalls);
   const restoreOptions: OperationsOptions = {
+    ...base,
     stateDir: config.agent.stateDir,
     host: hostIdentity(config, { journalId, release, searchPath: environment.path }),
-    supervisor,
     findDifferences: (member, signal) => findDifferences(settingsCheck(config, supervisor), member, signal),
     skipsFsync: async (signal) =>
       (await readSwitch('unsafeNoFsync', settingsCheck(config, supervisor), signal)) === true,
@@ -54,12 +54,8 @@ export async function openRestores(
       ...(await readSetupFacts(config, supervisor, signal)),
       ...(config.snapshots.log === undefined ? {} : { followsLog: true }),
     }),
-    etcd,
-    catalog,
     verifier: verifications.urgent,
     threadProgram,
-    history,
-    audit,
     settings: restoreSettings(config, supervisor),
     testRestoreOf: testRestoreFactory(base.testRestores, base, methods.call),
     call: methods.call,
@@ -67,7 +63,6 @@ export async function openRestores(
       await methods.requireMesh().download(download);
     },
     pass: crashPoints(environment.crash),
-    clock,
     log,
   };
   const operations = await Operations.open(restoreOptions);
@@ -87,7 +82,8 @@ export async function openRestores(
   opened.onClose('mesh', () => mesh.close());
   methods.setMesh(mesh);
   await operations.resume();
-  askInBackground(options, { operations, methods }, opened);
+  const takeoverAfterMs = config.restore.takeoverAfterSeconds * 1000;
+  opened.repeat(askForOutcomes({ operations, call: methods.call, log, agent: self, takeoverAfterMs }));
   return { operations, methods, mesh };
 }
 
@@ -117,17 +113,6 @@ function planningMethods(
     'host.next-start': async (_peer, request, signal) =>
       await inspectNextStart({ ...settings, etcd, catalog, threadProgram, clock }, request, signal),
   };
-}
-
-/** Asks the peers how operations ended whose coordinator is silent. Ends with the agent. */
-function askInBackground(
-  { config, log }: AgentOptions,
-  { operations, methods }: Omit<Restores, 'mesh'>,
-  opened: ShutdownStack,
-): void {
-  const takeoverAfterMs = config.restore.takeoverAfterSeconds * 1000;
-  const agent = config.agent.name;
-  opened.repeat(askForOutcomes({ operations, call: methods.call, log, agent, takeoverAfterMs }));
 }
 
 async function sweepStagingOf({ config, log }: AgentOptions, operations: Operations): Promise<void> {

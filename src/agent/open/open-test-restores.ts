@@ -22,10 +22,11 @@ const VERSION_TIMEOUT_MS = 5000;
  * as a whole database.
  */
 export async function openTestRestores(
-  { config, environment, threadProgram, log, signal }: AgentOptions,
+  options: AgentOptions,
   base: LocalParts,
   opened: ShutdownStack,
 ): Promise<TestRestores> {
+  const { config, environment, threadProgram, log, signal } = options;
   const { catalog, verifier, clock, etcd, supervisor, journalId, release } = base;
   const launch = hostIdentity(config, { journalId, release, searchPath: environment.path });
   const testRestores = await TestRestores.open(
@@ -33,7 +34,7 @@ export async function openTestRestores(
       catalog,
       verifier,
       buildMember: memberBuilder(threadProgram),
-      points: { ...pointContextOf({ config, environment, threadProgram, log }, base), verifier },
+      points: { ...pointContextOf(options, base), verifier },
       agent: config.agent.name,
       launch,
       login: loginSettings(config, supervisor),
@@ -47,29 +48,16 @@ export async function openTestRestores(
     signal,
   );
   opened.onClose('test restores', () => testRestores.close());
-  if (testRestores.removedLeftovers.length > 0)
-    log.warn(
-      { removedLeftovers: testRestores.removedLeftovers },
-      'removed leftovers of an interrupted test restore',
-    );
+  const { removedLeftovers } = testRestores;
+  if (removedLeftovers.length > 0)
+    log.warn({ removedLeftovers }, 'removed leftovers of an interrupted test restore');
   return testRestores;
 }
 
 /** Returns what `replayLog` and `makePointSnapshot` need on this host. */
 export function pointContextOf(
-  {
-    config,
-    environment,
-    threadProgram,
-    log,
-  }: Pick<AgentOptions, 'config' | 'environment' | 'threadProgram' | 'log'>,
-  {
-    catalog,
-    verifications,
-    clock,
-    etcd,
-    supervisor,
-  }: Pick<LocalParts, 'catalog' | 'verifications' | 'clock' | 'etcd' | 'supervisor'>,
+  { config, environment, threadProgram, log }: AgentOptions,
+  { catalog, verifications, clock, etcd, supervisor }: LocalParts,
 ): PointContext {
   return {
     catalog,

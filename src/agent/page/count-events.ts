@@ -1,4 +1,4 @@
-import { formatCount } from '../../base/units.ts';
+import { formatCount, formatCounted } from '../../base/units.ts';
 import type { TimelinePeriod } from '../../formats/timeline.ts';
 
 /** For example `168 snapshots, 1 failed, 1 restore`. */
@@ -7,12 +7,8 @@ export function countEvents(periods: readonly Omit<TimelinePeriod, 'from' | 'hou
     periods.reduce((total, period) => total + period[key], 0);
   const [snapshots, failed, restores] = [sum('snapshots'), sum('failed'), sum('restores')];
   return [
-    snapshots === 0 ? 'no snapshots' : plural(snapshots, 'snapshot'),
+    snapshots === 0 ? 'no snapshots' : formatCounted(snapshots, 'snapshot'),
     ...(failed === 0 ? [] : [`${formatCount(failed)} failed`]),
-    ...(restores === 0 ? [] : [plural(restores, 'restore')]),
+    ...(restores === 0 ? [] : [formatCounted(restores, 'restore')]),
   ].join(', ');
-}
-
-function plural(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -1,5 +1,5 @@
 import { momentText } from '../../base/moment-text.ts';
-import { formatCount } from '../../base/units.ts';
+import { formatCount, formatCounted } from '../../base/units.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import type { ChangesResult, HistoryGap } from '../../formats/changes.ts';
 import { keyFields } from '../snapshot/key-document.ts';
@@ -128,7 +128,7 @@ export function summaryLines(summary: Summary, paint: Paint): string[] {
   const columns = [{ header: '' }, { header: '' }, { header: '', align: 'right' }, { header: '' }] as const;
   const table = indent(formatTable(columns, rows).slice(1));
   const what =
-    large.length > 0 ? 'the largest deletion' : `the ${countText(largest.keyCount, 'key')} deleted in`;
+    large.length > 0 ? 'the largest deletion' : `the ${formatCounted(largest.keyCount, 'key')} deleted in`;
   return [
     ...total,
     ...(large.length > 0 ? [paint('red', 'Large deletions:'), ...table] : []),
@@ -139,7 +139,7 @@ export function summaryLines(summary: Summary, paint: Paint): string[] {
 
 function totalText({ sinceMs, untilMs, writes, listed, gaps }: Summary): string {
   const until = untilMs === undefined ? '' : ` until ${secondText(untilMs)}`;
-  const count = `${gaps > 0 ? 'At least ' : ''}${countText(writes, 'write')}`;
+  const count = `${gaps > 0 ? 'At least ' : ''}${formatCounted(writes, 'write')}`;
   const shown = listed < writes ? `; the list has the newest ${formatCount(listed)}` : '';
   return `${count} since ${secondText(sinceMs)}${until}${shown}.`;
 }
@@ -172,10 +172,6 @@ function revisionsText({ firstRevision, lastRevision }: HistoryGap): string {
   return firstRevision === lastRevision
     ? `revision ${firstRevision}`
     : `revisions ${firstRevision} to ${lastRevision}`;
-}
-
-function countText(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 function timeText(atMs: number | undefined): string {

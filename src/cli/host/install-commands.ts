@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { RunInSession, Session } from '../session.ts';
-import { interruptedBy } from '../stop-signals.ts';
+import { withStop } from '../stop-signals.ts';
 import type { HowOptions, InstallOptions } from './install.ts';
 
 /** `lifeboat install` and `lifeboat uninstall` */
@@ -22,14 +22,6 @@ export function addInstallCommands(program: Command, run: RunInSession): void {
 
 function withHow(command: Command): Command {
   return command.option('--yes', 'do not prompt').option('--dry-run', 'show the changes without making them');
-}
-
-async function withStop(session: Session, work: (signal: AbortSignal) => Promise<number>): Promise<number> {
-  const { signals, endNow } = session.surroundings;
-  using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
-    endNow(1);
-  });
-  return await work(stop.signal);
 }
 
 /** Imports the installer on demand, so that other commands start fast. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { addKitCommands } from '../kit/commands.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { interruptedBy } from '../stop-signals.ts';
+import { withStop } from '../stop-signals.ts';
 import { givenAddress } from '../terminal/option-values.ts';
 import type { InviteOptions } from './invite.ts';
 import type { setUpHost, SetupOptions } from './set-up-host.ts';
@@ -63,14 +63,6 @@ function withSetupOptions(command: Command): Command {
     .option('--s3-credentials <file>', 'credentials of the bucket, as in ~/.aws/credentials')
     .option('--yes', 'do not prompt')
     .option('--dry-run', 'show the changes without making them');
-}
-
-async function withStop(session: Session, work: (signal: AbortSignal) => Promise<number>): Promise<number> {
-  const { signals, endNow } = session.surroundings;
-  using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
-    endNow(1);
-  });
-  return await work(stop.signal);
 }
 
 /** Imports the code on demand, so that other commands start fast. */

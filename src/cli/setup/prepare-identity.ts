@@ -1,8 +1,9 @@
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { isLoopback } from '../../base/loopback.ts';
 import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
 import type { Config } from '../../host/config/config-schema.ts';
-import { isLoopback } from '../../host/discovery/choose-endpoint.ts';
+import type { FormerSigners } from '../../host/config/parse-kit.ts';
 import { addSigners } from '../../host/identity/add-signers.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
 import { formatAgents } from '../../host/identity/known-agents.ts';
@@ -11,7 +12,6 @@ import { formerAgentsIn } from '../../host/identity/recovery-file.ts';
 import type { AgentAccount } from '../../host/install/agent-account.ts';
 import { makeDirectoryOf } from '../../host/install/carry-out-setup.ts';
 import { joinCluster } from '../../mesh/invitation/join-cluster.ts';
-import type { FormerSigners } from '../../host/config/parse-kit.ts';
 
 /** The arguments of `lifeboat join`. */
 export interface JoinArguments {
@@ -93,5 +93,5 @@ function meshUrlOf({ etcd, mesh }: Config): string {
 
 /** Reports whether only this host can reach the URL. */
 export function isLocal(url: string): boolean {
-  return isLoopback(new URL(url).hostname.replaceAll(/^\[|\]$/g, ''));
+  return isLoopback(new URL(url).hostname);
 }

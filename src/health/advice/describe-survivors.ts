@@ -1,4 +1,4 @@
-import { formatCount } from '../../base/units.ts';
+import { formatCount, formatList } from '../../base/units.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
@@ -19,7 +19,7 @@ export function describeSurvivors(
   { hosts, silent, openUrls }: ClusterEvidence,
   why: string,
 ): Pick<ClusterStatus, 'headline' | 'doubt'> {
-  const names = listText(silent.map(({ agent }) => agent));
+  const names = formatList(silent.map(({ agent }) => agent));
   const absent = silent.filter(({ mismatch }) => mismatch === undefined).map(({ agent }) => agent);
   const reinstalled = [...new Set(silent.flatMap(({ mismatch }) => mismatch?.reinstalled ?? []))];
   const saysNoMore = openUrls.length === 0 && hosts.every(({ etcd }) => quorumOfMember(etcd) === 'no');
@@ -36,7 +36,7 @@ export function describeSurvivors(
 }
 
 function sentenceAbout(names: readonly string[], ofOne: string, ofSeveral: string): string[] {
-  return names.length === 0 ? [] : [`${listText(names)} ${names.length === 1 ? ofOne : ofSeveral}.`];
+  return names.length === 0 ? [] : [`${formatList(names)} ${names.length === 1 ? ofOne : ofSeveral}.`];
 }
 
 function stateText(host: HostEvidence): string {
@@ -49,10 +49,6 @@ function stateText(host: HostEvidence): string {
   if (etcd !== undefined) return `${agent} runs${at}, and shows no quorum.`;
   if (found === 'running') return `${agent} runs${at}, but its agent cannot ask it.`;
   return `etcd on ${agent} is down${at}.`;
-}
-
-function listText(names: readonly string[]): string {
-  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1) ?? ''}`;
 }
 
 /**

@@ -31,11 +31,7 @@ function notFollowed({ agent, log }: Host): KnownProblem[] {
   if (log?.notFollowed === undefined) return [];
   // A snapshot needs the same disk as the pieces.
   const isFull = /not enough space|no space left/.test(log.notFollowed);
-  const save = {
-    what: 'Until then, protect the newest writes with a snapshot',
-    host: agent,
-    command: SAVE_COMMAND,
-  };
+  const save = saveOn(agent, 'Until then, protect the newest writes with a snapshot');
   return [
     {
       id: 'log-not-followed',
@@ -46,6 +42,10 @@ function notFollowed({ agent, log }: Host): KnownProblem[] {
       steps: [{ what: 'Fix the cause. The agent then goes on by itself' }, ...(isFull ? [] : [save])],
     },
   ];
+}
+
+function saveOn(host: string, what: string): RepairStep {
+  return { what, host, command: SAVE_COMMAND };
 }
 
 function noBase(hosts: readonly Host[]): KnownProblem[] {
@@ -64,10 +64,7 @@ function noBase(hosts: readonly Host[]): KnownProblem[] {
       title: 'The log has no base',
       found: `No ${here.length > 0 ? `snapshot on ${reporting.join(', ')}` : 'off-site copy'} fits the newest pieces, so a restore cannot use them`,
       hosts: reporting,
-      steps: [
-        { what: 'Take a snapshot', host, command: SAVE_COMMAND },
-        ...(offsite.length > 0 ? [push] : []),
-      ],
+      steps: [saveOn(host, 'Take a snapshot'), ...(offsite.length > 0 ? [push] : [])],
     },
   ];
 }
@@ -138,12 +135,8 @@ function failedProof({ agent, log }: Host): KnownProblem[] {
       found: `Do not rely on the times between the two snapshots that were compared at ${at}: ${message}`,
       hosts: [agent],
       steps: [
-        {
-          what: 'Take a snapshot. Later times then do not need the earlier pieces',
-          host: agent,
-          command: SAVE_COMMAND,
-        },
-        { what: 'After some more writes, take another one', host: agent, command: SAVE_COMMAND },
+        saveOn(agent, 'Take a snapshot. Later times then do not need the earlier pieces'),
+        saveOn(agent, 'After some more writes, take another one'),
         {
           what: 'Prove the log between the two',
           host: agent,

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { writtenByNewer } from '../../base/stored-json.ts';
+import { jsonIfValid, writtenByNewer } from '../../base/stored-json.ts';
 import { asWritten } from '../../formats/as-written.ts';
 import { AUDIT_VERSION, auditRecord, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
 import { canonicalJson, canonicalSha256 } from '../../formats/canonical-json.ts';
@@ -33,7 +33,7 @@ export interface ReadLine {
 
 /** @returns `undefined` if the text is not an audit record. */
 export function readLine(text: string): ReadLine | undefined {
-  const parsed = auditRecord.safeParse(parseJson(text));
+  const parsed = auditRecord.safeParse(jsonIfValid(text));
   if (!parsed.success) return undefined;
   const record = parsed.data;
   const written = asWritten(record);
@@ -46,15 +46,6 @@ export function readLine(text: string): ReadLine | undefined {
   if (auditLineOf(record) !== text)
     return { record, problem: 'was changed: its format differs from the format that the agent writes' };
   return { record };
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    // The schema rejects `undefined`.
-    return undefined;
-  }
 }
 
 /** A line of the file, or a part of a very long line. */

@@ -1,4 +1,5 @@
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
+import { isAbove } from '../procfs/mount-table.ts';
 import { commandProblems } from './command-checks.ts';
 import type { ConfigSections } from './config-schema.ts';
 import { meshProblems } from './mesh-checks.ts';
@@ -83,16 +84,10 @@ function snapshotDirectoryProblems({ agent, etcd, snapshots }: ValidSections): P
 }
 
 function overlapsData(dataDir: string, walDir: string): boolean {
-  return dataDir === walDir || isAtOrBelow(walDir, memberDirOf(dataDir)) || isAtOrBelow(dataDir, walDir);
+  return dataDir === walDir || isAbove(memberDirOf(dataDir), walDir) || isAbove(walDir, dataDir);
 }
 
 function isInEtcdDirectory(path: string | undefined, etcd: ValidSections['etcd']): boolean {
   if (path === undefined || etcd === undefined) return false;
-  return [etcd.dataDir, etcd.walDir].some(
-    (directory) => directory !== undefined && isAtOrBelow(path, directory),
-  );
-}
-
-function isAtOrBelow(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(directory === '/' ? '/' : `${directory}/`);
+  return [etcd.dataDir, etcd.walDir].some((directory) => directory !== undefined && isAbove(directory, path));
 }

@@ -1,7 +1,7 @@
+import { isLoopback } from '../../base/loopback.ts';
 import type { ConfigSections } from './config-schema.ts';
 import { usesOwnIdentity } from './own-identity.ts';
 import type { Problem } from './problem.ts';
-import { isLoopback } from './sections/listen-address.ts';
 
 type MeshSection = ConfigSections['mesh'];
 

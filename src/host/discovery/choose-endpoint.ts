@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path/posix';
+import { isLoopback } from '../../base/loopback.ts';
 
 /** The client URL through which the agent connects to the local member. */
 export interface ChosenEndpoint {
@@ -69,9 +70,4 @@ function socketCandidate(
   if (!path.startsWith('/') && workingDirectory === undefined) return undefined;
   const absolute = resolve(workingDirectory ?? '/', path);
   return { url: `${scheme}://${absolute}`, host: 'localhost', secure: scheme === 'unixs', rank: 3 };
-}
-
-/** Reports whether only this host can reach an address. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host.startsWith('127.') || host === '::1';
 }

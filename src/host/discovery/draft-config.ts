@@ -1,14 +1,15 @@
 import { isIP } from 'node:net';
+import { isLoopback } from '../../base/loopback.ts';
 import type { ConfigDraft, OpenKey } from '../config/config-draft.ts';
-import { chooseEndpoint, isLoopback } from './choose-endpoint.ts';
+import { chooseEndpoint } from './choose-endpoint.ts';
 import { commandFor } from './command-for.ts';
 import type { ControlPlaneNode } from './control-plane-node.ts';
 import { draftKeep, type DiskFacts } from './draft-keep.ts';
 import { draftTestRestore } from './draft-test-restore.ts';
 import { draftTls, type ServerCertificate } from './draft-tls.ts';
 import type { FoundEtcd } from './find-etcd.ts';
-import { instanceOf } from './unit-instance.ts';
 import { limitsOf } from './next-settings.ts';
+import { instanceOf } from './unit-instance.ts';
 
 /** The input of a draft besides the etcd itself. */
 export interface DraftContext {

@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../base/error-codes.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { countKeys, hashAt, readLinearizably } from '../../etcd/client/cluster-reads.ts';
 import type { EtcdAuth } from '../../etcd/client/connection-options.ts';
+import { isNotAllowed } from '../../etcd/client/grpc-failure.ts';
 
 interface EtcdAccess {
   readonly endpoint: string;
@@ -65,7 +66,7 @@ export async function readServed(
       const keyCount = await countKeys(etcd, at, signal);
       return keyCount === undefined ? ACCESS_DENIED : { revision: current, keyCount, hash, compactRevision };
     } catch (error) {
-      if (isDenied(error)) return ACCESS_DENIED;
+      if (isNotAllowed(error)) return ACCESS_DENIED;
       throw error;
     }
   });
@@ -113,11 +114,7 @@ async function unlessDenied<T>(request: Promise<T>): Promise<T | typeof ACCESS_D
   try {
     return await request;
   } catch (error) {
-    if (isDenied(error)) return ACCESS_DENIED;
+    if (isNotAllowed(error)) return ACCESS_DENIED;
     throw error;
   }
-}
-
-function isDenied(error: unknown): boolean {
-  return error instanceof AgentError && error.code === 'ETCD_AUTH_FAILED';
 }

@@ -19,11 +19,3 @@ export function parseListenAddress(text: string): ListenAddress | undefined {
 export function isPort(port: number): boolean {
   return port >= 1 && port <= 65_535;
 }
-
-/** Returns true for 127.0.0.0/8, `::1` and `localhost`. */
-export function isLoopback(host: string): boolean {
-  const bare = host.replace(/^\[(.*)\]$/, '$1');
-  if (bare === 'localhost') return true;
-  if (isIP(bare) === 4) return bare.startsWith('127.');
-  return isIP(bare) === 6 && new URL(`http://[${bare}]`).hostname === '[::1]';
-}

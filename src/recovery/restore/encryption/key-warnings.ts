@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { shellWord } from '../../../base/shell-word.ts';
+import { formatList } from '../../../base/units.ts';
 import { resourceName, shownName } from '../../../etcd/kubernetes/resources.ts';
 import { NO_ENCRYPTION, type HostKeys, type SnapshotEncryption } from '../../../formats/encryption-keys.ts';
 
@@ -24,7 +25,7 @@ export function keyWarnings(snapshot: Snapshot, hosts: readonly KeysOfHost[]): s
   const unknown = hosts.flatMap(({ agent, unknown: why }) =>
     why === undefined || needed.length === 0
       ? []
-      : [`The snapshot needs ${inWords(needed.map(keyName))}. The keys of ${agent} are unknown: ${why}.`],
+      : [`The snapshot needs ${formatList(needed.map(keyName))}. The keys of ${agent} are unknown: ${why}.`],
   );
   return [...lacked, ...unknown].map((warning) => warning.slice(0, MAX_LENGTH));
 }
@@ -41,7 +42,7 @@ function warningOf(key: string, snapshot: Snapshot, hosts: readonly KeysOfHost[]
   if (lacking.length === 0) return undefined;
   const needs = lacking.flatMap(lackedBy);
   const subject = `The snapshot's ${resourcesText(needs.map(({ path }) => path))}`;
-  const lack = `${inWords(lacking.map(({ agent }) => agent))} ${lacking.length === 1 ? 'lacks' : 'lack'}`;
+  const lack = `${formatList(lacking.map(({ agent }) => agent))} ${lacking.length === 1 ? 'lacks' : 'lack'}`;
   const before = `Before the restore, add it to ${placesText(lacking)}.`;
   if (key === NO_ENCRYPTION)
     return `${subject} are not all encrypted. They need the provider \`identity\`, which ${lack}. ${before}`;
@@ -53,7 +54,9 @@ function warningOf(key: string, snapshot: Snapshot, hosts: readonly KeysOfHost[]
     `${subject} need ${keyName(key)}, which ${lack}.`,
     ...(withOtherSecret.length === 0
       ? []
-      : [`On ${inWords(withOtherSecret.map(({ agent }) => agent))}, a key of that name has another secret.`]),
+      : [
+          `On ${formatList(withOtherSecret.map(({ agent }) => agent))}, a key of that name has another secret.`,
+        ]),
     'An API server without it cannot read them, and may not become ready.',
     before,
     sourceText(snapshot, source, needs.find(({ includedIn }) => includedIn !== undefined)?.includedIn),
@@ -76,7 +79,7 @@ function placesText(hosts: readonly KeysOfHost[]): string {
     ({ configFile }) => configFile ?? 'a file for `--encryption-provider-config` of kube-apiserver',
   );
   if (new Set(places).size === 1) return `${places[0] ?? ''} there`;
-  return inWords(hosts.map(({ agent }, index) => `${places[index] ?? ''} on ${agent}`));
+  return formatList(hosts.map(({ agent }, index) => `${places[index] ?? ''} on ${agent}`));
 }
 
 /** For example `the key key1 (aesgcm)`. */
@@ -89,9 +92,7 @@ function resourcesText(paths: readonly string[]): string {
   const names = [...new Set(paths)]
     .sort((a, b) => Number(b === 'secrets') - Number(a === 'secrets'))
     .map((path) => (path === 'secrets' ? 'Secrets' : resourceName({ path, type: undefined })));
-  return inWords(names.length > MAX_RESOURCES ? [...names.slice(0, MAX_RESOURCES), 'other objects'] : names);
-}
-
-function inWords(words: readonly string[]): string {
-  return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1) ?? ''}`;
+  return formatList(
+    names.length > MAX_RESOURCES ? [...names.slice(0, MAX_RESOURCES), 'other objects'] : names,
+  );
 }

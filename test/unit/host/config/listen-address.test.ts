@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { isLoopback, parseListenAddress } from '../../../../src/host/config/sections/listen-address.ts';
+import { isLoopback } from '../../../../src/base/loopback.ts';
+import { parseListenAddress } from '../../../../src/host/config/sections/listen-address.ts';
 
 test.each([
   ['127.0.0.1:7400', { host: '127.0.0.1', port: 7400 }],
