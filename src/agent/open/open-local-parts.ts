@@ -85,8 +85,6 @@ export async function openLocalParts(
     clock,
   });
   const taking = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });
-  const journalId = await readJournalId(stateDir);
-  const release = readRelease();
   return {
     ...start,
     audit,
@@ -101,8 +99,8 @@ export async function openLocalParts(
     etcd,
     ...taking,
     ...openArchive({ config, environment, log }, { stray: start.stray, catalog, etcd, clock, reservedBytes }),
-    journalId,
-    release,
+    journalId: await readJournalId(stateDir),
+    release: readRelease(),
   };
 }
 

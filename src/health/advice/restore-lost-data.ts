@@ -1,4 +1,4 @@
-import type { NextCommand } from '../../formats/next-command.ts';
+import type { NextCommand, NextOptions } from '../../formats/next-command.ts';
 import type { ClusterEvidence, HostEvidence } from '../assessment/evidence.ts';
 import { isRival } from '../assessment/member-logs.ts';
 import type { Advice } from './advice.ts';
@@ -46,9 +46,13 @@ export function restoreLostData(
     const what = `the cluster has lost data: it began again on empty disks, and ${rival.agent} has its earlier data. To keep the present data instead, run \`${REJOIN_COMMAND}\` on ${rival.agent}`;
     return { ...proposal, what, command: keep(rival.agent) };
   }
-  // The log can continue the snapshot.
-  const command = planWith({ ...options, '--at': hosts.every(({ followsLog }) => followsLog) && 'now' });
+  const command = planWith({ ...options, ...logOption(hosts) });
   return snapshot && { ...proposal, what: snapshotAheadText(snapshot, etcd.revision), command };
+}
+
+/** The log can continue a snapshot. */
+function logOption(hosts: readonly HostEvidence[]): NextOptions {
+  return { '--at': hosts.every(({ followsLog }) => followsLog) && 'now' };
 }
 
 /** Returns the stopped member with the highest committed revision, if the running cluster does not have it. */

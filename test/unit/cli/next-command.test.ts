@@ -61,8 +61,9 @@ test('the command tree has each command and option that a hint or a sentence nam
     );
   const isUnknown = (text: string): boolean => {
     let command: typeof program | undefined = program;
-    for (const word of /^(?:[a-z][a-z-]* ?)*/.exec(text)?.[0].trim().split(' ') ?? [])
-      if (command?.commands.length !== 0) command = command?.commands.find((each) => each.name() === word);
+    for (const word of text.match(/ ?[a-z][a-z-]*/gy) ?? [])
+      if (command?.commands.length !== 0)
+        command = command?.commands.find((each) => each.name() === word.trim());
     const known = [...program.options, ...(command?.options ?? [])].map(({ long }) => long);
     return (
       command === undefined ||

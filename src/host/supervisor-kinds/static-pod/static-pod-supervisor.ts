@@ -113,8 +113,8 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
   }
 
   async start(signal: AbortSignal, options?: { readonly mayFoundCluster: boolean }): Promise<void> {
+    const state = options?.mayFoundCluster === true ? 'new' : 'existing';
     await this.queue.run(async () => {
-      const state = options?.mayFoundCluster === true ? 'new' : 'existing';
       const isRunning = (await this.#etcd.file.isInPlace()) && (await this.#etcd.processes()).length > 0;
       // The kubelet restarts an etcd without data again and again. Its process founds no cluster.
       if (isRunning && (state === 'existing' || (await hasLog(walDirOf(this.#options))))) return;

@@ -287,7 +287,7 @@ test('a restore plan names a copy that is newer than all snapshots on the hosts'
   const { path, openHost, h1, copy } = await openStoreWithCopy();
   const empty = await openHost('h2');
   const newestFor = async (store: OffsiteContext) =>
-    newestCopyIn(await viewStore({ store, identities: [], ...options }, { by: 'now' }), store, (id) =>
+    await newestCopyIn(await viewStore({ store, identities: [], ...options }, { by: 'now' }), store, (id) =>
       planWith({ '--snapshot': id }),
     );
   const planAt = async (revision: number, context = empty) => {
