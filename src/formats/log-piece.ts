@@ -30,7 +30,7 @@ export const pieceSummary = chain.extend({
   lastIndex: index.min(1),
   /** The last time at which the log was known to end before `firstIndex`. */
   afterMs: timeMs.optional(),
-  /** The time of the first mark. Both are missing if the piece has no mark. */
+  /** The time of the first mark. Missing, like `lastMs`, if the piece has no mark. */
   firstMs: timeMs.optional(),
   /** The last time at which the log was known to end at `lastIndex`. */
   lastMs: timeMs.optional(),

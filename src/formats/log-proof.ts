@@ -7,15 +7,15 @@ export const logProof = z.object({
   /** `passed`, `failed`, or `skipped` if nothing was compared. Later releases can add values. */
   outcome: z.string().max(32),
   at: isoTime,
-  /** Never has a key or a value. */
+  /** What the proof found. Never contains a key or a value. */
   message: z.string().max(4096),
 });
 export type LogProof = z.infer<typeof logProof>;
 
-/** The outcome is the text of a verification, because a manifest cannot get a new field. Never change it. */
+/** Matches a proof in a verification's text: a manifest can get no new field. Never change it. */
 const RECORD = /^proof of the log (passed|failed): (.*)$/s;
 
-/** A failed proof says nothing against the snapshot, so the grade is the same for both outcomes. */
+/** Returns a proof as a verification. A failed one does not lower the grade of the snapshot. */
 export function proofRecord({ outcome, message }: LogProof): Omit<SnapshotVerification, 'at'> {
   return { grade: 'hashed', by: `proof of the log ${outcome}: ${message}` };
 }

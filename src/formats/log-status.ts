@@ -12,7 +12,7 @@ export const atRisk = z.object({
   what: z.enum(['nothing', 'writes', 'everything', 'unknown']),
   /** The oldest acknowledged write that the store cannot give back is at most this old. Only for `nothing` and `writes`. */
   seconds: z.int().nonnegative().optional(),
-  /** A host whose uploads work stays below this. Missing if it uploads nothing, and for a cluster. */
+  /** The limit of `seconds` while uploads work. Missing without uploads, and for a cluster. */
   limitSeconds: z.int().nonnegative().optional(),
 });
 export type AtRisk = z.infer<typeof atRisk>;
@@ -23,7 +23,7 @@ export type CoveredList = z.infer<typeof coveredList>;
 
 /** The log on one host with `snapshots.log`. */
 export const logStatus = z.object({
-  /** From the pieces and snapshots of this host. Missing while that is unknown. */
+  /** The times that this host can restore from its own files. Missing while they are unknown. */
   covered: coveredList.optional(),
   sizeBytes: sizeBytes.optional(),
   /** Why the agent gets no new entries, although its member has quorum. */
@@ -36,7 +36,7 @@ export const logStatus = z.object({
   uploader: agentName.optional(),
   /** Why the last upload of this host failed. */
   uploadProblem: text.optional(),
-  /** The store gets no pieces: the log has passwords and the store no encrypted files, or `cannotSign`. */
+  /** The store gets no pieces: they would show passwords, or the host cannot sign them. */
   staysOnHosts: z.boolean().optional(),
   /** The host has no key and no secret with which to sign pieces. */
   cannotSign: z.boolean().optional(),

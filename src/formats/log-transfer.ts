@@ -15,7 +15,7 @@ export const piecesAnswer = z.object({
 });
 
 export const piecePartRequest = z.object({ piece: pieceSummary, offset });
-/** `content` is in base64. */
+/** One part of a piece, in base64. */
 export const piecePartAnswer = z.object({
   content: z.string().max(4 * Math.ceil(PIECE_PART_BYTES / 3)),
   isLast: z.boolean(),

@@ -6,7 +6,7 @@ import { snapshotManifest } from './snapshot-manifest.ts';
 export const wantedPoint = z.discriminatedUnion('by', [
   z.strictObject({ by: z.literal('now') }),
   z.strictObject({ by: z.literal('time'), atMs: z.int().nonnegative() }),
-  /** `snapshot`: only inside this one. */
+  /** With `snapshot`, the revision is taken only from that snapshot. */
   z.strictObject({
     by: z.literal('revision'),
     revision: z.int().positive(),
@@ -20,10 +20,10 @@ export const reachedPoint = z.object({
   by: z.enum(['now', 'time', 'revision']),
   /** The operator named no source. */
   isDefault: z.literal(true).optional(),
-  /** Missing if no mark of the log tells the time. */
+  /** The time of the point. Missing if no mark of the log tells it. */
   at: isoTime.optional(),
   revision,
-  /** For example `snapshot ID and the log up to entry 120`. */
+  /** The source of the point, for example `snapshot ID and the log up to entry 120`. */
   madeFrom: z.string(),
   warnings: z.array(z.string()),
 });

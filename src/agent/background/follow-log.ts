@@ -9,7 +9,7 @@ type Parts = Pick<
   'backup' | 'operations' | 'joins' | 'underWay' | 'activity' | 'tally' | 'clock' | 'log'
 > & { readonly archive: Archive | undefined };
 
-/** Plus a random time of up to the same length, so that the hosts do not take their snapshots at once. */
+/** How often to check for a base. A random delay is added, so hosts do not all save at once. */
 const CHECK_EVERY_MS = 2000;
 const FIRST_RETRY_MS = 15_000;
 const MAX_RETRY_MS = 30 * 60_000;
@@ -30,7 +30,7 @@ function keepLocalBase(parts: Parts, archive: Archive): RepeatedJob {
   const { backup, clock } = parts;
   const { keeper } = archive;
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
-  // A snapshot can succeed and yet be no base, for example if it is disputed. So each attempt counts.
+  // Each attempt doubles the wait, even a good one: a disputed snapshot, for example, is no base.
   const countAttempt = (): void => {
     keeper.makeDue();
     retry = {

@@ -15,10 +15,10 @@ export type ProtectionParts = Pick<
 > &
   LoopTools;
 
-/** A disk that hangs must not delay the status. */
+/** How long the status waits for a look at the log, because a disk can hang. */
 const DISK_TIMEOUT_MS = 1000;
 const WATCH_INTERVAL_MS = 15_000;
-/** Another host has taken over the uploads by then. */
+/** The time within which another host takes over the uploads. */
 const TAKE_OVER_SECONDS = 60;
 
 /** Tells how well the store and the log protect the data of this host. */
@@ -41,7 +41,7 @@ export class Protection {
     if (parts.offsite !== undefined) repeat({ ...job, step: () => this.#watch() }, parts, signal);
   }
 
-  /** @param reading - `undefined` if the member does not respond. */
+  /** Returns the writes at risk and the log's status. A silent member gives no `reading`. */
   async read(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'log'>> {
     const [stored] = await Promise.all([this.#readStored(), this.#catchUp(reading)]);
     const atRisk = this.#measure(reading);
@@ -51,7 +51,7 @@ export class Protection {
     };
   }
 
-  /** Without the log, only this tells that the first write after idle hours is seconds old. */
+  /** Measures the risk if no log is stored. Else a write after idle hours would seem hours old. */
   async #watch(): Promise<void> {
     if (this.#storedLog() !== undefined) return;
     const timeout = AbortSignal.timeout(WATCH_INTERVAL_MS);
@@ -79,7 +79,7 @@ export class Protection {
     };
   }
 
-  /** Otherwise, each start would show the age of the newest copy for some seconds. */
+  /** Whether the uploader is still starting. The risk is unknown then, not the age of the copy. */
   #awaitsUploads(): boolean {
     const { clock, logUploads } = this.#parts;
     if (logUploads === undefined) return false;
@@ -97,7 +97,7 @@ export class Protection {
     return hasBase === true && clusterId !== undefined ? { clusterId, index } : undefined;
   }
 
-  /** Only the entry itself tells a write from a health check, and an old problem may be over. */
+  /** Looks at the log if needed: new entries may be no writes, and an old problem may be over. */
   async #catchUp(reading: MemberReading | undefined): Promise<void> {
     const { archive, clock, logUploads } = this.#parts;
     if (archive === undefined || reading === undefined || !serves(reading)) return;
@@ -107,7 +107,7 @@ export class Protection {
     await withinTime((logUploads ?? archive).lookNow(this.#signal), limit).catch(() => undefined);
   }
 
-  /** Needs no time limit, because each look at the directory has one. */
+  /** Lists the local pieces and snapshots. Each access to the directory has its own time limit. */
   async #readStored(): Promise<LogFacts['stored']> {
     const { archive, catalog } = this.#parts;
     if (archive === undefined) return undefined;

@@ -25,7 +25,7 @@ export interface ArchiveOptions extends KeeperOptions {
 }
 
 const LOOK_EVERY_MS = 500;
-/** After an error, a look reads a whole segment and a whole piece again. */
+/** The waits after failed looks. Each retry reads a whole segment and a whole piece again. */
 const RETRY = { firstMs: 1000, longestMs: 8000 };
 const STATUS_TIMEOUT_MS = 2000;
 const MAX_PIECE_BYTES = 8 << 20;
@@ -80,7 +80,7 @@ export class Archive implements LogArchive {
     this.#whyPaused = whyPaused;
     const step = async (): Promise<void> => {
       await this.#look(false);
-      // Each start and each election of etcd can fail a look or two, which the log need not show.
+      // Two failed looks in a row are not reported: a start or an election of etcd can cause them.
       if (this.#failures.count > 2) throw this.#failures.last;
     };
     const job = { what: 'follow the log of the member', everyMs: LOOK_EVERY_MS, retry: RETRY, step };
@@ -120,7 +120,7 @@ export class Archive implements LogArchive {
     await this.#looks.run(() => this.#writer.close()).catch(() => undefined);
   }
 
-  /** Never rejects. */
+  /** Runs one look, records its result in `state`, and removes old pieces. Never rejects. */
   async #look(isThorough: boolean): Promise<void> {
     const { signal } = this.#closing;
     await this.#looks.run(async () => {
@@ -137,7 +137,7 @@ export class Archive implements LogArchive {
       }
       this.#note(problem, startedMs);
       await this.keeper.tidyIfDue();
-      // Somebody removed it. etcd can still have its entries.
+      // If somebody removed the newest piece, begin again: etcd can still have its entries.
       if (this.keeper.takeMissingNewest()) this.#follower.forget();
     });
   }
@@ -168,7 +168,10 @@ export class Archive implements LogArchive {
     for (const listener of this.#listeners) listener(chain, block);
   }
 
-  /** A learner cannot tell, and neither can a member that refuses the login. Their log is still followed. */
+  /**
+   * Whether the member lacks a leader, or does not answer a linearizable read in time. False for a
+   * learner and after a refused login: they cannot tell, and their log must still be followed.
+   */
   async #isBehind(signal: AbortSignal): Promise<boolean> {
     const status = await this.#status(signal);
     if (status?.leaderId === undefined) return true;

@@ -71,21 +71,21 @@ async function startChain(
   ended: ChainId | undefined,
 ): Promise<Start> {
   const isOfCluster = ({ clusterId }: ChainId): boolean => clusterId === log.clusterId;
-  // The time tells the snapshots of an earlier history from those of this one.
+  // Only snapshots after the stored pieces count as bases. Older ones are of an earlier history.
   const knownMs = endMsOf((await pieces.list()).filter(isOfCluster)) || undefined;
   if (ended !== undefined && ended.origin === undefined) await writer.label(chainOf(ended), madeUpOrigin());
   const own = (await bases()).filter((base) => isOfCluster(base) && base.takenAtMs > (knownMs ?? 0));
   const { raftAppliedIndex: appliedIndex = 0, revision = 0 } = status ?? {};
   const isOld = ended !== undefined && log.origin === undefined;
   return {
-    // Other hosts still have the old history without an origin.
+    // The new chain needs an origin, because other hosts still have the old history without one.
     chain: isOld ? { ...log, origin: madeUpOrigin() } : newChain(await pieces.list(), log, madeUpOrigin()),
     fromIndex: firstIndexOf(own, { segments, appliedIndex, revision }),
     knownMs,
   };
 }
 
-/** If the last piece is damaged, its entries from there on are stored again, as far as etcd has them. */
+/** Returns the end of the last piece, or of its undamaged part. The agent follows from there. */
 async function continueChain(
   { pieces, writer }: BeginParts,
   last: PieceSummary,

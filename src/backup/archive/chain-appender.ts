@@ -18,7 +18,7 @@ export interface ChainEnd {
   readonly term: number;
   readonly digest: string;
   readonly pieceName: string;
-  /** Whether its block has a time. Otherwise nothing tells since when the log has ended there. */
+  /** Whether the entry's block has a mark, which tells since when the log has ended there. */
   readonly isMarked: boolean;
 }
 
@@ -34,9 +34,9 @@ export interface AppenderParts {
   readonly onAppended: (chain: ChainId, block: LogBlock, isAfterGap: boolean) => void;
 }
 
-/** Retention removes whole pieces. */
+/** A piece is closed at this age, because retention removes only whole pieces. */
 const PIECE_AGE_MS = 10 * 60_000;
-/** An entry in memory is larger than its request. */
+/** The memory that an entry needs in addition to its request. */
 const ENTRY_BYTES = 64;
 
 /** Turns the committed entries of a member into the blocks and pieces of one chain. */
@@ -48,7 +48,7 @@ export class ChainAppender {
   readonly #parts: AppenderParts;
   /** The last time at which the log was known to end at the last mark. */
   #knownMs: number | undefined;
-  /** The same, but only from looks that asked the member. */
+  /** Like `#knownMs`, but only from looks that also asked the member for its status. */
   #confirmedMs: number | undefined;
   #batch: LogEntry[] = [];
   #batchBytes = 0;
@@ -112,7 +112,7 @@ export class ChainAppender {
     this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
   }
 
-  /** Takes back the looks since the member's last good answer. It can have been down or cut off during them. */
+  /** Takes back the idle time since the member's last good answer: it can have been cut off. */
   noteUnwell(): void {
     const { end } = this;
     if (end?.isMarked !== true || this.#confirmedMs === undefined) return;
@@ -120,7 +120,7 @@ export class ChainAppender {
     this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
   }
 
-  /** If etcd has removed the last stored entry, only the term can contradict it. */
+  /** Whether an entry fits the last stored one: by digest, or by term if etcd has removed that. */
   #compare(entry: LogEntry): boolean {
     const { end } = this;
     if (end === undefined || entry.index < end.index) return true;
@@ -151,7 +151,10 @@ export class ChainAppender {
     return this.end?.isMarked === false || nowMs < (this.#knownMs ?? 0) ? undefined : this.#knownMs;
   }
 
-  /** Only the first mark of a piece may follow a pause. A piece ends between two looks, unless one look is very large. */
+  /**
+   * Whether the open piece must end: after a pause, or because of its size or its age. Only the
+   * first mark of a piece may follow a pause. Only a very large look is split between pieces.
+   */
   #endsPiece(nowMs: number, isBetweenLooks: boolean): boolean {
     const { pieces, pieceBytes } = this.#parts;
     const { sizeBytes = 0, firstMs } = pieces.open?.summary ?? {};

@@ -3,7 +3,7 @@ import { isSameChain } from '../pieces/coverage.ts';
 import { chainOf, hasMadeUpOrigin } from './piece-names.ts';
 import { chainsIn, type LocalBase } from './piece-retention.ts';
 
-// Where a follower begins. Pure.
+// Chooses the chain and the entry at which the agent begins to follow a log. Pure.
 
 /** Returns the pieces that the member's log can continue. Only a comparison of their last entry proves that it does. */
 export function chainToContinue(pieces: readonly PieceSummary[], log: ChainId): PieceSummary[] | undefined {

@@ -6,7 +6,7 @@ import type { LogSource } from '../pieces/log-source.ts';
 export interface ArchiveState {
   /** The chain of the member's log. Missing until the agent has read that log. */
   readonly chain?: ChainId | undefined;
-  /** The last entry of this chain in the pieces. Both are missing if the chain has no piece. */
+  /** The index and the term of the last stored entry. Missing if the chain has no piece. */
   readonly lastIndex?: number | undefined;
   readonly lastTerm?: number | undefined;
   /** The last time at which the pieces had all entries that the member had committed. */

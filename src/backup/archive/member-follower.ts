@@ -8,19 +8,19 @@ export interface FollowerParts extends BeginParts {
   readonly status: (signal: AbortSignal) => Promise<MemberStatus | undefined>;
   /** Whether the member cannot show within seconds that it has all committed entries. */
   readonly isBehind: (signal: AbortSignal) => Promise<boolean>;
-  /** A later log without an origin could be taken for the history of a stray. So a stray gets no pieces. */
+  /** Whether this host is a stray. It gets no pieces: a later log could seem to continue them. */
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly onOtherHistory: (ended: ChainId) => void;
 }
 
-/** The log of a member that is down or cut off is as quiet as an idle one. So the member is asked this often. */
+/** How often to ask an idle member for its status. Its log does not show that it is cut off. */
 const ASK_IDLE_MS = 3000;
 const ASK_UNWELL_MS = 1000;
-/** A member that catches up reaches the stored entries within this time. */
+/** A member that stays behind the stored entries for this long has another history. */
 const CATCH_UP_MS = 30_000;
-/** A look begins again after a swapped directory, and once more for another history in it. */
+/** The attempts of a look: the first, one for a swapped directory, and one for a new history. */
 const MAX_BEGINNINGS = 3;
-/** The file can have committed entries a moment before the member has applied them. */
+/** How often a look asks whether the member has applied the new entries, which takes a moment. */
 const MAX_APPLY_CHECKS = 5;
 
 const STRAY = 'this host lost its data, and its etcd then founded a new cluster of one member';
@@ -54,12 +54,15 @@ export class MemberFollower {
     }
   }
 
-  /** Makes the next look begin with what is on the disks. */
+  /** Drops the position in the log, so that the next look finds it again from the files. */
   forget(): void {
     [this.following, this.#asked, this.#behindSinceMs] = [undefined, undefined, undefined];
   }
 
-  /** A member that was away names its leader before it has the writes of that time. It must not look idle then. */
+  /**
+   * Copies the new entries, and returns the problem of the member, if any. A member that was away
+   * must first show that it has caught up, because it names its leader before it has all writes.
+   */
   async #ask(hasNews: boolean, signal: AbortSignal): Promise<string | undefined> {
     const wasWell = this.#asked !== undefined && this.#asked.problem === undefined;
     const isBehind = !wasWell && (await this.#parts.isBehind(signal));
@@ -85,7 +88,7 @@ export class MemberFollower {
 
   async #follow(hasNews: boolean, signal: AbortSignal): Promise<string | undefined> {
     for (let count = 0; count < MAX_BEGINNINGS; count += 1) {
-      // Asked first: the log then has all that the member reports as applied.
+      // The status is read before the log, so that the log has all that is reported as applied.
       const answer = await this.#parts.status(signal);
       const isNew = this.following === undefined;
       if (isNew && (await this.#parts.isStray(signal))) return STRAY;
@@ -123,14 +126,15 @@ export class MemberFollower {
       isAtEnd = step === 'end';
       limitGarbage();
     }
-    // Not the commit index: etcd reports that before it has written the entries, and with the term of the applied ones.
+    // The applied index tells which entries are committed. The commit index is not safe: etcd
+    // reports it before it has written the entries, and with the term of the applied ones.
     if (status !== undefined)
       cursor.entries.applied({ index: status.raftAppliedIndex, term: status.raftTerm });
     const fits = await appender.add(cursor.entries.take());
     return fits && !this.#staysBehind(following, status) ? 'copied' : 'other history';
   }
 
-  /** A leader has all committed entries of its history, and a member with a leader gets them. */
+  /** Whether the member's log ends before the pieces, although it leads or could catch up. */
   #staysBehind({ cursor, appender }: Following, status: MemberStatus | undefined): boolean {
     const lastIndex = cursor.entries.last?.index ?? Infinity;
     if (appender.isCompared || status?.leaderId === undefined || lastIndex >= (appender.end?.index ?? 0)) {
@@ -161,7 +165,10 @@ export class MemberFollower {
     return problemOf(status, appender);
   }
 
-  /** With a bound that is too high, `lifeboat changes` would date the next write back to this look, also hours later. */
+  /**
+   * Returns the status once the member has applied an entry, or after a few attempts. An earlier
+   * one gives the mark too high a revision, and `lifeboat changes` would date the next write back.
+   */
   async #whenApplied(
     index: number,
     first: MemberStatus | undefined,
@@ -179,7 +186,10 @@ function isLevel({ cursor }: Following, status: MemberStatus | undefined): boole
   return status !== undefined && status.raftAppliedIndex === cursor.entries.last?.index;
 }
 
-/** etcd reads the revision of a status before its index, so a bound needs two. An entry raises the revision by at most 1. */
+/**
+ * Returns an upper bound of the revision after an entry. Each entry adds at most 1. It needs two
+ * statuses, because etcd reads the revision of a status before its index.
+ */
 function revisionAtMost(index: number, earlier: MemberStatus | undefined, later: MemberStatus): number {
   return later.revision + Math.max(0, index - (earlier?.raftAppliedIndex ?? 0));
 }

@@ -26,9 +26,9 @@ const TIDY_EVERY_MS = 60_000;
 
 /** Keeps the pieces within the window, the size, and the space that etcd leaves. */
 export class PieceKeeper {
-  /** See `RetentionFacts`. Set by the follower. */
+  /** The name of the piece that the log continues. The archive sets it, and it never expires. */
   newest: string | undefined;
-  /** As of the last tidying. See `PieceRetention`. */
+  /** Whether the last cleanup found that the newest piece needs a new base. */
   needsBase = false;
   readonly #pieces: StoredPieces;
   readonly #writer: PieceWriter;
@@ -44,10 +44,10 @@ export class PieceKeeper {
     this.#options = options;
   }
 
-  /** Removes nothing. */
+  /** Returns which pieces and bases to keep now. Removes nothing. */
   async decide(known?: readonly LocalBase[]): Promise<PieceRetention> {
     const { windowMs, maxSizeBytes, clock } = this.#options;
-    // The pieces grow by the rest between two tidyings.
+    // The size limit leaves room for what the pieces grow between two cleanups.
     const limits = { windowMs, maxSizeBytes: maxSizeBytes - this.#stepBytes };
     const bases = known ?? (await this.#options.bases());
     const pieces = await this.#pieces.list();
@@ -59,14 +59,14 @@ export class PieceKeeper {
     this.#tidiedMs = -Infinity;
   }
 
-  /** Returns true once after a tidying that did not find the newest piece. */
+  /** Returns true once after a cleanup that did not find the newest piece. */
   takeMissingNewest(): boolean {
     const isMissing = this.#isNewestMissing;
     this.#isNewestMissing = false;
     return isMissing;
   }
 
-  /** Also frees the space that etcd has come to need. Never rejects. */
+  /** Removes expired pieces once a minute, and more if etcd needs the space. Never rejects. */
   async tidyIfDue(): Promise<void> {
     if (Math.abs(this.#options.clock.now() - this.#tidiedMs) < TIDY_EVERY_MS) return;
     try {
@@ -85,14 +85,14 @@ export class PieceKeeper {
     await requireFreeSpace(this.#pieces.snapshotDirectory, sizeBytes, this.#reservedBytes);
   }
 
-  /** Removes the oldest pieces for a new snapshot, which is worth more. Removes none if all of them are too few. */
+  /** Removes the oldest pieces for a snapshot, which is worth more, but only if that suffices. */
   async makeRoom(missingBytes: number): Promise<void> {
     const { closed } = await this.#pieces.find();
     if (bytesOfPieces(closed.filter(({ name }) => name !== this.newest)) >= missingBytes)
       await this.#free(missingBytes);
   }
 
-  /** Removes the oldest pieces of about this size, but not the newest one. */
+  /** Removes the oldest pieces until `missingBytes` are freed. Keeps the newest piece. */
   async #free(missingBytes: number): Promise<void> {
     const { expired, kept } = await this.decide();
     const chosen: PieceSummary[] = [];
@@ -120,7 +120,7 @@ export class PieceKeeper {
     await this.#remove(expired);
   }
 
-  /** Returns whether there was enough space without a removal. */
+  /** Removes pieces if a write would leave etcd too little space. True if there was enough. */
   async #leaveFree(sizeBytes: number): Promise<boolean> {
     const reservedBytes = (this.#reservedBytes ??= await this.#options.reservedBytes());
     const missingBytes = sizeBytes + reservedBytes - (await freeSpaceBytes(this.#pieces.snapshotDirectory));

@@ -30,7 +30,7 @@ export function parseChainName(name: string): ChainId | undefined {
   return clusterId === undefined ? undefined : chainOf({ clusterId, origin });
 }
 
-/** The `name` in a summary. It stays the same when the piece is closed. */
+/** Returns the name of a piece in a summary. It stays the same when the piece is closed. */
 export function pieceName(chain: ChainId, firstIndex: number): string {
   return `${chainName(chain)}/${padded(firstIndex)}`;
 }
@@ -45,7 +45,7 @@ export function parseOpenFileName(name: string): number | undefined {
   return firstIndex === undefined ? undefined : Number(firstIndex);
 }
 
-/** 0 stands for an unknown value. */
+/** Returns the file name of a closed piece: its summary, with 0 for each unknown value. */
 export function closedFileName(piece: PieceSummary): string {
   const { firstIndex, lastIndex, afterMs, firstMs, lastMs, revisionAtMost, sizeBytes } = piece;
   const values = [lastIndex, afterMs, firstMs, lastMs, revisionAtMost, sizeBytes];

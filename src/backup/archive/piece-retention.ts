@@ -26,9 +26,9 @@ export interface RetentionFacts extends LogLimits {
 }
 
 export interface PieceRetention {
-  /** The oldest first. */
+  /** The pieces to remove, the oldest first. */
   readonly expired: readonly PieceSummary[];
-  /** The others, in the order in which they go if space is short. */
+  /** The pieces to keep, in the order in which they are removed if space is short. */
   readonly kept: readonly PieceSummary[];
   /** The snapshots with which the kept pieces begin, now and when the window has moved on. */
   readonly baseIds: readonly string[];
@@ -41,7 +41,7 @@ export function localBasesOf(manifests: readonly SnapshotManifest[]): LocalBase[
   return manifests.flatMap((manifest) => {
     const { id, clusterId, revision, takenAt, durationMs = 0, endsHistory } = manifest;
     const index = baseIndexOf(manifest);
-    // After the end of a history, the log of its cluster ID has gone on with other data.
+    // A snapshot that ends a history is no base: the log has gone on with other data.
     if (index === undefined || clusterId === undefined || endsHistory === true) return [];
     return [{ id, clusterId, index, revision, takenAtMs: Date.parse(takenAt) + durationMs }];
   });
@@ -78,7 +78,7 @@ export function chainsIn(pieces: readonly PieceSummary[]): PieceSummary[][] {
   return [...chains.values()].sort((a, b) => endMsOf(a) - endMsOf(b));
 }
 
-/** Returns the last time that pieces know, or 0. */
+/** Returns the latest time in the summaries of the pieces, or 0. */
 export function endMsOf(pieces: readonly PieceSummary[]): number {
   return pieces.reduce((ms, { afterMs = 0, lastMs = 0 }) => Math.max(ms, afterMs, lastMs), 0);
 }
@@ -94,7 +94,7 @@ function neededOf(stretch: Stretch, facts: RetentionFacts): readonly PieceSummar
   if (!hasNewest && endMsOf(pieces) < startMs) return [];
   const base = firstBaseOf(stretch, facts);
   if (base !== undefined) return pieces.filter(({ lastIndex }) => lastIndex >= base.index);
-  // Another host or the store can have a base.
+  // Pieces in the window stay without a local base, as another host or the store can have one.
   const old = pieces.findLastIndex(
     ({ name, lastMs = Infinity }) => lastMs < startMs && name !== facts.newest,
   );
@@ -107,7 +107,10 @@ function firstBaseOf(stretch: Stretch, facts: RetentionFacts): LocalBase | undef
   return bases.findLast(({ takenAtMs }) => takenAtMs <= facts.nowMs - facts.windowMs) ?? bases[0];
 }
 
-/** The rules of `keep` can end before the window does. Without later bases, the first one would stay for ever. */
+/**
+ * Returns the first base, and a later one for each half window. The rules of `keep` can end before
+ * the window does, and without later bases the first one would stay for ever.
+ */
 function basesToKeep(stretch: Stretch, facts: RetentionFacts): LocalBase[] {
   const first = firstBaseOf(stretch, facts);
   if (first === undefined) return [];

@@ -115,14 +115,14 @@ export class PieceWriter {
     const from = this.#pieces.pathOf(summary, openFileName(summary.firstIndex));
     const to = this.#pieces.pathOf(summary, closedFileName(this.#pieces.withIdleTime(summary)));
     this.#pass('log/before close piece');
-    // Looks run one at a time, so no list misses the piece under both of its names.
+    // `lookAt` runs one call at a time, so no list misses the piece under both of its names.
     await lookAt(this.#pieces.snapshotDirectory, () => rename(from, to));
     await syncDirectory(dirname(to));
     this.#pass('log/after close piece');
   }
 
   async #change(change: () => Promise<void>): Promise<void> {
-    // Node.js 20 would leak memory with each call if `changeIn` got the lasting signal.
+    // Each change gets its own signal, because Node.js 20 would leak memory with the lasting one.
     const own = new AbortController();
     const forward = (): void => {
       own.abort();

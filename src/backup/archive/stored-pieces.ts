@@ -32,7 +32,7 @@ interface OpenPiece {
 /** An open piece that an earlier process left. */
 interface LeftPiece {
   readonly path: string;
-  /** Up to its last good block. Missing if it has none. */
+  /** Describes the piece up to its last good block. Missing if it has none. */
   readonly summary: PieceSummary | undefined;
 }
 
@@ -48,15 +48,14 @@ export class StoredPieces implements LogSource {
   readonly name: string;
   readonly snapshotDirectory: string;
   readonly directory: string;
-  /** Set by the writer. */
   open: OpenPiece | undefined;
-  /** Set by the writer: the newest piece, and until when nothing followed it. A file does not change for that. */
+  /** The newest piece, and until when no entry followed it. No file changes for this time. */
   unchanged: { readonly name: string; readonly untilMs: number } | undefined;
 
   constructor(snapshotDirectory: string, agent: string) {
     this.name = agent;
     this.snapshotDirectory = snapshotDirectory;
-    // Hosts can share a snapshot directory by mistake.
+    // Each agent has its own directory, because hosts can share a snapshot directory by mistake.
     this.directory = join(snapshotDirectory, 'log', agent);
   }
 
@@ -89,12 +88,12 @@ export class StoredPieces implements LogSource {
     return join(this.directory, chainName(chain), fileName);
   }
 
-  /** @throws {AgentError} `STORAGE_ABSENT`, `DIRECTORY_UNRESPONSIVE` */
+  /** Yields a piece's bytes. @throws {AgentError} `STORAGE_ABSENT`, `DIRECTORY_UNRESPONSIVE` */
   async *read(piece: PieceSummary, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     yield* this.#readFrom(piece, 0, signal);
   }
 
-  /** See `LogArchive`. */
+  /** Yields the stored blocks of a chain that end after `index`. See `LogArchive`. */
   async *blocksAfter(chain: ChainId, index: number, signal: AbortSignal): AsyncGenerator<LogBlock> {
     const own = this.open?.summary;
     const isOpenEnough = own !== undefined && isSameChain(own, chain) && own.firstIndex <= index + 1;
@@ -117,7 +116,7 @@ export class StoredPieces implements LogSource {
     for await (const { block } of goodBlocksOf(this.#readFrom(piece, 0, signal))) yield block;
   }
 
-  /** Leaves out the earlier blocks of the open piece, because an uploader asks for its end every few seconds. */
+  /** Reads a piece. Skips the open one up to `index`, as the uploader often asks for its end. */
   async *#readAfter(piece: PieceSummary, index: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const own = this.open?.summary.name === piece.name ? this.open : undefined;
     const offset = own?.blocks.find(({ lastIndex }) => lastIndex > index)?.offset;
@@ -149,7 +148,7 @@ export class StoredPieces implements LogSource {
         yield buffer.subarray(0, bytesRead);
       }
     } finally {
-      // Not awaited, because the directory can hang.
+      // The read does not wait for the file to close, because the directory can hang.
       file.close().catch(() => undefined);
     }
   }
@@ -176,7 +175,7 @@ export class StoredPieces implements LogSource {
   }
 }
 
-/** Ends without an error where a piece is damaged or gone. */
+/** Yields the blocks of a piece. Ends without an error where the piece is damaged or gone. */
 async function* goodBlocksOf(chunks: AsyncIterable<Uint8Array>): ReturnType<typeof readPiece> {
   try {
     yield* readPiece(chunks);

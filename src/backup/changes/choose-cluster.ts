@@ -4,11 +4,11 @@ import type { Times } from './choose-revisions.ts';
 
 /** The cluster whose writes are listed. */
 export interface ListedCluster {
-  /** Set if it is not the present one. */
+  /** The ID of the listed cluster, if a restore has replaced it. */
   readonly formerId?: string | undefined;
-  /** A restore raised the revision to this one. So the cluster has no write up to it, and lacks none. */
+  /** The revision to which a restore raised the cluster, or 0. It has no writes up to there. */
   readonly firstRevision: number;
-  /** Says how to list the rest, if a restore made the cluster within the time. */
+  /** Says how to list earlier writes, if a restore made the cluster within the listed time. */
   readonly note?: string | undefined;
 }
 

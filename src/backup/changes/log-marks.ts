@@ -5,11 +5,11 @@ import { readChain, type EntryRun } from '../pieces/read-chain.ts';
 
 // The times of writes, from the marks in the pieces of one chain.
 
-/** One look at the log. The writes up to `revisionAtMost` that no earlier look found can be from it. */
+/** The mark of one look. It dates the writes after the previous mark, up to `revisionAtMost`. */
 export interface Mark {
   readonly index: number;
   readonly revisionAtMost: number;
-  /** None of its writes is older. Missing after a gap. */
+  /** No write that the look found is older than this time. Missing after a gap. */
   readonly afterMs: number | undefined;
   readonly atMs: number;
 }
@@ -33,7 +33,7 @@ export class WriteTimes {
   #marks: AsyncGenerator<Mark> | undefined;
   #mark: Mark | undefined;
   #hasEnded = false;
-  /** The ends of the pieces that were not passed yet, the oldest last. */
+  /** The pieces with a known last revision that the search has not passed, the oldest last. */
   readonly #ends: Piece[];
 
   constructor(pieces: readonly Piece[], signal: AbortSignal) {
@@ -44,7 +44,7 @@ export class WriteTimes {
       .sort((a, b) => b.lastIndex - a.lastIndex);
   }
 
-  /** @param revision - Not lower than in the previous call. */
+  /** Returns the time of a revision, if it is known. Revisions must not fall between calls. */
   async of(revision: number): Promise<number | undefined> {
     while (!this.#hasEnded && (this.#mark?.revisionAtMost ?? 0) < revision) {
       const next = await (await this.#marksTowards(revision)).next();
@@ -58,7 +58,7 @@ export class WriteTimes {
     await this.#marks?.return(undefined);
   }
 
-  /** Returns the last index of the pieces that it passed. */
+  /** Skips the pieces that end before a revision. Returns their last index, or 0. */
   #passPiecesBefore(revision: number): number {
     let passedIndex = 0;
     while ((this.#ends.at(-1)?.revisionAtMost ?? Infinity) < revision)
@@ -76,16 +76,16 @@ export class WriteTimes {
 
 /** What the log knows about the revision at some time. */
 export interface RevisionAround {
-  /** Of the last look before. */
+  /** The upper bound of the revision in the last mark before the time. */
   readonly before: number | undefined;
-  /** Whether the log goes on after that time. */
+  /** Whether the log has a mark after the wanted time. */
   readonly goesOn: boolean;
 }
 
 /**
- * Finds the last look before a time.
+ * Returns the revision of the last mark before a time, and whether a later mark exists.
  *
- * @param isLater - Decides for the looks around `timeMs`.
+ * @param isLater - Whether a mark near `timeMs` counts as later.
  */
 export async function revisionAround(
   pieces: readonly Piece[],
@@ -104,7 +104,7 @@ export async function revisionAround(
   return { before, goesOn: false };
 }
 
-/** Yields the looks after an entry, the oldest first. Continues after gaps and damaged pieces. */
+/** Yields the marks after an entry, the oldest first. Continues after gaps and damaged pieces. */
 async function* marksAfter(
   pieces: readonly Piece[],
   index: number,
@@ -117,7 +117,7 @@ async function* marksAfter(
     ).at(0);
     if (stretch === undefined) return;
     const afterIndex = Math.max(position.index, stretch.firstIndex - 1);
-    // After a gap, nothing tells which revisions are from the gap and which from the first look.
+    // The first mark after a gap dates no write, because its revisions can be from the gap.
     const followsGap = afterIndex > position.index && afterIndex > 0;
     position.index = afterIndex;
     try {

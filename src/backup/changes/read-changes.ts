@@ -11,9 +11,9 @@ import type { KeyChange } from '../../formats/changes.ts';
 export interface ChangesToRead {
   readonly path: string;
   readonly from: ChangePlace;
-  /** The file must have this revision. */
+  /** The last revision to read. The file must have it. */
   readonly lastRevision: number;
-  /** Latin-1 text. */
+  /** Only keys with one of these prefixes are reported. They are Latin-1 text. */
   readonly prefixes: readonly string[];
   readonly maxKeyBytes: number;
   /** The batch ends when its changes take about so much memory. */
@@ -49,12 +49,12 @@ function readChanges(wanted: ChangesToRead): ChangeBatch | Compacted {
     try {
       fillBatch(file, wanted, found);
     } catch (error) {
-      // The changes before a page that etcd has reused are right.
+      // If etcd reused a page during the read, the batch ends there. Its changes so far are right.
       if (found.next === from || file.isUnchanged()) throw error;
     }
     return found;
   });
-  // Afterwards, because a compaction can begin during the read.
+  // The compacted revision is read last, because a compaction can begin during the read.
   const { compactRevision } = readLiveFile(path, (file) => {
     const state = readCompactionState(etcdBucket(file, 'meta'));
     file.requireUnchanged();
@@ -99,7 +99,7 @@ function follows({ modRevision, sub }: ChangePlace, next: ChangePlace): boolean 
 function kindOf(change: KeyspaceEntry): KeyChange[1] {
   if (change.isTombstone) return 'delete';
   const value = valueOfChange(change);
-  // Parsing all JSON would take much longer.
+  // JSON is parsed only if it has `deletionTimestamp`, because parsing all would take much longer.
   const canBeDoomed =
     value.toString('latin1', 0, PROTOBUF_MARK.length) === PROTOBUF_MARK ||
     value.includes('deletionTimestamp');

@@ -14,7 +14,7 @@ import type { ChangeBatch, ChangesToRead, Compacted } from './read-changes.ts';
 export interface HistoryFile {
   readonly name: string;
   readonly path: string;
-  /** Its ID, if it is in the catalog. */
+  /** The ID of the snapshot, if the file is in the catalog. */
   readonly snapshot?: string;
   readonly compactRevision: number;
   readonly revision: number;
@@ -29,7 +29,7 @@ export interface RouteToReplay {
 }
 
 export interface HistoryToWalk {
-  /** The first file that has a change is read. */
+  /** The databases to read. If several have a change, it is read from the first. */
   readonly files: readonly HistoryFile[];
   readonly replays: readonly RouteToReplay[];
   readonly afterRevision: number;
@@ -90,7 +90,7 @@ export class HistoryWalk {
       using _lock = file.snapshot === undefined ? undefined : this.#context.catalog.use(file.snapshot);
       return await this.#read(file.path, file.revision);
     });
-    // etcd compacts its own file while a slow reader waits.
+    // A file is read once, unless etcd compacted it meanwhile. It then stays for later revisions.
     this.#files = this.#files.flatMap((each) => {
       if (each !== file) return [each];
       return compacted === undefined ? [] : [{ ...file, ...compacted }];
@@ -133,14 +133,14 @@ export class HistoryWalk {
         this.#signal,
       );
     });
-    // If it ended too early, an older base would end at the same entry.
+    // If a replay ended too early, older bases are not tried: they would end at the same entry.
     const hasFailed = this.#next.modRevision <= lastRevision;
     this.#replays = this.#replays.filter(
       (each) => !hasFailed || each.pieces !== replay.pieces || each.base.revision >= this.#next.modRevision,
     );
   }
 
-  /** Ends at a damaged piece without an error, so that the entries before it are applied. */
+  /** Yields the entries after a base. Ends quietly at damage, so that earlier ones are applied. */
   async *#runsOf({ base, pieces, lastIndex }: RouteToReplay, lastRevision: number): AsyncGenerator<EntryRun> {
     const range = { afterIndex: base.consistentIndex ?? 0, lastIndex };
     try {

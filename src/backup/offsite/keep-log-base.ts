@@ -12,26 +12,26 @@ import { hasLostData } from './protect-copies.ts';
 import { pushCopy } from './push-copy.ts';
 
 const STEP_MS = 1000;
-/** The schedule of the copies can be about to store one. */
+/** How long the uploader waits before it stores a base: the schedule can be about to store one. */
 const UPLOADER_WAITS_MS = 2000;
-/** For each host before this one. The others need this long to see its copy. */
+/** Other hosts wait this long for each host before them, so that they see a base that it stores. */
 const OTHERS_WAIT_MS = 60_000;
 const ATTEMPTS_WITHOUT_SNAPSHOT = 4;
 const RETRY = { firstMs: 1000, longestMs: 5 * 60_000 };
 
 export interface BaseContext extends UploaderContext {
-  /** A restore needs the disk and the network. */
+  /** Whether a restore runs. No base is stored then: the restore needs the disk and network. */
   readonly isRestoring: () => boolean;
   /** Takes a snapshot of the member, unless a restore begins. */
   readonly save: (signal: AbortSignal) => Promise<SnapshotManifest | undefined>;
-  /** Called after a new copy. */
+  /** Called after this host has stored a copy as a base. */
   readonly onStored: () => void;
 }
 
 /** A stretch of the log that has no base. */
 interface Need {
   readonly upload: ChainUpload;
-  /** Of the stretch. `undefined` while the store has no piece of the chain. */
+  /** The first entry of the stretch. `undefined` while the store has no piece of the chain. */
   readonly firstIndex: number | undefined;
   readonly sinceMs: number;
   attempts: number;
@@ -99,7 +99,7 @@ async function indexBefore({ upload, firstIndex }: Need, signal: AbortSignal): P
   return (firstIndex ?? (await upload.firstBlockAfter(0, signal))?.firstIndex ?? Infinity) - 1;
 }
 
-/** After a gap on this host, the agent takes a snapshot anyway. So this waits for that first. */
+/** Takes a snapshot, but not in the first attempts: after a local gap, one is taken anyway. */
 async function takeBase(
   context: BaseContext,
   { firstIndex, attempts }: Need,
@@ -128,7 +128,7 @@ function isOwnTurn({ identity, place, clock }: BaseContext, { upload: { facts },
   return Math.abs(clock.now() - sinceMs) >= (isFirst ? UPLOADER_WAITS_MS : (place + 1) * OTHERS_WAIT_MS);
 }
 
-/** A snapshot beyond the log of this host can be from another history of the cluster ID. */
+/** Whether a snapshot is a base. One beyond this host's log can be from another history. */
 function isBase(manifest: SnapshotManifest, { chain, lastIndex }: ChainUpload, fromIndex: number): boolean {
   const index = baseIndexOf(manifest) ?? -Infinity;
   return manifest.clusterId === chain.clusterId && index >= fromIndex && index <= lastIndex;

@@ -4,9 +4,9 @@ import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 /** The newest entries without a gap that the store has. */
 export interface StoredEnd extends ChainId {
   readonly firstIndex: number;
-  /** Includes entries that write nothing, and wait for the next write. */
+  /** The last entry. Counts later ones that write nothing: they are stored with the next write. */
   readonly lastIndex: number;
-  /** When the log ended with the last uploaded piece. */
+  /** The time of the last mark in the last uploaded piece. */
   readonly lastMs: number | undefined;
 }
 
@@ -20,9 +20,9 @@ export interface Withheld {
 export interface LogUploadState {
   /** The agent that uploads. Missing until one has. */
   readonly uploader?: string | undefined;
-  /** Missing while the store has no piece of the chain, or while that is unknown. */
+  /** The newest stretch of the chain in the store. Missing while none is known. */
   readonly stored?: StoredEnd | undefined;
-  /** Up to this entry, the store lacks no write. Also set if no write has needed a piece yet. It needs `hasBase`. */
+  /** The store lacks no write up to this entry, even with no piece yet. Valid with `hasBase`. */
   readonly safeIndex?: number | undefined;
   /**
    * The last time at which the store is known to have had all committed writes. It goes on while the
@@ -36,7 +36,6 @@ export interface LogUploadState {
   readonly problem?: { readonly message: string; readonly sinceMs: number } | undefined;
 }
 
-/** The uploads of the log. */
 export interface LogUploads {
   readonly state: LogUploadState;
   /** Reads the newest entries of the member, so that `state` counts those that write nothing. Uploads nothing. */

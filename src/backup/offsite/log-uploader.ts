@@ -13,10 +13,10 @@ import { PieceStore } from './log/piece-store.ts';
 import { endOf, patienceMs, type Lack } from './log/stored-facts.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 
-/** An idle step reads nothing. */
+/** How often the uploader checks for new entries. In an idle cluster, a check reads no file. */
 const STEP_MS = 1000;
 const VERDICT_MS = 10_000;
-/** A member that hangs must not delay the upload of what it has committed. */
+/** How long an upload waits for the member, so that one that hangs does not delay it. */
 const MEMBER_TIMEOUT_MS = 500;
 const PEER_TIMEOUT_MS = 2000;
 const RETRY = { firstMs: 1000, longestMs: 10_000 };
@@ -25,7 +25,7 @@ export interface UploaderContext extends OffsiteContext, UploadingMember {
   readonly archive: LogArchive;
   readonly call: CallAgent;
   readonly everyMs: number;
-  /** See `patienceMs`. */
+  /** The position of this host among the sorted names of all hosts. See `patienceMs`. */
   readonly place: number;
   readonly pass: PassPoint;
   readonly log: Log;
@@ -49,7 +49,7 @@ export class LogUploader implements LogUploads {
     this.#store = new PieceStore(context, context.everyMs);
   }
 
-  /** The chain of the member. */
+  /** The upload of the member's present chain. A new one begins when that chain changes. */
   get current(): ChainUpload | undefined {
     const { chain, lastIndex = 0, lookedAtMs } = this.#context.archive.state;
     if (chain === undefined) return undefined;
@@ -110,7 +110,7 @@ export class LogUploader implements LogUploads {
     await this.#store.close();
   }
 
-  /** Returns how long to wait. */
+  /** Uploads what is due of the former and the current chain. Returns how long to wait. */
   async #step(signal: AbortSignal): Promise<number> {
     const upload = this.current;
     if (upload === undefined || findStoreWithheld(this.#context) !== undefined) return STEP_MS;
@@ -122,13 +122,13 @@ export class LogUploader implements LogUploads {
     return Math.min(STEP_MS, waitMs ?? STEP_MS, formerMs ?? STEP_MS);
   }
 
-  /** Returns how long to wait, or `undefined` if this host has nothing for the store. */
+  /** Uploads a piece if it is this host's turn. Returns the wait, or `undefined` without work. */
   async #advance(upload: ChainUpload, signal: AbortSignal): Promise<number | undefined> {
     const { clock, everyMs, place, identity } = this.#context;
     if (await this.#isWithheld(upload, signal)) return undefined;
     if ((await upload.findLack(signal)) === undefined) return undefined;
     const nowMs = clock.now();
-    // The clock can have been set back.
+    // Both durations are absolute values, because the clock can have been set back.
     const waitedMs = Math.abs(nowMs - (upload.waitingSinceMs ??= nowMs));
     const earlyMs = everyMs - Math.abs(nowMs - this.#uploadedAtMs);
     if (earlyMs > 0) return earlyMs;
@@ -139,7 +139,7 @@ export class LogUploader implements LogUploads {
     return await this.#takeOver(upload, isFirst, signal);
   }
 
-  /** Looks at the store first: the uploader can be at work, and only cut off from this host. */
+  /** Takes over the uploads. Lists the store first, as the uploader may only be unreachable. */
   async #takeOver(upload: ChainUpload, isFirst: boolean, signal: AbortSignal): Promise<number> {
     const hasMore = upload.learn(await this.#store.look(upload, signal));
     upload.hasLooked.forPieces = true;
@@ -153,13 +153,13 @@ export class LogUploader implements LogUploads {
     const startedAtMs = clock.now();
     await archive.lookNow(AbortSignal.timeout(MEMBER_TIMEOUT_MS)).catch(() => undefined);
     const lack = await upload.findLack(signal);
-    // A backlog does not wait.
+    // If more entries wait, the next piece follows at once.
     if (lack !== undefined && (await this.#put(upload, lack, signal))) return 0;
     this.#uploadedAtMs = startedAtMs;
     return Math.max(0, startedAtMs + everyMs - clock.now());
   }
 
-  /** Returns whether more entries wait. */
+  /** Uploads one piece with entries that the store lacks. Returns whether more entries wait. */
   async #put(upload: ChainUpload, lack: Lack, signal: AbortSignal): Promise<boolean> {
     const { archive, recipients, identity, pass, log } = this.#context;
     const { afterIndex, beforeIndex } = lack;
@@ -179,7 +179,7 @@ export class LogUploader implements LogUploads {
     this.#problem = undefined;
     this.tellPeers(upload, signal);
     if (beforeIndex !== Infinity) {
-      // The rest of the gap needs no new patience.
+      // This host fills the rest of the gap without waiting for its turn again.
       upload.waitingSinceMs = 0;
       return true;
     }
@@ -195,7 +195,7 @@ export class LogUploader implements LogUploads {
     const { verdict } = upload;
     const isBusy = upload.lastIndex > upload.safeIndex;
     const isDue = verdict === undefined || (isBusy && Math.abs(clock.now() - verdict.atMs) > VERDICT_MS);
-    // The member tells nothing about a former chain.
+    // Only the current chain is checked again, as the member tells nothing about a former one.
     if (isDue && upload === this.#current) {
       const known = { etcdVersion: archive.state.etcdVersion, withheld: verdict?.withheld };
       if (known.etcdVersion === undefined && recipients.length === 0) return true;
@@ -224,7 +224,7 @@ export class LogUploader implements LogUploads {
     const upload = [this.current, this.#former].find((each) => each && isSameChain(each.chain, stored));
     if (upload === undefined) return;
     const isAhead = (): boolean => endOf(stored) > (this.current === upload ? upload.lastIndex : Infinity);
-    // Without the origin, only entries that this host has too are surely of its history.
+    // If one origin is unknown, facts beyond this host's log can be of another history: skip them.
     if (stored.origin !== upload.chain.origin && isAhead()) {
       await archive.lookNow(signal);
       if (isAhead()) return;

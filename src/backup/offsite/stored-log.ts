@@ -14,12 +14,12 @@ import { downloadPiece, type CheckedPiece } from './log/sealed-piece.ts';
 
 const IDLE_MS = 3000;
 const AHEAD_BYTES = 8 << 20;
-/** The length of a message is limited. */
+/** How many refused objects a message names, because its length is limited. */
 const MAX_NAMED = 5;
 
 export interface StoredLogOptions {
   readonly context: Pick<OffsiteContext, 'store' | 'identity' | 'location' | 'threadProgram'>;
-  /** From `readIdentities`. Without a fitting one, `list` works, and `read` throws `IDENTITY_REJECTED`. */
+  /** The secret keys. If none fits, `list` works, and `read` throws `IDENTITY_REJECTED`. */
   readonly identities: readonly string[];
 }
 
@@ -36,12 +36,12 @@ export class StoredLog implements LogSource {
   readonly #options: StoredLogOptions;
   readonly #session: KeptSession;
   readonly #refused = new Map<string, string>();
-  /** By name. A distrust applies from a time of the store on. */
+  /** When each piece was stored, by name. The distrust of a host applies from such a time on. */
   readonly #storedAtMs = new Map<string, number>();
-  /** By the header of age, which the pieces of an hour share. */
+  /** The decrypted file keys, by the header of age, which the pieces of an hour share. */
   readonly #fileKeys = new Map<string, Promise<Uint8Array>>();
   #trust: CopyTrust | undefined;
-  /** The announced pieces that were not begun, the next one last. */
+  /** The pieces from `readAhead` whose download has not begun, the next one last. */
   #announced: PieceSummary[] = [];
   #ahead: { readonly piece: PieceSummary; readonly download: Promise<CheckedPiece> }[] = [];
 
@@ -103,7 +103,7 @@ export class StoredLog implements LogSource {
       const piece = this.#announced.pop();
       if (piece === undefined) return;
       const download = this.#download(piece, signal);
-      // The read of this piece gets the error.
+      // A failed download is ignored here, because the read of its piece throws the error.
       download.catch(() => undefined);
       this.#ahead.push({ piece, download });
       sizeBytes += piece.sizeBytes;
@@ -126,7 +126,7 @@ export class StoredLog implements LogSource {
     const { context, identities } = this.#options;
     if (identities.length === 0) throw this.#rejectKey(`the log in ${this.name} is encrypted`);
     const header = bytes.toString('latin1');
-    // A copy, because a message to a thread takes all memory behind a part.
+    // The header is copied, because a message to a thread would take the whole buffer behind it.
     const key =
       this.#fileKeys.get(header) ??
       openSharedHeader(context.threadProgram, { bytes: Uint8Array.from(bytes), identities }, signal);

@@ -2,7 +2,7 @@ import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 
-/** Milliseconds since 1970. */
+/** The times for which to list the pieces in the store, in milliseconds since 1970. */
 export interface StoredWindow {
   readonly sinceMs?: number | undefined;
   readonly untilMs?: number | undefined;

@@ -4,7 +4,7 @@ import type { LogSource } from '../pieces/log-source.ts';
 
 const LIST_TIMEOUT_MS = 10_000;
 const PART_TIMEOUT_MS = 30_000;
-// A peer must not keep this host reading for ever.
+// These limit the parts of a list and of a piece, so that a peer cannot send for ever.
 const MAX_LIST_PARTS = 200;
 const MAX_PIECE_PARTS = 8192;
 

@@ -7,7 +7,7 @@ import type { LogSource } from '../pieces/log-source.ts';
 type Methods = Pick<PeerHandlers, 'log.pieces' | 'log.read'>;
 type Part = PeerResult<'log.read'>;
 
-/** Each keeps a file open. */
+/** How many unfinished reads of peers are kept. Each keeps a file open. */
 const MAX_OPEN_READS = 4;
 
 /** Offers the pieces of this host to its peers. */
@@ -56,12 +56,12 @@ class OpenReads {
     await this.#keepAtMost(0);
   }
 
-  /** The name from a peer never becomes a path. */
+  /** Finds a requested piece in the local list, so that a name from a peer never becomes a path. */
   async #find({ name, clusterId, firstIndex }: PieceSummary, signal: AbortSignal): Promise<PieceSummary> {
     const listed = (await this.#source.list({}, signal)).filter(
       (piece) => piece.clusterId === clusterId && piece.firstIndex === firstIndex,
     );
-    // An open piece can get another name when it ends.
+    // If no name matches, the only piece with this first entry is used.
     const found =
       listed.find((piece) => piece.name === name) ?? (listed.length === 1 ? listed[0] : undefined);
     if (found !== undefined) return found;

@@ -2,18 +2,18 @@ import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 
 // Which entries and times the pieces of one chain cover. Pure.
 
-/** Entries that two looks further apart than this found have no time. A follower begins a new piece with them. */
+/** After a longer pause between looks, the new entries have no known time, and begin a piece. */
 export const MAX_LOOK_DISTANCE_MS = 5000;
 
 /** Entries without a gap. */
 export interface Stretch<P extends PieceSummary = PieceSummary> {
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** In the order in which they were given. */
+  /** The pieces with these entries, in the order in which the caller gave them. */
   readonly pieces: readonly P[];
 }
 
-/** Milliseconds since 1970. Both ends are included. */
+/** A range of time in milliseconds since 1970. Both ends are included. */
 export interface TimeRange {
   readonly fromMs: number;
   readonly toMs: number;
@@ -26,7 +26,7 @@ export interface Base {
   readonly takenAtMs: number;
 }
 
-/** An unknown origin matches every origin. `readChain` compares the entries themselves. */
+/** Whether two chains can be one. An unknown origin matches all: `readChain` compares entries. */
 export function isSameChain(one: ChainId, other: ChainId): boolean {
   return one.clusterId === other.clusterId && (one.origin ?? other.origin) === (other.origin ?? one.origin);
 }

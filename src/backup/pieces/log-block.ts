@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { AgentError } from '../../base/agent-error.ts';
 
-// A block has the committed entries of one look at the log. It can be checked and copied alone, so a
-// piece is a header and any run of blocks. docs/formats.md has the layout.
+// A block has committed entries from one look at the log. It can be checked and copied alone, so a
+// piece is a header and any consecutive blocks. docs/formats.md has the layout.
 
 /** A committed entry of the raft log. */
 export interface LogEntry {
@@ -15,7 +15,7 @@ export interface LogEntry {
 
 /** When the entries of a block were committed. Times are milliseconds since 1970. */
 export interface BlockMark {
-  /** The last look that found nothing after the previous block. Missing if there was none. */
+  /** The time of the last look that found nothing after the previous block, if there was one. */
   readonly afterMs?: number | undefined;
   /** At this time, the committed log ended with this block. Missing if the look has further blocks. */
   readonly atMs?: number | undefined;
@@ -39,7 +39,7 @@ export interface LogBlock extends BlockMark {
 
 /** A writer ends a block when its entries have this size. */
 export const BLOCK_CONTENT_BYTES = 1 << 20;
-/** One entry can be as large as etcd's `--max-request-bytes`, which is 1.5 MiB by default. */
+/** The size limit of a block's entries. One entry can be as large as `--max-request-bytes`. */
 const MAX_CONTENT_BYTES = 64 << 20;
 
 const AT = {
@@ -58,10 +58,10 @@ const AT = {
 export const BLOCK_HEAD_BYTES = 100;
 const DIGEST_BYTES = 8;
 const NO_DIGEST = '00'.repeat(DIGEST_BYTES);
-/** The term, and the size of the request. */
+/** The size of the fields before each request: the term, and the size of the request. */
 const ENTRY_HEAD_BYTES = 12;
 
-/** Identifies an entry across hosts. Requests have an ID from the clock, so two histories differ in it. */
+/** Returns a hash of an entry. It differs between histories, as request IDs contain a time. */
 export function digestOf({ index, term, request }: LogEntry): string {
   const hash = createHash('sha256').update(`${index} ${term} `);
   return (request === undefined ? hash : hash.update(request)).digest('hex').slice(0, 2 * DIGEST_BYTES);
@@ -103,13 +103,13 @@ export function encodeBlock(
  */
 export function blockSizeOf(head: Buffer): number {
   const dataBytes = head.readUInt32BE(AT.dataBytes);
-  // Content that cannot be compressed becomes slightly larger.
+  // The limit has 1 MiB to spare, because compression can make content slightly larger.
   if (dataBytes === 0 || dataBytes > MAX_CONTENT_BYTES + (1 << 20))
     throw damagedLog(`a block claims ${dataBytes} bytes`);
   return BLOCK_HEAD_BYTES + dataBytes;
 }
 
-/** @throws {AgentError} `LOG_DAMAGED` */
+/** Checks the SHA-256 of a block, and reads its head. @throws {AgentError} `LOG_DAMAGED` */
 export function parseBlock(bytes: Buffer): LogBlock {
   if (!checksumOf(bytes).equals(bytes.subarray(AT.sha256, BLOCK_HEAD_BYTES)))
     throw damagedLog('a block does not have its SHA-256');

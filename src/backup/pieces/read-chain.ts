@@ -4,7 +4,7 @@ import { damagedLog, digestOf, entriesOf, type BlockMark, type LogEntry } from '
 import type { LogSource, Piece } from './log-source.ts';
 import { readPiece } from './piece-file.ts';
 
-/** Entries that follow those of the previous run. The mark belongs to the last of them. */
+/** Consecutive entries from one block. The mark belongs to the last of them. */
 export interface EntryRun extends BlockMark {
   readonly entries: readonly LogEntry[];
 }
@@ -17,7 +17,7 @@ export interface IndexRange {
 /** How far a read has come. */
 interface Position {
   index: number;
-  /** Of the entry at `index`. Unknown at the beginning. */
+  /** The digest of the entry at `index`. Unknown before the first block is read. */
   digest: string | undefined;
 }
 
@@ -52,7 +52,7 @@ export async function* readChain(
   }
 }
 
-/** Returns pieces that follow each other, as far as they reach. */
+/** Returns the pieces to read for a range of entries, in order, up to the first gap. */
 function routeOf(pieces: readonly Piece[], afterIndex: number, lastIndex: number): Piece[] {
   const ranks = new Map(pieces.map((piece, rank) => [piece, rank]));
   const waiting = pieces.toSorted((a, b) => b.firstIndex - a.firstIndex);

@@ -12,11 +12,11 @@ import { baseOf, firstTimeOf, lastTimeOf, routesOf, type PointBase, type Route }
 
 // Chooses how to reach a point in time. Pure.
 
-/** What the hosts and the store have. */
+/** The pieces, snapshots and records of restores that the hosts and the store have. */
 export interface PointSources<P extends PieceSummary = PieceSummary> {
-  /** Of one cluster ID, the real history first. */
+  /** All chains. Among those of one cluster ID, the real history comes first. */
   readonly chains: readonly Chain<P>[];
-  /** Those that no host doubts. */
+  /** The snapshots that no host doubts. */
   readonly snapshots: readonly SnapshotManifest[];
   readonly generations: readonly Generation[];
   /** How a revision of a cluster relates to the present one. */
@@ -29,16 +29,16 @@ export interface PointSources<P extends PieceSummary = PieceSummary> {
 export interface TimeChoice<P extends PieceSummary> {
   readonly base: PointBase;
   readonly route: Route<P>;
-  /** Its last mark up to the time is the point. Without such a mark, the entry before the piece is. */
+  /** The point is this piece's last mark up to the time, or else the entry before the piece. */
   readonly piece: P;
 }
 
 export type RevisionChoice<P extends PieceSummary> =
   | { readonly base: PointBase; readonly route: Route<P> }
-  /** It has the revision, or its history has. */
+  /** A snapshot that is at the revision, or can be cut back to it. */
   | { readonly snapshot: SnapshotManifest };
 
-/** The furthest that a replay gets from a base. Without a route, it is the base itself. */
+/** The furthest entry that a replay gets to from a base. Without pieces, that of the base. */
 export interface Reach<P extends PieceSummary> {
   readonly base: PointBase;
   readonly route: Route<P> | undefined;
@@ -126,8 +126,9 @@ export function chooseNewest<P extends PieceSummary>(
 }
 
 /**
- * While a restored cluster serves, the log of its parent looks idle. So the younger cluster comes first. New hosts run a
- * cluster of their own until their restore. It must not stand for the one in the store, as with `--at now`.
+ * Returns the stretches with their bases, the youngest cluster first: while a restored cluster
+ * serves, the log of its parent looks idle. Foreign clusters come last, unless they have the
+ * highest revision: the cluster that new hosts found must not stand for the one in the store.
  */
 function servingFirst<P extends PieceSummary>({ chains, snapshots, lineage }: PointSources<P>): Route<P>[] {
   const isForeign = ({ clusterId }: Chain): boolean => lineage({ clusterId, revision: 0 }) === 'foreign';
@@ -147,7 +148,7 @@ function servingFirst<P extends PieceSummary>({ chains, snapshots, lineage }: Po
     : routes;
 }
 
-/** Leaves out the times at which a restore had replaced the cluster, even if some of its members still ran. */
+/** Returns the covered times, except while a restore had replaced the cluster, even if it ran. */
 function timesOfRoute({ clusterId, pieces, bases }: Route, { generations }: PointSources): TimeRange[] {
   return generations
     .filter(({ parentClusterId }) => parentClusterId === clusterId)
@@ -198,7 +199,7 @@ function snapshotsWith(snapshots: readonly SnapshotManifest[], revision: number)
     const range = revisionsIn(manifest);
     return range !== undefined && range.first <= revision && revision <= range.last;
   });
-  // Wiped hosts begin again at revision 1, with the old cluster ID.
+  // Snapshots from after a wipe come last: the hosts began again at revision 1 with the old ID.
   const beganAgain = (one: SnapshotManifest): number =>
     Number(
       having.some(
@@ -212,7 +213,7 @@ function snapshotsWith(snapshots: readonly SnapshotManifest[], revision: number)
 interface RevisionRange {
   readonly first: number;
   readonly last: number;
-  /** Present if `last` is only an upper bound: the time that leads to the end. */
+  /** The time with which `--at` gets to the end. Present if `last` is only an upper bound. */
   readonly lastMs?: number | undefined;
 }
 

@@ -4,13 +4,13 @@ import type { SoundKeyspace } from '../catalog/check-structure.ts';
 // Compares a replayed database with the snapshot that it must equal. Pure.
 
 export interface ComparedState extends Pick<SoundKeyspace, 'facts' | 'keyCount' | 'hashKv'> {
-  /** 16 hex digits each. */
+  /** The IDs of the leases, with 16 hex digits each. */
   readonly leaseIds: readonly string[];
 }
 
-/** etcd: api/etcdserverpb/raft_internal.proto. */
+/** The field of the request that enables auth (etcd: api/etcdserverpb/raft_internal.proto). */
 const AUTH_ENABLE = 1000;
-/** The grant and the end of a lease, and where each has the ID. */
+/** The fields of the requests that grant and revoke a lease, and of the lease ID in each. */
 const LEASE_REQUESTS = [
   { request: 8, id: 2 },
   { request: 9, id: 1 },
@@ -56,7 +56,7 @@ export function compareReplayed(
     ...differs('the revision', ({ facts }) => facts.revision),
     ...differs('the compacted revision', ({ facts }) => facts.compactRevision),
     ...differs('the key count', ({ keyCount }) => keyCount),
-    // Without live keys, the HashKV covers entries that a compaction has yet to remove.
+    // HashKV is ignored without live keys: it then covers what a compaction has yet to remove.
     ...differs('HashKV', ({ keyCount, hashKv }) => (keyCount === 0 ? 0 : hashKv.hash)),
     ...(leases === 0 ? [] : [`${leases} lease(s) differ`]),
     ...differs('the auth revision', ({ facts }) => facts.auth.revision),

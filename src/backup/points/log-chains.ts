@@ -6,7 +6,7 @@ import type { PieceSummary } from '../../formats/log-piece.ts';
 /** The pieces of one history. */
 export interface Chain<P extends PieceSummary = PieceSummary> {
   readonly clusterId: string;
-  /** In the order in which they were given. */
+  /** The pieces keep the order in which the caller gave them. */
   readonly pieces: readonly P[];
 }
 
@@ -30,7 +30,7 @@ export function highestRevisionOf({ pieces }: Pick<Chain, 'pieces'>): number {
   return pieces.reduce((highest, { revisionAtMost = 0 }) => Math.max(highest, revisionAtMost), 0);
 }
 
-/** Pieces without an origin belong to the history with the most entries among those that they do not contradict. */
+/** Groups pieces by origin. Those without one join the longest history that they fit. */
 function historiesOf<P extends PieceSummary>(pieces: readonly P[]): P[][] {
   const withOrigin = (origin: string | undefined): P[] => pieces.filter((piece) => piece.origin === origin);
   const unknown = withOrigin(undefined);

@@ -63,7 +63,7 @@ export async function makePointSnapshot(
       draft.path,
       signal,
     );
-    // The end of a log is known only now.
+    // Search for a stored point again, because the end of the log is known only after the replay.
     const stored = await findStored(context, written.madeFrom);
     if (stored !== undefined) return stored;
     const toFinish = { path: draft.path, revision, expected, baseBytes: base.sizeBytes, onProgress };
@@ -85,7 +85,7 @@ export async function makePointSnapshot(
   }
 }
 
-/** Returns a text that is the same only for the same data. */
+/** Returns the text that identifies the data of a point. `undefined` if its end is unknown. */
 function madeFromOf(point: PointToMake): string | undefined {
   if ('cutAt' in point) return cutText(point.base, point.cutAt);
   const { base, target } = point;
@@ -108,7 +108,7 @@ async function findStored(
   if (madeFrom === undefined) return undefined;
   const all = await catalog.list();
   const stored = all.find((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom);
-  // Retention counts from the time of this record.
+  // A point that is used again gets a new record, because retention counts from its time.
   return (
     stored &&
     (await catalog.recordVerification(stored.id, { grade: 'hashed', by: MADE_FOR_POINT + madeFrom }))
@@ -134,7 +134,7 @@ async function write(
   const madeFrom = replayText(base, target === 'end' ? { index } : target);
   const written = { revision, madeFrom, atMs: atMs ?? replayed.atMs ?? Date.parse(base.takenAt) };
   if (committedRevision === undefined) return written;
-  // Another leader can have written other entries with the same indices.
+  // The text names the term, because another leader can have other entries at the same indices.
   const logEnd = { term, index, committedRevision };
   return { ...written, logEnd, madeFrom: `${madeFrom}, from a member in term ${term}` };
 }
@@ -182,7 +182,7 @@ function requireExpected(
     throw new AgentError('REPLAY_MISMATCH', `the new snapshot has ${found}, expected ${wanted}`);
 }
 
-/** Files that cannot be read do not fail the snapshot, as for any other one. */
+/** Returns the included files of the base. If they cannot be read, the snapshot goes without. */
 async function includedFilesOf(
   { catalog, log }: PointContext,
   base: SnapshotManifest,

@@ -11,7 +11,7 @@ export interface ProofPlan<P extends PieceSummary> {
   readonly stretch: Stretch<P>;
 }
 
-/** @returns Why there is nothing to prove, as a clause. */
+/** Returns the base and the pieces for a proof, or a clause that says why there is none. */
 export function planProof<P extends PieceSummary>(
   tested: SnapshotManifest,
   snapshots: readonly SnapshotManifest[],
@@ -24,7 +24,7 @@ export function planProof<P extends PieceSummary>(
     ({ firstIndex, lastIndex }) => firstIndex <= index && index <= lastIndex,
   );
   if (stretch === undefined) return 'this host has no pieces that lead to the snapshot';
-  // An older snapshot can be from an earlier cluster with the same ID.
+  // The base must not be older than the chain, or it can be of an earlier cluster with this ID.
   const beginMs = Math.min(...chain.map(beginOf)) - MAX_LOOK_DISTANCE_MS;
   const [base] = snapshots
     .filter((one) => isInLog(one) && one.clusterId === tested.clusterId)
@@ -34,7 +34,7 @@ export function planProof<P extends PieceSummary>(
   return base === undefined ? 'no earlier snapshot has all pieces up to this one' : { base, stretch };
 }
 
-/** One cluster ID can have several histories. A snapshot belongs to the last one that began before it. */
+/** Returns the chain of a snapshot: the last one of its cluster ID that began before it. */
 function chainAt<P extends PieceSummary>(tested: SnapshotManifest, pieces: readonly P[]): P[] {
   const [last] = pieces
     .filter(

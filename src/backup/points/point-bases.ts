@@ -6,7 +6,7 @@ import { undatedKind } from '../catalog/dates.ts';
 import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { highestRevisionOf, type Chain } from './log-chains.ts';
 
-// Which snapshots and pieces lead to each other. Pure.
+// Finds the snapshots from which each stretch of the log can be replayed. Pure.
 
 /** A snapshot from which a replay can begin. */
 export interface PointBase extends Base {
@@ -16,22 +16,22 @@ export interface PointBase extends Base {
 /** Entries without a gap, and the snapshots from which a replay reaches their end. */
 export interface Route<P extends PieceSummary = PieceSummary> extends Stretch<P> {
   readonly clusterId: string;
-  /** The oldest first. Can be empty. */
+  /** The bases of the stretch, the oldest first. Can be empty. */
   readonly bases: readonly PointBase[];
   /** The revision at the end is at most this. */
   readonly revisionAtMost: number;
 }
 
-/** Returns no base for a snapshot without a position in the log of its cluster. */
+/** Returns a snapshot as a base, or `undefined` if it has no position in its cluster's log. */
 export function baseOf(manifest: SnapshotManifest): PointBase | undefined {
   const { takenAt, durationMs = 0 } = manifest;
   const index = baseIndexOf(manifest);
   if (index === undefined) return undefined;
-  // etcd chooses the content a moment after the start. It has no write from after the end.
+  // A base has the time at which the snapshot ended, as etcd chooses the content after the start.
   return { manifest, index, takenAtMs: Math.ceil(Date.parse(takenAt) + durationMs) };
 }
 
-/** Returns the routes in the order of their chains, and within a chain the oldest first. */
+/** Returns the stretches with their bases, chain by chain, and in a chain the oldest first. */
 export function routesOf<P extends PieceSummary>(
   chains: readonly Chain<P>[],
   snapshots: readonly SnapshotManifest[],
@@ -57,7 +57,7 @@ export function firstTimeOf({ pieces }: Pick<Chain, 'pieces'>): number {
   return pieces.reduce((first, { firstMs = Infinity }) => Math.min(first, firstMs), Infinity);
 }
 
-/** An entry raises the revision by at most 1. */
+/** Returns an upper bound of the revision at the end of a stretch. An entry adds at most 1. */
 function revisionAtEnd({ pieces, lastIndex }: Stretch, base: PointBase | undefined): number {
   const ofBase = base === undefined ? Infinity : base.manifest.revision + lastIndex - base.index;
   const bound = pieces.reduce(
@@ -67,7 +67,7 @@ function revisionAtEnd({ pieces, lastIndex }: Stretch, base: PointBase | undefin
   return Number.isFinite(bound) ? bound : highestRevisionOf({ pieces });
 }
 
-/** A manifest does not say from which history of a cluster ID it is. Its time and its revision do. */
+/** Whether a base is from a chain, by its time and its revision. A manifest names no chain. */
 function belongsTo(base: PointBase, chain: Chain, rivals: readonly Chain[]): boolean {
   const wasLive = (each: Chain): boolean =>
     firstTimeOf(each) <= base.takenAtMs && Date.parse(base.manifest.takenAt) <= (lastTimeOf(each) ?? 0);

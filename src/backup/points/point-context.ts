@@ -11,7 +11,7 @@ export interface PointContext extends ReplayContext {
   /** Returns the version of the running member, or `undefined` if it does not respond. */
   readonly runningVersion: (signal: AbortSignal) => Promise<string | undefined>;
   readonly log: Log;
-  /** A restore waits, and needs the disk more than the member does. */
+  /** Copies the base at full speed, because a restore needs the disk more than the member does. */
   readonly isForRestore?: boolean;
 }
 

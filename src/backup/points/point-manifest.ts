@@ -10,7 +10,7 @@ export interface MadePoint extends Pick<SnapshotManifest, 'sha256' | 'sizeBytes'
   readonly base: SnapshotManifest;
   readonly madeFrom: string;
   readonly keyspace: SoundKeyspace;
-  /** `undefined` if only the base tells that the point is not later than it. */
+  /** The time of the point. `undefined` if it is only known not to be after the base. */
   readonly atMs: number | undefined;
   readonly agent: string;
   readonly nowMs: number;
@@ -28,7 +28,7 @@ export function pointManifest(made: MadePoint): SnapshotManifest {
     version: MANIFEST_VERSION,
     id: makeSnapshotId({ atMs: takenAtMs, agent: file.agent, revision: facts.revision, random }),
     ...file,
-    // See `undatedKind`.
+    // The kind `copied` says that the time of the data is unknown: see `undatedKind`.
     kind: atMs === undefined ? 'copied' : 'streamed',
     hasTrailer: true,
     grade: 'hashed',
@@ -39,7 +39,7 @@ export function pointManifest(made: MadePoint): SnapshotManifest {
     ...facts,
     ...identityOf(base),
     takenAt: new Date(takenAtMs).toISOString(),
-    // Earlier releases know no points in time. They take an import for no state of the running cluster, either.
+    // A point counts as an import, so that earlier releases do not take it for the current state.
     method: 'import',
     trigger: 'import',
   };

@@ -67,7 +67,7 @@ async function judge(context: PointContext, toProve: LogToProve, signal: AbortSi
     return { outcome: 'failed', message: `${what} give other data: ${differences.join('; ')}${limit}` };
   } catch (thrown) {
     const { code, message } = asAgentError(thrown);
-    // The window of the log can have moved meanwhile.
+    // The proof is skipped, not failed, if retention has removed its pieces or its base meanwhile.
     if (!FAULTS.includes(code) || typeof (await planNow()) === 'string') throw thrown;
     return { outcome: 'failed', message: `${what} cannot be replayed: ${message}` };
   }
@@ -106,7 +106,8 @@ async function* runsUpTo(
   const lastIndex = indexOf(tested);
   yield* readChain(stretch.pieces, { afterIndex: indexOf(base), lastIndex }, signal);
   const { compactRevision = -1 } = tested;
-  // HashKV depends on the compaction, which can be after the index of the snapshot: see `Uncertain`.
+  // The replay repeats the compaction of a 3.4 snapshot, because HashKV depends on it, and it can
+  // come after the index of the snapshot: see `Uncertain`.
   if (isEtcd34(tested) && compactRevision > 0)
     yield { entries: [{ index: lastIndex + 1, term: 0, request: compactionRequest(compactRevision) }] };
 }

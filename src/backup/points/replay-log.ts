@@ -15,9 +15,9 @@ export interface LogReplay extends Omit<ReplayOptions, 'onIndex'> {
   readonly onProgress?: OnPointProgress | undefined;
 }
 
-/** Disposing removes the file, unless the caller has moved it. */
+/** The result of a replay. Disposing removes its file, unless the caller has moved it. */
 export interface ReplayedDatabase extends Replayed, AsyncDisposable {
-  /** On the file system of the catalog. It has the members of the base, and no trailer. */
+  /** A file on the file system of the catalog, with the members of the base and no trailer. */
   readonly database: string;
 }
 
@@ -61,7 +61,7 @@ export async function replayLog(
     return { ...replayed, database, [Symbol.asyncDispose]: () => scratch[Symbol.asyncDispose]() };
   } catch (error) {
     await scratch[Symbol.asyncDispose]();
-    // The hint of that code is about test restores.
+    // `TEST_RESTORE_UNAVAILABLE` gets another code, because its hint is about test restores.
     if (!(error instanceof AgentError) || error.code !== 'TEST_RESTORE_UNAVAILABLE') throw error;
     throw new AgentError('POINT_UNAVAILABLE', `cannot replay the log: ${error.message}`, { cause: error });
   }

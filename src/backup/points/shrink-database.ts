@@ -3,9 +3,9 @@ import { runInThread } from '../../base/threads/run-in-thread.ts';
 import type { SoundKeyspace } from '../catalog/check-structure.ts';
 import type { PointContext } from './point-context.ts';
 
-/** A file with fewer free pages is as large as the database of the cluster was. */
+/** A database with a smaller share of free pages is not rewritten: the cluster's was as large. */
 const MIN_FREE_SHARE = 0.05;
-/** Each round adds a few pages. That is no reason to write a large file again. */
+/** A database that has grown by less is not rewritten, because each round adds a few pages. */
 const SMALL_GROWTH_BYTES = 256 << 10;
 
 /**

@@ -9,9 +9,9 @@ const index = z.int().nonnegative();
 export const pieceSeal = keepAsWritten(
   z.object({
     format: z.literal(1),
-    /** The name of the object, and so all that the name claims. */
+    /** The name of the object. The signature thus covers all that the name claims. */
     piece: z.string().max(512),
-    /** Of the bytes after this line. */
+    /** The size and the SHA-256 of the bytes after the first line. */
     sizeBytes,
     sha256: sha256Hex,
     /** The size of the header of age. Missing if the piece is not encrypted. */
@@ -20,7 +20,7 @@ export const pieceSeal = keepAsWritten(
     sinceIndex: index,
     by: agentName,
     at: isoTime,
-    /** See `textToSign`. */
+    /** The uploader's signature of the other fields. See `textToSign`. */
     signature: agentSignature,
   }),
 );
@@ -32,7 +32,7 @@ export const MAX_STORED_RANGES = 16;
 export const storedFacts = z.object({
   /** Entries without a gap, the oldest first. Earlier ones can be missing here. */
   ranges: z.array(z.object({ firstIndex: index, lastIndex: index })).max(MAX_STORED_RANGES),
-  /** When the log ended with the last range. Milliseconds since 1970, by the clock of `by`. */
+  /** The time of the last stored mark, in milliseconds since 1970 by the uploader's clock. */
   lastMs: z.int().nonnegative().optional(),
   /** The agent that uploaded the last piece. */
   by: agentName.optional(),
@@ -41,7 +41,7 @@ export const storedFacts = z.object({
 });
 export type StoredFacts = z.infer<typeof storedFacts>;
 
-/** Empty from a host that uploads no log. */
+/** What a host tells its peers about the log in the store. Empty if it uploads no log. */
 export const storedLogExchange = z.object({
   stored: storedFacts
     .extend({ location: z.string().max(4096), clusterId: etcdId, origin: sha256Hex.optional() })

@@ -9,9 +9,9 @@ import type { LogStatus } from '../../formats/log-status.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { coveredListOf } from './covered-times.ts';
 
-/** Each start and each election has a look or two with a problem. */
+/** Looks may fail this long without a report, as each start and election fails one or two. */
 const PROBLEM_GRACE_MS = 5000;
-/** For a look that has much to read, and for the snapshot that the agent takes after a gap. */
+/** How long a look, or the snapshot after a gap, may take before the status reports it. */
 const WORK_GRACE_MS = 60_000;
 
 /** What a host knows about its log. Times are milliseconds since 1970. */
@@ -20,7 +20,7 @@ export interface LogFacts {
   /** Whether the member has quorum, and no restore runs. Otherwise, other problems name the cause. */
   readonly canFollow: boolean;
   readonly startedAtMs: number;
-  /** Missing if the disk does not answer. */
+  /** The pieces and snapshots of this host. Missing if the disk does not answer. */
   readonly stored:
     { readonly pieces: readonly PieceSummary[]; readonly manifests: readonly SnapshotManifest[] } | undefined;
 }
@@ -31,7 +31,7 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   const notFollowed = canFollow ? whyNotFollowed(facts, nowMs) : undefined;
   if (stored === undefined) return { notFollowed };
   const { chain } = archive;
-  // `--at` uses the same routes. They include those from before a restore.
+  // The status uses the same stretches and bases as `--at`, also those from before a restore.
   const routes = routesOf(chainsOf(stored.pieces), stored.manifests);
   const newest = routes
     .filter(({ pieces }) => pieces.some((piece) => chain !== undefined && isSameChain(piece, chain)))

@@ -10,7 +10,7 @@ import { quorumOfMember } from './member-quorum.ts';
 /** What one host knows about its member and about the store. */
 export interface RiskFacts {
   readonly hasStore: boolean;
-  /** Missing if it does not respond. `index` is the last committed entry. */
+  /** The state of the member, if it responds. `index` is its last committed entry. */
   readonly member?:
     | {
         readonly clusterId: string;
@@ -32,7 +32,7 @@ export function writesAtRisk(facts: RiskFacts, nowMs: number): AtRisk & { readon
   if (!facts.hasStore) return { what: 'everything' };
   const position = comparePositions(facts);
   if (position === 'stored') return { what: 'nothing', seconds: 0, sinceMs: nowMs };
-  // A time in the future is from a wrong clock, and would hide a loss.
+  // Times in the future are ignored: they are from a wrong clock, and would hide a loss.
   const times = facts.completeAtMs
     .flatMap((ms) => ms ?? [])
     .filter((ms) => ms <= nowMs + MAX_CLOCK_DIFFERENCE_MS);
@@ -44,10 +44,10 @@ export function writesAtRisk(facts: RiskFacts, nowMs: number): AtRisk & { readon
 function comparePositions({ member, copy, log }: RiskFacts): 'stored' | 'ahead' | 'unknown' {
   if (member === undefined) return 'unknown';
   const own = copy?.clusterId === member.clusterId ? copy : undefined;
-  // The member lags, or it has lost its data and got the same cluster ID again.
+  // A member behind the copy tells nothing: it lags, or lost its data and kept the cluster ID.
   if (own !== undefined && own.revision > member.revision) return 'unknown';
   if (!isStored(member, own, log?.clusterId === member.clusterId ? log : undefined)) return 'ahead';
-  // The others can have acknowledged more.
+  // Without quorum the loss is unknown, because the other members can have acknowledged more.
   return quorumOfMember(member) === 'yes' ? 'stored' : 'unknown';
 }
 
@@ -56,7 +56,8 @@ function isStored(
   copy: RiskFacts['copy'],
   log: RiskFacts['log'],
 ): boolean {
-  // Only the index shows changes of leases and users. Without the log, it also counts entries that write nothing.
+  // With the log, indices are compared, because only they show changes of leases and users. Without
+  // it, revisions are, because the index also counts entries that write nothing.
   const usesLog = log !== undefined && log.index >= (copy?.consistentIndex ?? 0);
   return usesLog ? log.index >= member.index : copy?.revision === member.revision;
 }
@@ -70,7 +71,7 @@ export function knowsOffsiteCopy({
   return offsiteDataAt !== undefined || undated.includes('offsite');
 }
 
-/** Each host tells an upper bound, so the lowest one holds. A host that knows less changes nothing. */
+/** Returns the lowest loss that any host reports, because each reports an upper bound. */
 function clusterAtRisk(hosts: readonly Host[]): AtRisk {
   const bounds = hosts.flatMap(({ atRisk }) => atRisk?.seconds ?? []);
   if (bounds.length === 0) return { what: hosts.some(knowsOffsiteCopy) ? 'unknown' : 'everything' };

@@ -7,10 +7,10 @@ import type { ReplayContext, ReplayRun } from './replay-types.ts';
 import { openScratch } from './scratch.ts';
 
 /**
- * Reads the end of a member's log as runs for a replay, committed or not, and without replaced entries.
- * All entries get the term of the last one.
+ * Reads the end of a member's log for a replay, committed or not, and without replaced entries. All
+ * entries get the term of the last one.
  *
- * @throws {AgentError} The errors of `copyRequests`, before the first run.
+ * @throws {AgentError} The errors of `copyRequests`, before the first entry.
  */
 export async function* readMemberLog(
   { threadProgram }: Pick<ReplayContext, 'threadProgram'>,

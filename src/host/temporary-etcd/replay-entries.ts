@@ -27,9 +27,12 @@ export interface Replay extends ReplayOptions {
   readonly requireSpace?: (bytes: number) => Promise<unknown>;
 }
 
-/** etcd needs about five times the size of a round. Each round starts etcd, which takes longer with a large database. */
+/**
+ * The size of a round. etcd needs about five times as much memory. A large database gets larger
+ * rounds, because each round starts etcd, which then takes longer.
+ */
 const ROUND_BYTES = { min: 32 << 20, max: 128 << 20, shareOfDatabase: 1 / 8 } as const;
-/** The new log, and pages of the database that are half full. */
+/** The disk space for each byte of a round: for the new log, and for half-full database pages. */
 const SPACE_PER_BYTE = 3;
 
 /**
@@ -79,10 +82,10 @@ export async function replayEntries(
 type Base = ReturnType<(typeof REPLAY_JOBS)['read-base']>;
 
 /**
- * Takes the next run if it is from the end of a member's log and has no request, as after an
- * election. etcd would load the whole database for nothing.
+ * Skips the next entries if they are from the end of a member's log and have no request, as after
+ * an election. etcd would load the whole database for nothing.
  *
- * @returns The state after the run, if it was taken.
+ * @returns The state after the entries, if they were skipped.
  */
 async function skipEmptyRun(
   { replay, runs }: Pick<Replaying, 'replay' | 'runs'>,
@@ -132,7 +135,8 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
       revision: wanted,
       positions: stops.map(({ position }) => position),
       firstStop: round.beginsWithJump ? 0 : nextStop(-1, distanceTo(target, before), stops.length),
-      // The next start would load all that is not compacted yet. At the end of the log, a cluster waits.
+      // etcd finishes its compaction, or its next start would load all that is left. The round at
+      // the end of the log skips this, because a cluster waits for its restore.
       finishesCompaction: round.isFull || target !== 'end',
     },
     signal,
@@ -144,9 +148,12 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
 
 interface RoundToCollect {
   readonly requestFile: string;
-  /** A round has only one kind of runs, so that the last committed revision is known. */
+  /**
+   * Whether the entries may be uncommitted. A round never mixes both kinds, so that the last
+   * committed revision is known.
+   */
   readonly mayBeUncommitted: boolean;
-  /** Before the round. */
+  /** The revision of the database before the round. */
   readonly revision: number;
 }
 

@@ -6,7 +6,7 @@ import type { ReplayEntry, ReplayRun, ReplayTarget } from './replay-types.ts';
 
 /** An entry after which the replay can stop. An empty entry follows it: see `driveEtcd`. */
 export interface Stop extends Pick<ReplayRun, 'atMs' | 'revisionAtMost'>, Omit<ReplayEntry, 'request'> {
-  /** Among the requests of the round, from 1 on. */
+  /** The position of the entry among the requests of the round, from 1 on. */
   readonly position: number;
 }
 
@@ -16,13 +16,13 @@ export interface RoundRules {
   readonly skipsCompactions: boolean;
 }
 
-/** What etcd needs for an entry beyond its request. */
+/** The memory that etcd needs for an entry in addition to its request. */
 const ENTRY_BYTES = 128;
-/** A mark is only an upper bound, so a round reads a few more runs than the first that can have the target. */
+/** A round ends after this many marks at or above the target: each is only an upper bound. */
 const MAX_RUNS_PAST_TARGET = 16;
 
 export class Round {
-  /** Between two stops, the revision rises by at most 1. Only the way to the first can be longer. */
+  /** Where etcd can stop. From one stop to the next, the revision rises by at most 1. */
   stops: Stop[] = [];
   /** Whether the first stop is known to be no further than the target. */
   beginsWithJump = false;
@@ -30,7 +30,7 @@ export class Round {
   readonly #rules: RoundRules;
   #position = 0;
   #runsPastTarget = 0;
-  /** The last entry, if it is no stop. */
+  /** The last added entry, unless it is already a stop. */
   #open: Stop | undefined;
 
   constructor(rules: RoundRules) {
@@ -47,7 +47,7 @@ export class Round {
     return [request];
   }
 
-  /** Returns the requests to write for a run. */
+  /** Adds entries to the round. Returns the requests to write for them. */
   add({ entries, atMs, revisionAtMost }: ReplayRun): (Buffer | undefined)[] {
     const isBelow = isBelowTarget(revisionAtMost, this.#rules.target);
     if (!isBelow && revisionAtMost !== undefined) this.#runsPastTarget += 1;

@@ -7,7 +7,7 @@ export interface ReplayContext {
   /** Returns the member's `--bcrypt-cost`, if it has one. See `replayFlags`. */
   readonly bcryptCost?: (signal: AbortSignal) => Promise<number | undefined>;
   readonly threadProgram: ThreadProgram;
-  /** etcd fails after this time without activity. */
+  /** The replay fails if etcd shows no activity for this long. */
   readonly stallMs: number;
   readonly clock: Clock;
 }
@@ -15,11 +15,11 @@ export interface ReplayContext {
 export interface ReplayEntry {
   readonly index: number;
   readonly term: number;
-  /** See `requestForNewCluster`. */
+  /** `undefined` for an entry that the replay skips. See `requestForNewCluster`. */
   readonly request: Buffer | undefined;
 }
 
-/** Entries that follow those of the previous run. `readChain` yields such runs. */
+/** The next consecutive entries for a replay, as `readChain` yields them. */
 export interface ReplayRun {
   readonly entries: readonly ReplayEntry[];
   /** At this time, the committed log ended with the last entry. */
@@ -31,14 +31,14 @@ export interface ReplayRun {
 }
 
 /**
- * Where a replay ends. With a revision, it ends with the write that made this revision: later entries
- * with the same revision, such as a new lease or user, are not applied. `end` is the end of the runs.
+ * Where a replay ends. With a revision, it ends with the write that made it: later entries with the
+ * same revision, such as a new lease or user, are not applied. `end` applies all entries.
  */
 export type ReplayTarget = { readonly index: number } | { readonly revision: number } | 'end';
 
 /** The state of the database after a round. */
 export interface ReplayedRound {
-  /** No process uses the file until the hook returns. Only read it. */
+  /** The path of the database. No process uses it until `onRound` returns. Only read it. */
   readonly database: string;
   /** The revision before this round. The file has every change after it. */
   readonly afterRevision: number;
@@ -48,7 +48,7 @@ export interface ReplayedRound {
 }
 
 export interface ReplayOptions {
-  /** From the entry after the base on. Earlier entries are skipped. Read only as far as needed. */
+  /** The entries to apply. The replay skips those in the base, and reads only what it needs. */
   readonly runs: AsyncIterable<ReplayRun>;
   readonly target: ReplayTarget;
   /** Called after each round with the last entry that was applied. */
@@ -65,11 +65,11 @@ export interface ReplayOptions {
 export interface Replayed {
   /** The last entry in the database. */
   readonly index: number;
-  /** 0 if no entry was applied and the base has no term. */
+  /** The term of the last entry. 0 if no entry was applied and the base has no term. */
   readonly term: number;
   readonly revision: number;
-  /** The revision before the first run with `mayBeUncommitted`. Missing if no such entry was applied. */
+  /** The revision before the first entry that may be uncommitted. Missing if none was applied. */
   readonly committedRevision?: number | undefined;
-  /** The time of the run with the last entry, or else of the last run with a time. */
+  /** The time of the mark that came with the last entry, or else of an earlier mark. */
   readonly atMs?: number | undefined;
 }

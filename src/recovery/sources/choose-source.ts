@@ -34,7 +34,10 @@ export type Source =
       readonly base: PointBase;
       readonly route: Route<Piece>;
     }
-  /** `refused cut`: the operator must name the snapshot, because the cluster never had that state. */
+  /**
+   * A snapshot at the revision, or a later one to cut back. With `refused cut`, the operator must
+   * name the snapshot first, because the cluster never had the state that a cut gives.
+   */
   | {
       readonly from: 'snapshot' | 'refused cut';
       readonly revision: number;
@@ -52,7 +55,7 @@ export function pointOfRequest(
   return source.from === 'latest' && !discardCurrent && followsLog ? { by: 'now' } : undefined;
 }
 
-/** @throws {AgentError} `LOG_GAP` or `POINT_UNAVAILABLE`, with the nearest points. */
+/** Returns the source of a point. @throws {AgentError} `LOG_GAP`, `POINT_UNAVAILABLE` */
 export function chooseSource(survey: PointSurvey, { wanted, mayBeForeign, mayCut }: Wish): Source {
   if (wanted.by === 'now') return newestSource(survey, mayBeForeign);
   if (wanted.by === 'time')
@@ -117,7 +120,7 @@ function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Pi
   return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
 }
 
-/** Leaves only the snapshot that the operator named. */
+/** Returns the survey with only the snapshot that the operator named, if there is one. */
 function inside(survey: PointSurvey, id: string | undefined): PointSurvey {
   if (id === undefined) return survey;
   const snapshots = survey.snapshots.filter((manifest) => manifest.id === id);

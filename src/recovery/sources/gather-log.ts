@@ -9,14 +9,14 @@ export interface GatheredChain extends Chain<Piece> {
   readonly relation: 'current' | 'other';
 }
 
-/** A host or the store, whose pieces are unknown. */
+/** A host or the store that failed to list its pieces. */
 export interface SilentSource {
   readonly name: string;
   readonly problem: string;
 }
 
 export interface GatheredLog {
-  /** The one with the highest revision first, so that a member that began again without data comes last. */
+  /** The chains, the highest revision first, so that the chain of a wiped member comes last. */
   readonly chains: readonly GatheredChain[];
   readonly silent: readonly SilentSource[];
 }

@@ -22,7 +22,7 @@ import type { SourceTask } from './source-task.ts';
 
 type Joint = NonNullable<MemberEndRequest['joint']>;
 
-/** Long, because a replay can take hours. A failed peer is detected by its link. */
+/** Limits a replay on a peer, which can take hours. The link detects a failed peer. */
 const REPLAY_TIMEOUT_MS = 24 * 3_600_000;
 
 /**
@@ -43,7 +43,7 @@ export async function reachMemberEnd(
   if (last === undefined) requireSameHistory(survey, base, log);
   const self = planner.coordinator;
   const known = holdersOf(survey, base);
-  // Only this host has the key for the store.
+  // This host fetches a base that is only in the store, because no other host has the key.
   if (known.length === 0) await bringHere(task, base, []);
   const holders = known.length === 0 ? [self] : [...known];
   const request = { base, holders, ...(last === undefined ? {} : { joint: jointOf(last) }) };
@@ -72,7 +72,7 @@ export async function replayOwnLog(task: SourceTask, request: MemberEndRequest):
   return await makePointSnapshot(points, { base, runs, target: 'end', atMs, onProgress }, signal);
 }
 
-/** The log of the member also stands in for a damaged piece. */
+/** Yields the entries of the pieces up to their end or damage, then those of the member's log. */
 async function* runsToEnd(
   { directories, catalog, points, signal }: SourceTask,
   { base, route, lastIndex }: Reach<Piece>,
@@ -109,7 +109,7 @@ export async function lastEntryOf(
   return undefined;
 }
 
-/** Leaves out the term, which `readMemberLog` does not tell. */
+/** Returns an entry's index and digest. It omits the term, as `readMemberLog` does not tell it. */
 function jointOf({ index, request }: ReplayEntry): Joint {
   return { index, digest: digestOf({ index, term: 0, request }) };
 }
@@ -125,11 +125,11 @@ function requireJoints(entries: readonly ReplayEntry[], joints: readonly Joint[]
   }
 }
 
-/** A leader that was cut off can have other entries than those from which another member made the base. */
+/** Throws unless the member's log surely continues the base. A cut-off leader's log may not. */
 function requireSameHistory(survey: PointSurvey, base: SnapshotManifest, log: MemberLog): void {
   const isComplete = survey.hosts.assessment.newest?.decisiveLog !== undefined;
   const hasBase = base.memberId === log.memberId || (log.committedRevision ?? 0) >= base.revision;
-  // Only for the snapshots on the hosts is it known that no member began again after them.
+  // A host must have the base: only then is it known that no member began again after it.
   if (holdersOf(survey, base).length > 0 && (isComplete || hasBase)) return;
   throw new AgentError('POINT_UNAVAILABLE', `nothing shows that it continues snapshot ${base.id}`);
 }

@@ -41,7 +41,7 @@ export async function reachNewest(
     warnings.push(`The log cannot be used, so this is the newest snapshot: ${message}.`);
     return undefined;
   });
-  // Never less than the newest snapshot has.
+  // The newest snapshot is the result if the replay failed, or has less data.
   const { manifest, holders } =
     made !== undefined && !isBehind(made, newest)
       ? made
@@ -49,7 +49,7 @@ export async function reachNewest(
   return { manifest, holders, warnings: [...warnings, ...successorWarnings(survey, manifest)] };
 }
 
-/** `term`: that of the last entry, if it is known. */
+/** The snapshot that a replay made, with the term of its last entry if that is known. */
 type Made = Omit<Found, 'warnings'> & { readonly term?: number | undefined };
 
 async function replayAll(
@@ -68,7 +68,10 @@ async function replayAll(
   });
 }
 
-/** With a leader, the end of a log can still change, and the pieces follow it within a second. */
+/**
+ * Replays to the end of a member's own log, or returns only warnings. Does not replay while the
+ * cluster has quorum: that end can still change, and the pieces follow it within a second.
+ */
 async function fromMember(
   task: SourceTask,
   survey: PointSurvey,
@@ -129,12 +132,12 @@ function gapWarnings(
   ];
 }
 
-/** A fetched point already has the log. */
+/** Whether no member's log is readable, and the snapshot was not itself made from the log. */
 function isOnlySource({ assessment }: PointSurvey['hosts'], newest: SnapshotManifest): boolean {
   return assessment.newest?.logEnd === undefined && !isPointSnapshot(newest);
 }
 
-/** New hosts have no history of restores. Only the log shows a cluster that has stored no copy yet. */
+/** Warns of other clusters that wrote later. New hosts can know them only from their pieces. */
 function successorWarnings({ chains, lineage }: PointSurvey, manifest: SnapshotManifest): string[] {
   return chains
     .filter(
@@ -152,7 +155,7 @@ function successorWarnings({ chains, lineage }: PointSurvey, manifest: SnapshotM
     );
 }
 
-/** An earlier plan can have left a point with the end of a log that a later leader has replaced. */
+/** Whether a replay has less data than a snapshot, not counting what a later leader replaced. */
 function isBehind({ manifest, term = 0 }: Made, newest: SnapshotManifest): boolean {
   const isReplaced = term > (newest.logEnd?.term ?? Infinity);
   return manifest.revision < (isReplaced ? committedRevisionOf(newest) : newest.revision);

@@ -13,10 +13,10 @@ import { describePoint, reachPoint, type PointRequest, type Reached } from './re
 import { lacksKey, type SourceTask } from './source-task.ts';
 import { viewStore, type StoreView } from './view-store.ts';
 
-/** Long, because a database copy can take hours. A failed peer is detected by its link. */
+/** Limits the copy of a member's data, which can take hours. The link detects a failed peer. */
 const COPY_TIMEOUT_MS = 24 * 3_600_000;
 
-/** The limit in the plan's schema. */
+/** The longest warning that the schema of a plan allows. */
 const MAX_WARNING_LENGTH = 8192;
 
 /**
@@ -33,7 +33,7 @@ export async function planFromRequest(
   const named = source.from === 'point' ? source.point : undefined;
   const input = { ...options, point: named, snapshot: await snapshotOf(task, request) };
   const goesBack = named !== undefined && named.by !== 'now';
-  // A plan cannot read an encrypted store, so it lists an earlier part only to explain a refusal.
+  // Without the key, a plan lists older pieces of the store only to explain a refusal.
   const viewing = viewStore(task, goesBack && !lacksKey(task) ? named : { by: 'now' });
   const view = (): Promise<StoreView> => (goesBack && lacksKey(task) ? viewStore(task, named) : viewing);
   const newestCopy = async (): Promise<NewestCopy> =>
@@ -118,7 +118,7 @@ async function copyMember(
   { agent: named, reason, skipHashCheck, without }: PlanRequest & { readonly agent: string | undefined },
 ): Promise<string> {
   const { signal, onProgress } = task;
-  // Checked before the copy, because the plan would reject the copy later.
+  // The options are checked before the copy, because the plan would reject the copy later.
   if (!skipHashCheck || reason === undefined)
     throw new AgentError('SNAPSHOT_UNVERIFIED', 'the data of a member has no hash to verify');
   const agent = named ?? (await findNewestMember(task.planner, without, signal));
@@ -126,7 +126,7 @@ async function copyMember(
   return (await task.planner.call(agent, 'member.copy', {}, { timeoutMs: COPY_TIMEOUT_MS, signal })).id;
 }
 
-/** Without this check, the plan would say that no host has the snapshot. */
+/** Throws if a snapshot has a newer format. The plan would only say that no host has it. */
 async function refuseNewerSnapshot({ catalog }: SourceTask, id: string): Promise<void> {
   // A snapshot directory that hangs must not prevent a plan.
   const unusable = await catalog.unusable().catch(() => []);

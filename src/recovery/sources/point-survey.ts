@@ -78,7 +78,7 @@ export function holdersOf({ hosts }: PointSurvey, { id }: SnapshotManifest): rea
   return hosts.sound.find(({ manifest }) => manifest.id === id)?.holders ?? [];
 }
 
-/** Returns what the hosts have by themselves. */
+/** Returns the survey without the pieces and copies of the store. */
 export function withoutStore(survey: PointSurvey): PointSurvey {
   const agents = survey.hosts.assessment.hosts.map(({ agent }) => agent);
   const chains = survey.chains.map((chain) => ({
@@ -93,7 +93,7 @@ export function withoutStore(survey: PointSurvey): PointSurvey {
   };
 }
 
-/** Returns the snapshot in the catalog of this host. Without holders, it comes from the store. */
+/** Returns a snapshot of this host. Fetches a missing one from a holder, or from the store. */
 export async function bringHere(
   { planner, catalog, mesh, store, identities, onProgress, signal }: SourceTask,
   manifest: SnapshotManifest,
@@ -108,7 +108,7 @@ export async function bringHere(
   onProgress({ phase: `copying ${id} from ${peers.join(' or ')}` });
   await catalog.requireSpace(sizeBytes);
   const peer = await fetchFromHolders({ catalog, mesh }, { manifest, holders: peers }, signal);
-  // The data is of use without them.
+  // A failed fetch of the included files is ignored, because the data is of use without them.
   await fetchIncludedFiles({ catalog, call: planner.call }, { id, peer }, signal).catch(() => false);
   return await catalog.get(id);
 }

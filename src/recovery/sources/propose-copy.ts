@@ -48,7 +48,7 @@ function isEndOfLog(one: SnapshotManifest, copy: SnapshotManifest, log: LogAfter
 export async function withFetchAdvice(thrown: unknown, find: () => Promise<NewestCopy>): Promise<unknown> {
   const cause = asAgentError(thrown);
   const { code, message, details } = cause;
-  // New hosts found an empty cluster by themselves.
+  // A live cluster counts as no data if it is empty, because new hosts start one by themselves.
   const isEmpty = code === 'GUARD_QUORUM_ALIVE' && details['isEmpty'] === true;
   if (code !== 'NO_SNAPSHOT' && !isEmpty) return thrown;
   const found = await find();
@@ -94,7 +94,7 @@ export async function proposeCopyForEmptyHosts(
   const stored = evidence.hosts
     .flatMap(({ snapshots }) => snapshots)
     .filter((one) => one.id !== id && isVerified(one));
-  // The usual advice covers the snapshots on the hosts.
+  // No copy is proposed if a host has a snapshot that is as new: the usual advice covers that.
   if (stored.some((one) => one.revision >= revision)) return undefined;
   return { ...fetchProposal({ ...found, newest: found.newest }), condition: 'no member has data' };
 }

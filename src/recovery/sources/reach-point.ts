@@ -64,7 +64,7 @@ export async function reachPoint(task: SourceTask, request: PointRequest): Promi
   }
 }
 
-/** Returns the way to a point that only the store has, if the task has no key for it. */
+/** Returns advice on how to fetch a point from the store, if the task has no key for it. */
 export async function adviceForStore(
   task: SourceTask,
   request: PointRequest,
@@ -76,14 +76,14 @@ export async function adviceForStore(
   const way = `but only the secret key opens it. Run \`${commandText(fetchPointCommand(wanted))}\``;
   if (wanted.by === 'now') {
     const revisionIn = (each: PointSurvey): number => revisionAfter(each, newestSnapshot(each, true));
-    // The hosts can have more than the point, because a running cluster has gone on since.
+    // The store must also be ahead of the hosts: a running cluster has gone on since the point.
     const isNewer = revisionIn(survey) > Math.max(reachedRevision, revisionIn(withoutStore(survey)));
     return isNewer ? [`The off-site store has newer writes, ${way}`] : [];
   }
   try {
     const source = chooseSource(survey, request);
     if (source.from !== 'refused cut') return [`The off-site store has this point, ${way}`];
-    // If a host has the snapshot, the refusal itself names it.
+    // A snapshot that a host has needs no advice, because the refusal itself names it.
     if (holdersOf(survey, source.snapshot).length > 0) return [];
     return [`In the off-site store, ${cutAdvice(source, fetchPointCommand)}`];
   } catch (error) {

@@ -10,13 +10,13 @@ import type { Mesh } from '../../mesh/mesh.ts';
 
 /** What this host can restore from: its snapshots, its log, its peers and the store. */
 export interface Sources {
-  /** `coordinator` is this host. */
+  /** Makes plans and calls the peers. Its `coordinator` is this host. */
   readonly planner: Planner;
   readonly directories: DataDirectories;
   readonly catalog: Catalog;
   readonly history: { readonly record: Pick<LineageRecord, 'clusterId' | 'generations'> };
   readonly mesh: Pick<Mesh, 'download'>;
-  /** `undefined` without `snapshots.log`. */
+  /** Follows the log of this host's member. `undefined` without `snapshots.log`. */
   readonly archive: LogArchive | undefined;
   readonly localLog: LogSource;
   readonly store: OffsiteContext | undefined;

@@ -15,7 +15,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { LogAfterCopy } from '../../health/advice/recommend-copy.ts';
 import type { SourceTask } from './source-task.ts';
 
-/** A store that does not respond must not hold up a restore. */
+/** The time limit of each list, so that a store that hangs does not hold up a restore. */
 const LIST_TIMEOUT_MS = { now: 10_000, time: 30_000, revision: 30_000 };
 
 /** What the off-site store had when a request began. The choice and the advice share it. */
@@ -28,7 +28,7 @@ export interface StoreView {
   readonly logAfterNewest?: LogAfterCopy | undefined;
   /** Another cluster that stored copies at the same time. */
   readonly otherClusterId?: string | undefined;
-  /** Of the log, and of all trusted copies that are not dated in the future. */
+  /** The highest revision in the log, and in the trusted copies without a future date. */
   readonly highestRevision: number;
   readonly log?: ViewedLog;
   /** Why the copies could not be listed. */
@@ -36,7 +36,7 @@ export interface StoreView {
 }
 
 interface ViewedLog {
-  /** Its thread ends by itself. */
+  /** Reads the pieces in the store. It needs no closing, because its thread ends by itself. */
   readonly reader: Pick<StoredLog, 'name' | 'read' | 'readAhead' | 'problems' | 'rejectedKey'>;
   /** Returns the pieces near the wanted point, or all. Asks the store only once for each. */
   readonly list: (part: 'near' | 'all') => Promise<PieceSummary[]>;
@@ -52,7 +52,7 @@ export async function viewStore(
   if (store === undefined) return NO_STORE;
   const timeoutMs = LIST_TIMEOUT_MS[wanted.by];
   const late = (): AgentError => new AgentError('TIMED_OUT', noAnswerText(timeoutMs));
-  // An operator who brings a key asks for the store, and waits for it.
+  // With a secret key, lists have no time limit, because the operator has asked for the store.
   const limited = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     identities.length > 0
       ? work(signal)
@@ -62,7 +62,7 @@ export async function viewStore(
   const list: ListLog = (window) =>
     (lists[JSON.stringify(window)] ??= limited((each) => reader.list(window, each)));
   try {
-    // The base of an old point can be a copy that is marked as expired.
+    // The list for an earlier point includes expired copies, because one can be its base.
     const listed = await limited((each) => (wanted.by === 'now' ? listLiveCopies : listCopies)(store, each));
     const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
     const pieces = await list(windowFor({ by: 'now' }, copies)).catch(() => undefined);
@@ -88,7 +88,7 @@ export async function viewStore(
 
 type ListLog = (window: StoredWindow) => Promise<PieceSummary[]>;
 
-/** @param recent - `undefined` if the log could not be listed. */
+/** Returns how far the stored log continues a copy. `recent` is `undefined` if its list failed. */
 async function findLogAfter(
   copy: SnapshotManifest,
   { lineage }: OffsiteContext,
@@ -96,7 +96,7 @@ async function findLogAfter(
   list: ListLog,
 ): Promise<LogAfterCopy | undefined> {
   if (lineage({ ...copy, revision: Infinity }) === 'discarded') return undefined;
-  // `--at now` never gives less than the copy, so that advice is also right if the log is unknown.
+  // An unknown log counts as continuing the copy, because `--at now` never gives less than it.
   const unknown = { revisionAtMost: copy.revision, untilMs: Date.parse(copy.takenAt) };
   if (recent === undefined) return unknown;
   if (highestRevisionOf({ pieces: recent }) <= copy.revision) return undefined;
@@ -105,6 +105,6 @@ async function findLogAfter(
     const [revisionAtMost, untilMs] = [route?.revisionAtMost ?? 0, route && lastTimeOf(route)];
     return untilMs !== undefined && revisionAtMost > copy.revision ? { revisionAtMost, untilMs } : undefined;
   };
-  // The index in a snapshot of etcd 3.4 can be that of a much earlier write.
+  // The whole log is the fallback: a 3.4 snapshot can have the index of a much earlier write.
   return endIn(recent) ?? (await list({}).then(endIn, () => unknown));
 }

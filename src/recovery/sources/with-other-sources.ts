@@ -3,7 +3,7 @@ import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { PointSurvey } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 
-/** Each attempt can be a long replay. */
+/** Limits the attempts to make a point, because each can be a long replay. */
 const MAX_ATTEMPTS = 4;
 
 /**
@@ -69,7 +69,7 @@ function without(survey: PointSurvey, { code, details }: AgentError): PointSurve
   return { ...survey, chains };
 }
 
-/** No piece gave the entry after `index`. The times of what is left of such a piece are unknown. */
+/** Cuts a piece off at `index` if it failed to give the next entry. The rest has no times. */
 function endedAt(piece: Piece, index: number): Piece[] {
   if (piece.lastIndex <= index || piece.firstIndex > index + 1) return [piece];
   const { firstMs: _, lastMs: __, ...rest } = piece;

@@ -18,12 +18,12 @@ export class ChainUpload {
   /** Since when this host has had something that the store lacks, while the store got nothing. */
   waitingSinceMs: number | undefined;
   completeAtMs: number | undefined;
-  /** The last result of `findWithheld`. */
+  /** The last result of `findMemberWithheld`: why the log must stay on this host, if it must. */
   verdict: { readonly withheld: Withheld | undefined; readonly atMs: number } | undefined;
   readonly #archive: Pick<LogArchive, 'blocksAfter'>;
-  /** The entries after the end of the store are known up to here, and none of them is a write. */
+  /** The entries from the end of the store up to this index were read, and none is a write. */
   #quietIndex = 0;
-  /** An entry that the store must get. */
+  /** The last entry that was found to need an upload: a write, or the first after a gap. */
   #wantedIndex = 0;
   /** The gaps for which this host has nothing, by their `afterIndex`. */
   readonly #unfillable = new Set<number>();
@@ -38,12 +38,12 @@ export class ChainUpload {
     return Math.max(endOf(this.facts), this.#quietIndex);
   }
 
-  /** Exact, unlike `isSameChain`: what is known about the store must not outlive a wipe of the member. */
+  /** Whether the member's log still is this chain. Unlike `isSameChain`, it notices a wipe. */
   isContinuedBy({ clusterId, origin }: ChainId, lastIndex: number): boolean {
     return clusterId === this.chain.clusterId && origin === this.chain.origin && lastIndex >= this.lastIndex;
   }
 
-  /** Returns whether the store has more entries than this host knew. */
+  /** Adds facts about the store. Returns whether it has more entries than this host knew. */
   learn(facts: StoredFacts): boolean {
     const { ranges } = this.facts;
     this.facts = mergeFacts(this.facts, facts);
@@ -65,7 +65,7 @@ export class ChainUpload {
     return this.#wantedIndex > this.safeIndex ? { afterIndex, beforeIndex: Infinity } : undefined;
   }
 
-  /** This host may not upload what it has for this gap. */
+  /** Stops the attempts to fill a gap, because this host may not upload what it has for it. */
   giveUp({ afterIndex, beforeIndex }: Lack): void {
     if (beforeIndex !== Infinity) this.#unfillable.add(afterIndex);
   }
@@ -78,7 +78,7 @@ export class ChainUpload {
   async #findWrite(signal: AbortSignal): Promise<void> {
     for await (const block of this.#archive.blocksAfter(this.chain, this.safeIndex, signal)) {
       const { safeIndex } = this;
-      // Entries that this host has missed can have been writes.
+      // Any entry after a gap needs an upload, because the missed entries can have been writes.
       const followsGap = safeIndex > 0 && block.firstIndex > safeIndex + 1;
       const wanted = entriesOf(block).find(
         (entry) => entry.index > safeIndex && (followsGap || isWrite(entry)),

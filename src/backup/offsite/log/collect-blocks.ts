@@ -2,7 +2,7 @@ import { MAX_LOOK_DISTANCE_MS } from '../../pieces/coverage.ts';
 import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
 import { hasPassword } from './entry-kinds.ts';
 
-/** Limits the memory of the uploader and of a reader. One block can be larger. */
+/** Limits an uploaded piece, and so the memory to write or read it. One block can be larger. */
 export const MAX_PIECE_BYTES = 4 << 20;
 
 interface Limits {
@@ -20,7 +20,7 @@ export async function collectBlocks(
   let sizeBytes = 0;
   for await (const block of source) {
     if (block.firstIndex >= beforeIndex) break;
-    // After an upgrade, the pieces on the host still have entries of etcd 3.4.
+    // Blocks with a password need encryption. They can remain from etcd 3.4 after an upgrade.
     if (!isEncrypted && entriesOf(block).some(hasPassword)) continue;
     const last = blocks.at(-1);
     sizeBytes += block.bytes.length;
@@ -31,7 +31,7 @@ export async function collectBlocks(
   return { blocks, hasMore: false };
 }
 
-/** A summary promises that a piece has no gap, and that only its first look follows a pause. */
+/** Whether a block may follow another in one piece. A summary promises no gap and no pause. */
 function continues(last: LogBlock, { firstIndex, previousDigest, afterMs, atMs }: LogBlock): boolean {
   if (firstIndex !== last.lastIndex + 1 || (previousDigest ?? last.lastDigest) !== last.lastDigest)
     return false;

@@ -4,14 +4,14 @@ import type { LogEntry } from '../../pieces/log-block.ts';
 
 // The numbers are the fields of InternalRaftRequest (etcd: api/etcdserverpb/raft_internal.proto).
 
-/** A range, the checkpoint of a lease, and questions about authentication, users and roles. */
+/** The requests that are no writes: a range, a lease checkpoint, and reads of auth data. */
 const WITHOUT_CHANGE: readonly number[] = [3, 11, 1013, 1102, 1106, 1107, 1202];
 const ALARM = 10;
-/** Of AlarmRequest. The action 0 only lists the alarms, as health checks do. */
+/** The field `action` of AlarmRequest. Action 0 only lists the alarms, as health checks do. */
 const ALARM_ACTION = 1;
-/** A new user, and a new password. */
+/** The requests that can have a password: to add a user, and to change a password. */
 const WITH_PASSWORD: readonly number[] = [1100, 1103];
-/** Of both requests. From 3.5 on, the member that gets the request empties it, and sends a hash. */
+/** The field with the clear password. From 3.5 on, the member empties it, and sends a hash. */
 const PASSWORD = 2;
 
 /** Whether a restore without this entry can lose something. */

@@ -4,14 +4,14 @@ import type { StoredPiece } from './list-pieces.ts';
 
 // Which pieces `prune` removes from the store, and which copies it must leave for the others. Pure.
 
-/** A usable copy. */
+/** A usable off-site copy from which a replay can begin. */
 export interface StoredBase extends Base {
   readonly id: string;
   readonly clusterId: string;
 }
 
 export interface PieceExpiry {
-  /** The oldest first, so that an interrupted removal leaves no gap. */
+  /** The pieces to remove, the oldest first, so that an interrupted removal leaves no gap. */
   readonly expired: readonly StoredPiece[];
   readonly baseIds: ReadonlySet<string>;
 }
@@ -45,7 +45,7 @@ export function expirePieces(
   return { expired, baseIds };
 }
 
-/** The first base in the window takes the place of the one before it later. Without it, no piece could ever go. */
+/** Returns the last base before the window, and the next one, which later lets old pieces go. */
 function neededBases(stretch: Stretch, bases: readonly StoredBase[], windowStartMs: number): StoredBase[] {
   const byTime = basesOf(stretch, bases).sort((a, b) => a.takenAtMs - b.takenAtMs);
   return [
@@ -54,7 +54,7 @@ function neededBases(stretch: Stretch, bases: readonly StoredBase[], windowStart
   ].filter((base) => base !== undefined);
 }
 
-/** The time counts, too: a copy from an earlier history of the cluster ID can have any index. */
+/** Whether a piece ends after a base, by index or time: an earlier history can have any index. */
 function follows({ lastIndex, endMs }: StoredPiece, { index, takenAtMs }: Base): boolean {
   return lastIndex > index || endMs > takenAtMs + MAX_CLOCK_OFFSET_MS;
 }

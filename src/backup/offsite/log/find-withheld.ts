@@ -5,7 +5,7 @@ import type { Withheld } from '../log-upload-state.ts';
 
 export interface UploadingMember {
   readonly etcd: Pick<EtcdClient, 'status' | 'clusterVersion'>;
-  /** See `OwnStray`. */
+  /** Whether this host lost its data, and its etcd then founded a cluster of its own. */
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
 }
 

@@ -7,19 +7,19 @@ import type { CopyTrust } from '../copy-trust.ts';
 import { LOG_PREFIX, parsePieceName, startOfNames, type NamedPiece } from './piece-names.ts';
 import { downloadPiece } from './sealed-piece.ts';
 
-/** Each can have some MiB. */
+/** How many pieces a list downloads and checks at once. Each can have some MiB. */
 const CHECKS_AT_ONCE = 6;
 
 export interface StoredPiece extends NamedPiece, PieceSummary {
-  /** By the clock of the store. */
+  /** When the piece was stored, by the clock of the store. */
   readonly storedAtMs: number;
 }
 
 export interface PieceList {
   readonly pieces: readonly StoredPiece[];
-  /** By name, for the pieces that were checked. These include both ends of each stretch. */
+  /** The seals of the checked pieces, by name. These include both ends of each stretch. */
   readonly seals: ReadonlyMap<string, Pick<PieceSeal, 'by' | 'sinceIndex'>>;
-  /** By name, why an object is not in `pieces`. */
+  /** Why each refused object is not listed as a piece, by its name. */
   readonly refused: ReadonlyMap<string, string>;
 }
 
@@ -54,7 +54,7 @@ export async function listPieces(
     else seals.set(piece.name, { by: found.seal.by, sinceIndex: found.seal.sinceIndex });
     return !('problem' in found);
   };
-  // The reach grows, so that a long run of false pieces needs few rounds.
+  // Each pass checks more neighbours, so that many false pieces in a row need few passes.
   for (let reach = 0, isSettled = false; !isSettled; reach = 2 * reach + 1) {
     isSettled = true;
     const unchecked = findDoubtful(pieces, reach).filter(({ name }) => !seals.has(name));
@@ -62,7 +62,7 @@ export async function listPieces(
     pieces = pieces.filter(({ name }) => !refused.has(name));
   }
   const { untilMs = Infinity, ...unlimited } = selection;
-  // A false name must not end the list early.
+  // If a false name has ended the list early, list again without an end.
   if (scanned.isCut && pieces.every(({ endMs }) => endMs < untilMs))
     return await listPieces(store, unlimited);
   return { pieces, seals, refused };

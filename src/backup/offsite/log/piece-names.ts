@@ -3,20 +3,20 @@ import type { PieceSummary } from '../../../formats/log-piece.ts';
 // The name of a piece in the store has its summary, and sorts by its end. So a list needs no request for each piece,
 // and can begin at a time. Pure.
 
-/** Earlier releases list only the copies, and a lifecycle rule can have this prefix. */
+/** The prefix of all pieces. Earlier releases do not list it, and a lifecycle rule can use it. */
 export const LOG_PREFIX = 'log/';
 
 const DIRECTORY_MS = 10 * 60_000;
 const NAME =
   /^log\/\d{8}T\d{4}Z\/(\d{13})_([0-9a-f]{16})_([0-9a-f]{64})?_(\d{1,15})-(\d{1,15})_(\d{0,13})-(\d{0,13})-(e?)_(\d{0,15})_[0-9a-f]{8}$/;
 
-/** What a name claims. */
+/** What the name of a piece in the store claims about the piece. */
 export interface NamedPiece extends Omit<PieceSummary, 'sizeBytes'> {
   /** `lastMs`, or the time of the upload for a piece without a mark. */
   readonly endMs: number;
 }
 
-/** @param random - 8 hex digits, so that nobody can take the name in advance. */
+/** Returns a piece's name. `random` has 8 hex digits, so that nobody can take the name first. */
 export function pieceNameOf(piece: Omit<NamedPiece, 'name'>, random: string): string {
   const { endMs, clusterId, origin, firstIndex, lastIndex, afterMs, firstMs, lastMs, revisionAtMost } = piece;
   const times = [afterMs, firstMs, lastMs === undefined ? '' : 'e'].join('-');
@@ -31,7 +31,7 @@ export function startOfNames(endMs: number): string {
   return `${LOG_PREFIX}${minute}Z/${`${ms}`.padStart(13, '0')}`;
 }
 
-/** Returns `undefined` for a name that no agent of this release makes. */
+/** Returns what the name of a piece claims, or `undefined` if this release makes no such name. */
 export function parsePieceName(name: string): NamedPiece | undefined {
   const match = NAME.exec(name);
   if (match === null) return undefined;

@@ -17,9 +17,9 @@ import { pieceNameOf } from './piece-names.ts';
 import { sealPiece } from './sealed-piece.ts';
 
 const MINUTE_MS = 60_000;
-/** This host can decrypt the pieces of the header that it has in memory. */
+/** How long pieces share a header of age. This host can decrypt them until it makes a new one. */
 const HEADER_MS = 60 * MINUTE_MS;
-/** A busy cluster has a piece in the first list, and an idle one has few in the last. */
+/** How far back to list pieces, until one is found. Only an idle cluster needs the whole list. */
 const LOOK_BACK_MS = [MINUTE_MS, 60 * MINUTE_MS, Infinity];
 
 /** The requests of the uploader. They have a thread of their own, so they never wait for the upload of a copy. */
@@ -31,7 +31,7 @@ export class PieceStore {
   constructor(context: OffsiteContext, everyMs: number) {
     this.#context = context;
     const idleMs = Math.max(MINUTE_MS, 3 * everyMs);
-    // On a busy host, a thread with a low priority would be late just when there is most to lose.
+    // The thread keeps its priority. Otherwise it would be late on a busy host, with most to lose.
     this.#session = new KeptSession(context.store, { idleMs, keepsPriority: true });
   }
 
@@ -42,7 +42,7 @@ export class PieceStore {
    */
   async look(upload: ChainUpload, signal: AbortSignal): Promise<StoredFacts> {
     const { chain, facts, lastIndex } = upload;
-    // A piece that ended before this host began, or after its last entry, can be from another history of the cluster ID.
+    // Pieces that end outside the log of this host are ignored: they can be of another history.
     const first = await upload.firstBlockAfter(0, signal);
     const beganAtMs = first?.afterMs ?? first?.atMs ?? 0;
     const isWanted = (piece: StoredPiece): boolean =>
@@ -97,7 +97,7 @@ export class PieceStore {
     await this.#session.close();
   }
 
-  /** The first piece can come before the first copy. */
+  /** Claims the store for this cluster if needed, as a piece can come before the first copy. */
   async #claim(signal: AbortSignal): Promise<void> {
     const context = this.#context;
     if (context.claim.file.location === context.location && context.findings.current !== undefined) return;
@@ -121,7 +121,7 @@ function factsOf({ pieces, seals }: PieceList): StoredFacts {
   const ranges = stretchesOf(pieces).map(({ firstIndex, lastIndex }) => ({ firstIndex, lastIndex }));
   const first = pieces.reduce((a, b) => (b.firstIndex < a.firstIndex ? b : a));
   const last = pieces.reduce((a, b) => (b.lastIndex > a.lastIndex ? b : a));
-  // The list has only the newest pieces.
+  // The seal tells where the stored entries begin, because the list has only the newest pieces.
   const firstIndex = seals.get(first.name)?.sinceIndex ?? first.firstIndex;
   const earlier = { firstIndex, lastIndex: first.lastIndex };
   return { ranges: [earlier, ...ranges], lastMs: last.lastMs, by: seals.get(last.name)?.by };

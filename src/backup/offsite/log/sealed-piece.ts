@@ -11,7 +11,7 @@ import type { StoreSession } from '../../stores/store-session.ts';
 import type { CopyTrust } from '../copy-trust.ts';
 import type { OffsiteContext } from '../offsite-context.ts';
 
-/** Has the seal. More of an object is read only if a trusted host has signed its size. */
+/** The size of the first read of a piece. More is read only if a trusted host signed the size. */
 const FIRST_READ_BYTES = 512 << 10;
 
 interface PieceToSeal {
@@ -19,7 +19,7 @@ interface PieceToSeal {
   /** The header and the blocks. */
   readonly parts: readonly Buffer[];
   readonly sinceIndex: number;
-  /** Without it, the piece is not encrypted. */
+  /** The header of age with its file key. Without it, the piece is not encrypted. */
   readonly ageHeader: AgeHeader | undefined;
 }
 
@@ -43,7 +43,7 @@ export async function sealPiece(
   return Buffer.concat([Buffer.from(`${JSON.stringify({ ...document, signature })}\n`), ...body]);
 }
 
-/** A trusted host has stored these bytes under this name. */
+/** A downloaded piece whose bytes and name a trusted host has signed. */
 export interface CheckedPiece {
   readonly seal: PieceSeal;
   readonly body: Buffer;
@@ -101,7 +101,7 @@ async function readPart(
   if (read === undefined) return { problem: 'it was removed' };
   if ('bytes' in read) return Buffer.from(read.bytes.buffer, read.bytes.byteOffset, read.bytes.length);
   const { kind, code, message } = read.failure;
-  // The next attempt can succeed, so the log must not seem to end before this piece.
+  // A temporary failure throws, because the log must not seem to end before this piece.
   if (kind === 'fault' && code === 'REMOTE_UNAVAILABLE') throw new AgentError(code, message);
   return { problem: message };
 }

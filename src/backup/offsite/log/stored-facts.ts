@@ -5,7 +5,7 @@ import { MAX_STORED_RANGES, type StoredFacts } from '../../../formats/offsite/lo
 /** Entries that the store lacks. */
 export interface Lack {
   readonly afterIndex: number;
-  /** The next entry in the store. `Infinity` at its end. */
+  /** The next entry that the store has. `Infinity` if it has no later one. */
   readonly beforeIndex: number;
 }
 
