@@ -35,7 +35,7 @@ export async function* readChain(
   const position: Position = { index: afterIndex, digest: undefined };
   const problems: string[] = [];
   let usable = pieces.filter((piece) => piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex);
-  for (let route = routeOf(usable, afterIndex, lastIndex); position.index < lastIndex;) {
+  for (let route = piecesToRead(usable, afterIndex, lastIndex); position.index < lastIndex;) {
     if (route.length === 0) throw gapAfter(position.index, problems);
     announce(route, signal);
     for (const piece of route) {
@@ -48,12 +48,12 @@ export async function* readChain(
         break;
       }
     }
-    route = routeOf(usable, position.index, lastIndex);
+    route = piecesToRead(usable, position.index, lastIndex);
   }
 }
 
 /** Returns the pieces to read for a range of entries, in order, up to the first gap. */
-function routeOf(pieces: readonly Piece[], afterIndex: number, lastIndex: number): Piece[] {
+function piecesToRead(pieces: readonly Piece[], afterIndex: number, lastIndex: number): Piece[] {
   const ranks = new Map(pieces.map((piece, rank) => [piece, rank]));
   const waiting = pieces.toSorted((a, b) => b.firstIndex - a.firstIndex);
   const route: Piece[] = [];

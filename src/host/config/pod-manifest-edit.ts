@@ -16,7 +16,7 @@ const FLAG_IN_WORD = /((?:^|\s)--?initial-cluster-state(?:=|\s+))[^\s;]+/g;
  *
  * @throws {AgentError} `SUPERVISOR_FAILED` if the text is no pod that can be changed.
  */
-export function withStartMark(text: string, mark: string): string {
+export function withStartAnnotation(text: string, mark: string): string {
   const metadata = mapAt(podIn(text), 'metadata');
   const annotations = metadata.get('annotations', true);
   if (!isMap(annotations)) return checked(withValue(text, metadata, 'annotations', { [ANNOTATION]: mark }));

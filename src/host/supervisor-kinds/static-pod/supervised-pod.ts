@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
-import { withClusterState, withStartMark } from '../../config/pod-manifest-edit.ts';
+import { withClusterState, withStartAnnotation } from '../../config/pod-manifest-edit.ts';
 import { sendSignal } from '../../procfs/process-identity.ts';
 import { ManifestFile } from '../../supervisor/parked-manifest.ts';
 import type { SupervisorContext } from '../../supervisor/supervisor.ts';
@@ -147,5 +147,8 @@ export class SupervisedPod {
 }
 
 function edited(text: string, container: string, state: ClusterState | undefined): string {
-  return withStartMark(state === undefined ? text : withClusterState(text, container, state), randomUUID());
+  return withStartAnnotation(
+    state === undefined ? text : withClusterState(text, container, state),
+    randomUUID(),
+  );
 }

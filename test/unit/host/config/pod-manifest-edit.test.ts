@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { withClusterState, withStartMark } from '../../../../src/host/config/pod-manifest-edit.ts';
+import { withClusterState, withStartAnnotation } from '../../../../src/host/config/pod-manifest-edit.ts';
 
 const FLAG = '--initial-cluster-state';
 const VARIABLE = 'ETCD_INITIAL_CLUSTER_STATE';
@@ -22,7 +22,7 @@ spec:
 `;
 
 function edit(text: string, mark = 'one'): string {
-  return withStartMark(withClusterState(text, 'etcd', 'existing'), mark);
+  return withStartAnnotation(withClusterState(text, 'etcd', 'existing'), mark);
 }
 
 function podWith(container: string): string {
@@ -56,7 +56,7 @@ describe('the changes to a manifest', () => {
   test.each(['annotations:', 'annotations: null', 'annotations: {}', 'annotations: # none'])(
     'fill `%s`',
     (line) => {
-      const text = withStartMark(`metadata:\n  ${line}\n  name: etcd\n`, 'one');
+      const text = withStartAnnotation(`metadata:\n  ${line}\n  name: etcd\n`, 'one');
       expect(parse(text)).toEqual({
         metadata: { name: 'etcd', annotations: { 'etcd-lifeboat/start': 'one' } },
       });
