@@ -12,7 +12,7 @@ import { chainToContinue, firstIndexOf, newChain } from './choose-start.ts';
 import { chainName, chainOf, madeUpOrigin } from './piece-names.ts';
 import { endMsOf, type LocalBase } from './piece-retention.ts';
 
-/** One log, and the chain that gets its entries. */
+/** A position in the member's log, and the chain of pieces that gets the entries from there. */
 export interface Following {
   readonly identity: LogIdentity;
   readonly cursor: WalCursor;

@@ -102,7 +102,7 @@ export class ChainAppender {
     const { end } = this;
     if (end?.isMarked !== true) return;
     if (this.#parts.clock.now() < (this.#knownMs ?? 0) - MAX_LOOK_DISTANCE_MS) {
-      // The clock jumped back. The times of the last piece must not grow from there.
+      // If the clock was set back, the open piece is closed: the times in a piece never fall.
       await this.#parts.writer.close();
       [this.end, this.#knownMs] = [{ ...end, isMarked: false }, undefined];
       return;

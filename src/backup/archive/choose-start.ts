@@ -18,7 +18,7 @@ export function newChain(pieces: readonly PieceSummary[], log: ChainId, madeUp: 
 }
 
 interface LogExtent {
-  /** The first index of each segment. */
+  /** The index of the first entry in each file of the member's log. */
   readonly segments: readonly number[];
   readonly appliedIndex: number;
   readonly revision: number;

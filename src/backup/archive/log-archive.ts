@@ -18,7 +18,7 @@ export interface ArchiveState {
 
 /** Follows the log of this host's member, and stores its committed entries as pieces. */
 export interface LogArchive {
-  /** The pieces of this host, with the open one. */
+  /** Lists and reads the pieces of this host, including the one that is being written. */
   readonly source: LogSource;
   readonly state: ArchiveState;
 

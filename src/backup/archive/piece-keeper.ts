@@ -24,7 +24,7 @@ export interface KeeperOptions extends LogLimits {
 
 const TIDY_EVERY_MS = 60_000;
 
-/** Keeps the pieces within the window, the size, and the space that etcd leaves. */
+/** Removes pieces that are older than the window, over the size limit, or in etcd's way. */
 export class PieceKeeper {
   /** The name of the piece that the log continues. The archive sets it, and it never expires. */
   newest: string | undefined;

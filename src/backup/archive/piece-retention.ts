@@ -78,7 +78,7 @@ export function chainsIn(pieces: readonly PieceSummary[]): PieceSummary[][] {
   return [...chains.values()].sort((a, b) => endMsOf(a) - endMsOf(b));
 }
 
-/** Returns the latest time in the summaries of the pieces, or 0. */
+/** Returns the latest time that any of the pieces records, or 0. */
 export function endMsOf(pieces: readonly PieceSummary[]): number {
   return pieces.reduce((ms, { afterMs = 0, lastMs = 0 }) => Math.max(ms, afterMs, lastMs), 0);
 }

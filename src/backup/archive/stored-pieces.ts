@@ -25,7 +25,7 @@ const READ_BYTES = 256 << 10;
 interface OpenPiece {
   readonly summary: PieceSummary;
   readonly header: Buffer;
-  /** Where each block begins. */
+  /** The position of each block in the file of the open piece. */
   readonly blocks: readonly { readonly lastIndex: number; readonly offset: number }[];
 }
 

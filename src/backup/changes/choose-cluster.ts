@@ -2,7 +2,6 @@ import { momentText } from '../../base/moment-text.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import type { Times } from './choose-revisions.ts';
 
-/** The cluster whose writes are listed. */
 export interface ListedCluster {
   /** The ID of the listed cluster, if a restore has replaced it. */
   readonly formerId?: string | undefined;

@@ -21,7 +21,7 @@ export function snapshotsOfHistory(
   clusterId: string | undefined,
 ): SnapshotManifest[] {
   const own = manifests.filter((each) => each.clusterId === clusterId);
-  // Snapshots up to the last loss of data do not count, as the cluster uses their revisions again.
+  // A wiped cluster uses its revisions again, so its snapshots from before the wipe are left out.
   const endedMs = Math.max(...own.filter(({ endsHistory }) => endsHistory).map(takenMsOf));
   return own.filter((each) => canBeLatest(each) && takenMsOf(each) > endedMs);
 }

@@ -14,7 +14,7 @@ export interface Mark {
   readonly atMs: number;
 }
 
-/** Writes are listed with whole seconds. */
+/** `lifeboat changes` shows the times of writes in whole seconds. */
 export const SECOND_MS = 1000;
 
 /**

@@ -16,22 +16,22 @@ export interface ChangesToRead {
   /** Only keys with one of these prefixes are reported. They are Latin-1 text. */
   readonly prefixes: readonly string[];
   readonly maxKeyBytes: number;
-  /** The batch ends when its changes take about so much memory. */
+  /** A batch of changed keys ends when it takes about this much memory. */
   readonly batchBytes: number;
 }
 
 export interface ChangeBatch {
   readonly changes: KeyChange[];
-  /** Where the next batch begins. */
+  /** The position in the database at which the next batch of changes begins. */
   next: ChangePlace;
 }
 
-/** The file has only some of the changes up to this revision. */
+/** etcd has compacted the database, so it lacks some changes up to this revision. */
 export interface Compacted {
   readonly compactRevision: number;
 }
 
-/** The memory of a change beside its key. */
+/** The memory that one changed key needs in addition to its name. */
 const CHANGE_BYTES = 120;
 const PROTOBUF_MARK = 'k8s\0';
 
@@ -68,7 +68,7 @@ function fillBatch(file: PageFile, wanted: ChangesToRead, batch: ChangeBatch): v
   let sizeBytes = 0;
   for (const change of changesFrom(file, from)) {
     const { modRevision, sub, bytes, head } = change;
-    // Changes are numbered without a gap, so a gap is the sign of a reused page.
+    // etcd numbers its changes without a gap. A gap shows that it reused a page during the read.
     if (!follows(change, batch.next)) file.requireUnchanged();
     batch.next = { modRevision, sub };
     if (modRevision > lastRevision || sizeBytes >= batchBytes) return;

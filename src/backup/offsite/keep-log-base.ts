@@ -94,7 +94,7 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
   if (base !== undefined) await storeBase(context, upload, base, signal);
 }
 
-/** The entry up to which a base must reach. */
+/** Returns the lowest raft index that a snapshot needs to be a base of a stretch. */
 async function indexBefore({ upload, firstIndex }: Need, signal: AbortSignal): Promise<number> {
   return (firstIndex ?? (await upload.firstBlockAfter(0, signal))?.firstIndex ?? Infinity) - 1;
 }

@@ -5,7 +5,7 @@ import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 /** After a longer pause between looks, the new entries have no known time, and begin a piece. */
 export const MAX_LOOK_DISTANCE_MS = 5000;
 
-/** Entries without a gap. */
+/** Consecutive entries of one chain, and the pieces that have them. */
 export interface Stretch<P extends PieceSummary = PieceSummary> {
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -80,7 +80,7 @@ export function markedTimes({ pieces }: Stretch): TimeRange[] {
   for (const piece of byIndex) {
     const own = timesOf(piece);
     if (own !== undefined) ranges.push(own);
-    // Nothing was written between the end of one piece and the look before the next.
+    // The time from the end of a piece to the look before the next is covered: it had no write.
     const [fromMs, toMs] = [furthest?.lastMs, piece.afterMs];
     if (fromMs !== undefined && toMs !== undefined && fromMs <= toMs) ranges.push({ fromMs, toMs });
     if (piece.lastIndex > (furthest?.lastIndex ?? 0)) furthest = piece;

@@ -9,7 +9,7 @@ import { AgentError } from '../../base/agent-error.ts';
 export interface LogEntry {
   readonly index: number;
   readonly term: number;
-  /** See `requestForNewCluster`. `undefined` for an entry that a replay skips. */
+  /** The encoded request of the entry. `undefined` for an entry that a replay skips. */
   readonly request: Buffer | undefined;
 }
 
@@ -19,7 +19,7 @@ export interface BlockMark {
   readonly afterMs?: number | undefined;
   /** At this time, the committed log ended with this block. Missing if the look has further blocks. */
   readonly atMs?: number | undefined;
-  /** The revision after the last entry is at most this. */
+  /** An upper bound of etcd's revision after the last entry of the block. */
   readonly revisionAtMost?: number | undefined;
 }
 
@@ -28,7 +28,7 @@ export interface LogBlock extends BlockMark {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** `digestOf` the entry before the first. Missing if the follower never saw it. */
+  /** The hash of the entry before this block. Missing if the agent never read that entry. */
   readonly previousDigest: string | undefined;
   readonly lastDigest: string;
   /** The size of the entries without compression. */

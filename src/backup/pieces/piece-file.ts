@@ -38,7 +38,7 @@ export async function* readPiece(
   if (header === undefined || pending.sizeBytes > 0) throw damagedLog('the piece is cut off');
 }
 
-/** What a summary says about the blocks of a piece. */
+/** The range of entries and times in the blocks of a piece. */
 export type PieceExtent = Omit<PieceSummary, 'name' | 'clusterId' | 'origin' | 'sizeBytes'>;
 
 /** Returns the extent of a piece after one more block. */

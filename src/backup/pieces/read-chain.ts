@@ -14,7 +14,7 @@ export interface IndexRange {
   readonly lastIndex: number;
 }
 
-/** How far a read has come. */
+/** The last entry that a read of a chain has returned. */
 interface Position {
   index: number;
   /** The digest of the entry at `index`. Unknown before the first block is read. */

@@ -19,7 +19,7 @@ export interface PointSources<P extends PieceSummary = PieceSummary> {
   /** The snapshots that no host doubts. */
   readonly snapshots: readonly SnapshotManifest[];
   readonly generations: readonly Generation[];
-  /** How a revision of a cluster relates to the present one. */
+  /** Tells whether a revision of a cluster is in the history of the present cluster. */
   readonly lineage: (position: {
     readonly clusterId?: string | undefined;
     readonly revision: number;
@@ -58,7 +58,7 @@ export function chooseTime<P extends PieceSummary>(sources: PointSources<P>, atM
   const has = ({ fromMs, toMs }: TimeRange): boolean => fromMs <= atMs && atMs <= toMs;
   const { route } = covering.find(({ ranges }) => ranges.some(has)) ?? {};
   const base = route?.bases.findLast(({ takenAtMs }) => takenAtMs <= atMs);
-  // The clocks of the hosts differ, so the marks of only one piece count.
+  // A time is looked up in the marks of one piece only, because the clocks of hosts differ.
   const piece =
     route?.pieces.find((each) => [timesOf(each) ?? []].flat().some(has)) ??
     route?.pieces

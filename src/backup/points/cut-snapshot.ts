@@ -7,18 +7,18 @@ import type { OnPointProgress, PointContext } from './point-context.ts';
 import { copyBase } from './replay-log.ts';
 
 interface SnapshotToCut {
-  /** A verified snapshot in the catalog of this host. */
+  /** The snapshot to cut back. It is verified, and in the catalog of this host. */
   readonly base: SnapshotManifest;
   readonly revision: number;
-  /** The new file. It gets no trailer. The caller removes it after an error. */
+  /** The path for the cut database, without a trailer. The caller removes it after an error. */
   readonly to: string;
   readonly onProgress: OnPointProgress;
 }
 
 interface CutSnapshot {
-  /** What the base has at the revision. The new file must have the same. */
+  /** The key count and hash of the base at the revision. The cut must have the same. */
   readonly expected: Pick<SoundKeyspace, 'keyCount' | 'hashKv'>;
-  /** How the result differs from the cluster at that revision. */
+  /** Tells the operator how the cut differs from the real cluster at that revision. */
   readonly note: string;
 }
 

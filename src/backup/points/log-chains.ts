@@ -3,7 +3,6 @@ import type { PieceSummary } from '../../formats/log-piece.ts';
 
 // Sorts pieces into histories. Pure.
 
-/** The pieces of one history. */
 export interface Chain<P extends PieceSummary = PieceSummary> {
   readonly clusterId: string;
   /** The pieces keep the order in which the caller gave them. */

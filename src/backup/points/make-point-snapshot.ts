@@ -22,7 +22,7 @@ export type PointToMake = {
   readonly onProgress?: OnPointProgress | undefined;
 } & (
   | { readonly runs: AsyncIterable<ReplayRun>; readonly target: ReplayTarget }
-  /** A revision inside the base. Users and leases are those of the base. */
+  /** Cuts the keys of the base back to this revision. Users and leases stay as they are. */
   | { readonly cutAt: number }
 );
 

@@ -8,7 +8,6 @@ import { highestRevisionOf, type Chain } from './log-chains.ts';
 
 // Finds the snapshots from which each stretch of the log can be replayed. Pure.
 
-/** A snapshot from which a replay can begin. */
 export interface PointBase extends Base {
   readonly manifest: SnapshotManifest;
 }
@@ -18,7 +17,7 @@ export interface Route<P extends PieceSummary = PieceSummary> extends Stretch<P>
   readonly clusterId: string;
   /** The bases of the stretch, the oldest first. Can be empty. */
   readonly bases: readonly PointBase[];
-  /** The revision at the end is at most this. */
+  /** An upper bound of etcd's revision after the last entry of the stretch. */
   readonly revisionAtMost: number;
 }
 

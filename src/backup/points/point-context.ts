@@ -6,7 +6,6 @@ import type { Verifier } from '../catalog/verifier.ts';
 export interface PointContext extends ReplayContext {
   readonly catalog: Catalog;
   readonly verifier: Verifier;
-  /** Name of this agent, used in snapshot IDs. */
   readonly agent: string;
   /** Returns the version of the running member, or `undefined` if it does not respond. */
   readonly runningVersion: (signal: AbortSignal) => Promise<string | undefined>;

@@ -15,7 +15,7 @@ import type { OnPointProgress, PointContext } from './point-context.ts';
 import { replayLog } from './replay-log.ts';
 
 interface LogToProve {
-  /** A verified snapshot in the catalog, which the caller keeps in use. */
+  /** The snapshot to which the log must lead. The caller keeps retention from removing it. */
   readonly tested: SnapshotManifest;
   readonly source: LogSource;
   readonly onProgress: OnPointProgress;
@@ -112,7 +112,7 @@ async function* runsUpTo(
     yield { entries: [{ index: lastIndex + 1, term: 0, request: compactionRequest(compactRevision) }] };
 }
 
-/** Reads the entries from the index of a snapshot to the time at which it ended. */
+/** Reads the entries that were committed while a snapshot was taken, which it may have or lack. */
 async function findUncertain(
   tested: SnapshotManifest,
   { stretch: { pieces, lastIndex } }: ProofPlan<Piece>,

@@ -24,7 +24,7 @@ export interface ReplayRun {
   readonly entries: readonly ReplayEntry[];
   /** At this time, the committed log ended with the last entry. */
   readonly atMs?: number | undefined;
-  /** The revision after the last entry is at most this. */
+  /** An upper bound of etcd's revision after the last of these entries. */
   readonly revisionAtMost?: number | undefined;
   /** The entries are from the end of a member's own log. A later leader can have replaced them. */
   readonly mayBeUncommitted?: boolean | undefined;

@@ -43,7 +43,7 @@ export type Source =
       readonly revision: number;
       readonly snapshot: SnapshotManifest;
     }
-  /** The result has at least the data of `snapshot`. `chooseReplay` tells how to get more. */
+  /** The newest point: this snapshot, plus the log that `chooseReplay` finds after it. */
   | { readonly from: 'newest'; readonly snapshot: SnapshotManifest; readonly hasAllWrites: boolean };
 
 /** Returns the point that a plan restores. With the log, the plain restore takes the newest one. */

@@ -24,7 +24,6 @@ export interface GatheredLog {
 export interface GatherOptions {
   /** The off-site store. Its pieces come last, so a read prefers those of the hosts. */
   readonly store?: LogSource | undefined;
-  /** Hosts that are not asked. */
   readonly without?: readonly string[];
 }
 

@@ -87,7 +87,7 @@ async function* runsToEnd(
   } catch (error) {
     if (asAgentError(error).code !== 'LOG_GAP') throw error;
   }
-  // Reads the last committed entry again, to compare it.
+  // The last entry of the pieces is also read from the member's log, to check that it is equal.
   const afterIndex = joints.some(({ index }) => index === reached) ? reached - 1 : reached;
   const directory = memberPathsOf(directories).wal;
   const unapplied = { directory, afterIndex, scratchRoot: scratchRoot(catalog.directory) };

@@ -27,7 +27,6 @@ export interface SourceTask extends Sources {
   readonly points: PointContext;
   /** Secret keys for the store. */
   readonly identities: readonly string[];
-  /** Hosts that are not asked. */
   readonly without: readonly string[];
   readonly onProgress: OnPointProgress;
   readonly signal: AbortSignal;

@@ -20,7 +20,7 @@ const LIST_TIMEOUT_MS = { now: 10_000, time: 30_000, revision: 30_000 };
 
 /** What the off-site store had when a request began. The choice and the advice share it. */
 export interface StoreView {
-  /** The usable copies. */
+  /** The copies in the store that are signed, verified and undisputed. */
   readonly copies: readonly SnapshotManifest[];
   /** The copy with the newest data. After the loss of all hosts, it is of another cluster. */
   readonly newest?: SnapshotManifest | undefined;

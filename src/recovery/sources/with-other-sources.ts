@@ -33,7 +33,7 @@ export async function withOtherSources<T>(
   }
 }
 
-/** Runs work with a base and its pieces. An error gets the details with which `withOtherSources` leaves out its cause. */
+/** Runs a replay from a base. An error names its cause, so that the next attempt can avoid it. */
 export async function usingBase<T>(
   { id, clusterId = '' }: { readonly id: string; readonly clusterId?: string | undefined },
   work: () => Promise<T>,

@@ -10,7 +10,7 @@ import { endOf, gapsOf, mergeFacts, type Lack } from './stored-facts.ts';
 /** What this host has of one chain, and what the store has. */
 export class ChainUpload {
   readonly chain: ChainId;
-  /** The last entry on this host. */
+  /** The index of the last entry in the pieces of this host. */
   lastIndex = 0;
   facts: StoredFacts = { ranges: [] };
   /** Whether this host has looked for pieces in the store, and for a base. */
@@ -25,7 +25,7 @@ export class ChainUpload {
   #quietIndex = 0;
   /** The last entry that was found to need an upload: a write, or the first after a gap. */
   #wantedIndex = 0;
-  /** The gaps for which this host has nothing, by their `afterIndex`. */
+  /** The gaps in the store that this host cannot fill, by the index of the entry before each. */
   readonly #unfillable = new Set<number>();
 
   constructor(chain: ChainId, archive: Pick<LogArchive, 'blocksAfter'>) {
@@ -33,7 +33,7 @@ export class ChainUpload {
     this.#archive = archive;
   }
 
-  /** Up to this entry, the store lacks no write at its end. */
+  /** The index up to which the store has all recent writes. Earlier gaps do not count. */
   get safeIndex(): number {
     return Math.max(endOf(this.facts), this.#quietIndex);
   }

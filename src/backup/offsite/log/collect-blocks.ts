@@ -6,7 +6,7 @@ import { hasPassword } from './entry-kinds.ts';
 export const MAX_PIECE_BYTES = 4 << 20;
 
 interface Limits {
-  /** The next entry that the store has. */
+  /** The upload ends before this entry, because the store already has it. */
   readonly beforeIndex: number;
   readonly isEncrypted: boolean;
 }

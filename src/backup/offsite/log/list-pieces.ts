@@ -24,7 +24,7 @@ export interface PieceList {
 }
 
 export interface ListedTimes {
-  /** Leaves out the pieces that ended earlier. */
+  /** The list leaves out the pieces that ended before this time. */
   readonly sinceMs?: number | undefined;
   /** The list can end some minutes after the first piece that reaches this time. */
   readonly untilMs?: number | undefined;

@@ -12,7 +12,7 @@ const NAME =
 
 /** What the name of a piece in the store claims about the piece. */
 export interface NamedPiece extends Omit<PieceSummary, 'sizeBytes'> {
-  /** `lastMs`, or the time of the upload for a piece without a mark. */
+  /** The time of the piece's last mark, or of its upload if it has no mark. */
   readonly endMs: number;
 }
 

@@ -16,7 +16,7 @@ const FIRST_READ_BYTES = 512 << 10;
 
 interface PieceToSeal {
   readonly name: string;
-  /** The header and the blocks. */
+  /** The content of the piece: its header, and then its blocks. */
   readonly parts: readonly Buffer[];
   readonly sinceIndex: number;
   /** The header of age with its file key. Without it, the piece is not encrypted. */
