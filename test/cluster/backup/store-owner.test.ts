@@ -4,7 +4,16 @@ import { expect, test } from 'vitest';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { openHealthyScene, PATIENT, plan, refused, run, save, type Scene } from '../restore-scene.ts';
+import {
+  advised,
+  openHealthyScene,
+  PATIENT,
+  plan,
+  refused,
+  run,
+  save,
+  type Scene,
+} from '../restore-scene.ts';
 
 const SECRET = 'the secret of production, which a practice host has, too';
 
@@ -79,7 +88,7 @@ test('a practice restore only reads, and after a take-over both clusters report 
   }
   const command = 'lifeboat snapshot take-over-store';
   expect(await offsiteCheckOf(practice, spare)).toContain(command);
-  expect((await practice.lab.cli(spare, 'status')).stdout).toContain(command);
+  expect((await practice.lab.cli(spare, 'status')).stdout).toContain(advised(spare, command));
   const { problems = [] } = await practice.lab.ask(spare, 'cluster.status', {});
   expect(problems.map(({ id }) => id)).toEqual(['offsite-read-only']);
   expect(await filesOfStore()).toEqual(before);
