@@ -22,7 +22,7 @@ export class FailureLog {
 
   failed(error: unknown): void {
     const problem = messageOf(error);
-    if (problem !== this.#problem) this.#log?.error({ err: error }, `cannot ${this.#task}; retrying`);
+    if (problem !== this.#problem) this.#log?.warn({ err: error }, `cannot ${this.#task}; retrying`);
     this.#problem = problem;
     this.count += 1;
   }

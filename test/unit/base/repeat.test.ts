@@ -18,7 +18,7 @@ async function play(results: (Error | number | 'skipped')[], changes: Partial<Re
     const result = results.shift() ?? new Error('a step after the end');
     return result instanceof Error ? Promise.reject(result) : Promise.resolve(result);
   };
-  const tools = { clock: { now: () => 0, sleep }, log: { ...silentLog, info: write, error: write } };
+  const tools = { clock: { now: () => 0, sleep }, log: { ...silentLog, info: write, warn: write } };
   await repeat({ what: 'work', everyMs: 7, step, ...changes }, tools, stop.signal).ended;
   return { waitsMs, lines };
 }
