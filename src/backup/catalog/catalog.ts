@@ -74,6 +74,8 @@ export class Catalog {
   readonly #dates: UsableDates;
   /** Serializes changes to manifests, so that no change is lost. */
   readonly #manifestChanges = new OneAtATime();
+  /** A peer and the store can deliver the same snapshot at once. The second must find the first. */
+  readonly #adoptions = new OneAtATime();
   #failedVerifications = 0;
   /** Failed verifications that could not be written to the manifest, by snapshot ID. */
   readonly #unrecordedFailures = new Map<string, SnapshotVerification>();
@@ -370,6 +372,11 @@ export class Catalog {
     if (size !== sizeBytes) {
       throw new AgentError('STORAGE_CORRUPTED', `${path} has ${size} bytes, expected ${sizeBytes}`);
     }
+    return await this.#adoptions.run(() => this.#adopt(manifest, path, signal));
+  }
+
+  async #adopt(manifest: SnapshotManifest, path: string, signal: AbortSignal): Promise<SnapshotManifest> {
+    const { id } = manifest;
     const stored = await this.#snapshots.read(id);
     if (stored?.state === 'readable' && stored.manifest.grade !== 'failed') {
       if (stored.manifest.sha256 !== manifest.sha256) throw takenId(manifest, stored.manifest);

@@ -181,7 +181,8 @@ async function download(
     { name, sizeBytes, to: sealedPath },
     threadOptions(options, 'downloading', sizeBytes),
   );
-  const to = catalog.incomingPath(copy.id);
+  // A download of the same snapshot from a peer can be writing to the plain incoming path.
+  const to = `${catalog.incomingPath(copy.id)}.decrypted`;
   await decrypt(context, { copy, identities, sealedPath, to }, options);
   if (present !== undefined) {
     await rm(to);

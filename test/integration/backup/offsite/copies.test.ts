@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
@@ -281,6 +281,24 @@ test('two uploads and two downloads of one copy at the same time are harmless', 
   expect(pushed.map(({ isNew }) => isNew)).toEqual([true, false]);
   const fetched = await Promise.all([1, 2].map(() => fetchCopy(h2, { which: id, identities }, options)));
   expect(fetched.map(({ manifest }) => manifest.id)).toEqual([id, id]);
+});
+
+test('fetches of one snapshot from the store and from peers do not disturb each other', async () => {
+  const { openHost, identities, h1, snapshot: manifest } = await openStoreWithCopy();
+  const { id } = manifest;
+  const [h2, other] = [await openHost('h2'), await openHost('h2')];
+  const adopt = ({ catalog }: OffsiteContext, path: string) =>
+    catalog.adoptFile({ manifest, from: 'h1' }, path, options.signal);
+  await h2.catalog.list();
+  await copyFile(h1.catalog.pathOf(id), h2.catalog.incomingPath(id));
+  await fetchCopy(h2, { which: id, identities }, options);
+  expect(await adopt(h2, h2.catalog.incomingPath(id))).toMatchObject({ id });
+
+  await other.catalog.list();
+  const paths = ['.a', '.b'].map((ending) => other.catalog.incomingPath(id) + ending);
+  for (const path of paths) await copyFile(h1.catalog.pathOf(id), path);
+  expect(await Promise.all(paths.map((path) => adopt(other, path)))).toMatchObject([{ id }, { id }]);
+  expect(await readdir(other.catalog.incomingDirectory)).toEqual([]);
 });
 
 test('a restore plan names a copy that is newer than all snapshots on the hosts', async () => {
