@@ -6,6 +6,7 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { repeat } from '../../base/repeat.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
+import { isNotAllowed } from '../../etcd/client/grpc-failure.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
@@ -176,12 +177,11 @@ export class Archive implements LogArchive {
     const status = await this.#status(signal);
     if (status?.leaderId === undefined) return true;
     if (status.isLearner) return false;
-    const timeout = AbortSignal.timeout(STATUS_TIMEOUT_MS);
     try {
-      await readLinearizably(this.#options.etcd, timeout);
+      await readLinearizably(this.#options.etcd, AbortSignal.timeout(STATUS_TIMEOUT_MS));
       return false;
     } catch (error) {
-      return timeout.aborted || ['ETCD_TIMEOUT', 'ETCD_UNREACHABLE'].includes(asAgentError(error).code);
+      return !isNotAllowed(error);
     }
   }
 

@@ -50,6 +50,11 @@ export class ChainAppender {
   #knownMs: number | undefined;
   /** Like `#knownMs`, but only from looks that also asked the member for its status. */
   #confirmedMs: number | undefined;
+  /**
+   * The last mark is the first after a pause, and the member may have had only a part of what it
+   * missed. The time after that mark is not covered until the member gives a good answer.
+   */
+  #isCatchingUp = false;
   #batch: LogEntry[] = [];
   #batchBytes = 0;
 
@@ -93,8 +98,10 @@ export class ChainAppender {
 
   /** Writes the remaining entries of a look, with its time. */
   async mark(atMs: number, revisionAtMost: number | undefined): Promise<void> {
+    this.#isCatchingUp = !this.#isCatchingUp && atMs - (this.#knownMs ?? atMs) > MAX_LOOK_DISTANCE_MS;
     await this.#write({ atMs, revisionAtMost });
-    [this.#knownMs, this.#confirmedMs] = [atMs, atMs];
+    this.#knownMs = atMs;
+    if (!this.#isCatchingUp) this.#confirmedMs = atMs;
   }
 
   /** Notes that nothing followed the last entry at this time. */
@@ -108,7 +115,7 @@ export class ChainAppender {
       return;
     }
     this.#knownMs = Math.max(atMs, this.#knownMs ?? 0);
-    if (wasAsked) this.#confirmedMs = this.#knownMs;
+    if (wasAsked) [this.#confirmedMs, this.#isCatchingUp] = [this.#knownMs, false];
     this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
   }
 

@@ -1,4 +1,6 @@
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { StoredPieces } from '../../../src/backup/archive/stored-pieces.ts';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { inflict } from '../faults.ts';
@@ -138,8 +140,17 @@ async function checkPoint(play: Play, host: LabHost, wanted: Point): Promise<voi
   const faults = faultsOf(writers.record, point, seen);
   if (point === 'now' && !isRefusal(seen) && seen.state.revision < acknowledged)
     faults.push(`--at now has revision ${seen.state.revision}, but the hosts have ${acknowledged}`);
-  if (faults.length > 0) run.note(`outages: ${JSON.stringify(play.outages.ranges)}`);
+  if (faults.length > 0) await noteEvidence(play);
   run.violations.push(...faults.map((message) => ({ check: 7 as const, message })));
+}
+
+/** The summaries of the pieces show which host claims which times. */
+async function noteEvidence({ run, outages }: Play): Promise<void> {
+  run.note(`outages: ${JSON.stringify(outages.ranges)}`);
+  for (const { name, directory } of run.site.lab.hosts) {
+    const pieces = await new StoredPieces(join(directory, 'state', 'snapshots'), name).list();
+    run.note(`pieces of ${name}: ${JSON.stringify(pieces)}`);
+  }
 }
 
 async function restoreTo({ run, writers, random }: Play, point: Point): Promise<void> {

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ArchiveOptions } from '../../../../src/backup/archive/archive.ts';
+import { markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
+import { AgentError } from '../../../../src/base/agent-error.ts';
 import { systemClock } from '../../../../src/base/clock.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { followMember } from '../../../support/log/followed-member.ts';
@@ -54,3 +56,33 @@ test('covers no idle time until a member that was away has shown that it has all
   await member.catchUp();
   expect(await endMs()).toBe(200_000);
 });
+
+test.each(['ETCD_TIMEOUT', 'CANCELLED'] as const)(
+  'the first entries of a member that catches up cover no time, if its read fails with %s',
+  async (code) => {
+    await using directory = await temporaryDirectory();
+    await using etcd = await startEtcd();
+    await using first = followMember(etcd, directory.path, { now: () => 100_000 });
+    await first.catchUp();
+    await first.archive.close();
+
+    let nowMs = 200_000;
+    const behind: ArchiveOptions['etcd'] = {
+      status: (signal) => first.client.status(signal),
+      range: (request, signal) =>
+        nowMs === 200_000
+          ? Promise.reject(new AgentError(code, 'no read'))
+          : first.client.range(request, signal),
+    };
+    await etcd.ctl('put', 'key-a', '1');
+    await using member = followMember(etcd, directory.path, { now: () => nowMs, etcd: behind });
+    await member.look();
+    // The cluster can have committed this write long before the member gets it.
+    await etcd.ctl('put', 'key-b', '1');
+    nowMs = 204_000;
+    await member.catchUp();
+
+    const covered = stretchesOf(await member.pieces()).flatMap(markedTimes);
+    expect(covered.filter(({ toMs }) => toMs > 200_000)).toEqual([{ fromMs: 204_000, toMs: 204_000 }]);
+  },
+);
