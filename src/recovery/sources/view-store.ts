@@ -1,5 +1,11 @@
 import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
-import { isTrusted, isUsable, listCopies, listLiveCopies } from '../../backup/offsite/list-copies.ts';
+import {
+  isTrusted,
+  isUsable,
+  listCopies,
+  listLiveCopies,
+  type OffsiteCopies,
+} from '../../backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
 import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
@@ -67,23 +73,30 @@ export async function viewStore(
     const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
     const pieces = await list(windowFor({ by: 'now' }, copies)).catch(() => undefined);
     const { copy, rival } = findNewestOfAll({ ...listed, pieces }, store);
+    const logAfterNewest = copy && (await findLogAfter(copy.manifest, store, pieces, list));
     return {
       copies,
       newest: copy?.manifest,
-      logAfterNewest: copy && (await findLogAfter(copy.manifest, store, pieces, list)),
+      logAfterNewest,
       otherClusterId: rival?.manifest.clusterId,
-      highestRevision: listed.copies
-        .filter((each) => isTrusted(each) && each.isFutureDated !== true)
-        .reduce(
-          (most, { manifest }) => Math.max(most, manifest.revision),
-          highestRevisionOf({ pieces: pieces ?? [] }),
-        ),
+      highestRevision: highestRevisionIn(listed, pieces, logAfterNewest),
       log: { reader, list: (part) => list(part === 'all' ? {} : windowFor(wanted, copies)) },
     };
   } catch (error) {
     const problem = asAgentError(error);
     return { ...NO_STORE, problem, log: { reader, list: () => Promise.reject(problem) } };
   }
+}
+
+function highestRevisionIn(
+  { copies }: OffsiteCopies,
+  pieces: readonly PieceSummary[] = [],
+  log?: LogAfterCopy,
+): number {
+  const ofLog = Math.max(highestRevisionOf({ pieces }), log?.revisionAtMost ?? 0);
+  return copies
+    .filter((copy) => isTrusted(copy) && copy.isFutureDated !== true)
+    .reduce((highest, { manifest }) => Math.max(highest, manifest.revision), ofLog);
 }
 
 type ListLog = (window: StoredWindow) => Promise<PieceSummary[]>;
@@ -99,12 +112,14 @@ async function findLogAfter(
   // An unknown log counts as continuing the copy, because `--at now` never gives less than it.
   const unknown = { revisionAtMost: copy.revision, untilMs: Date.parse(copy.takenAt) };
   if (recent === undefined) return unknown;
-  if (highestRevisionOf({ pieces: recent }) <= copy.revision) return undefined;
+  const own = recent.filter(({ clusterId }) => clusterId === copy.clusterId);
+  // A piece has no revision if etcd died right after its entries. It can have newer writes.
+  if (own.every(({ revisionAtMost = Infinity }) => revisionAtMost <= copy.revision)) return undefined;
   const endIn = (pieces: readonly PieceSummary[]): LogAfterCopy | undefined => {
     const { route } = chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId) ?? {};
     const [revisionAtMost, untilMs] = [route?.revisionAtMost ?? 0, route && lastTimeOf(route)];
     return untilMs !== undefined && revisionAtMost > copy.revision ? { revisionAtMost, untilMs } : undefined;
   };
   // The whole log is the fallback: a 3.4 snapshot can have the index of a much earlier write.
-  return endIn(recent) ?? (await list({}).then(endIn, () => unknown));
+  return endIn(own) ?? (await list({}).then(endIn, () => unknown));
 }

@@ -12,6 +12,8 @@ export function sampleEntry(index: number, history = 'a'): LogEntry {
 interface SamplePiece {
   readonly history?: string;
   readonly blockEntries?: number;
+  /** As if etcd had not answered at the looks. */
+  readonly lacksRevision?: boolean;
   /** Changes the stored bytes. */
   readonly alter?: (bytes: Buffer) => Buffer;
 }
@@ -25,7 +27,11 @@ export function samplePiece(firstIndex: number, lastIndex: number, options: Samp
     const last = Math.min(lastIndex, first + blockEntries - 1);
     const entries = Array.from({ length: last - first + 1 }, (_, n) => sampleEntry(first + n, history));
     const previousDigest = digestOf(sampleEntry(first - 1, history));
-    const mark = { afterMs: (first - 1) * 1000, atMs: last * 1000, revisionAtMost: last };
+    const mark = {
+      afterMs: (first - 1) * 1000,
+      atMs: last * 1000,
+      revisionAtMost: options.lacksRevision ? undefined : last,
+    };
     const block = encodeBlock(entries, { ...mark, previousDigest });
     extent = extendedBy(extent, block);
     parts.push(block.bytes);

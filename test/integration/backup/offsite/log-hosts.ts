@@ -42,19 +42,20 @@ export function openLog(context: OffsiteContext, identities: readonly string[] =
 export async function storePieces(
   context: OffsiteContext,
   ranges: readonly (readonly [number, number])[],
+  lacksRevision = false,
 ): Promise<void> {
   const store = new PieceStore(context, 1000);
   const upload = new ChainUpload({ clusterId: CLUSTER_ID }, { blocksAfter: () => blocksOf(1, 1) });
   try {
     for (const [first, last] of ranges)
-      upload.learn(await store.put(upload, await collect(blocksOf(first, last)), signal));
+      upload.learn(await store.put(upload, await collect(blocksOf(first, last, lacksRevision)), signal));
   } finally {
     await store.close();
   }
 }
 
-async function* blocksOf(firstIndex: number, lastIndex: number) {
-  const piece = samplePiece(firstIndex, lastIndex);
+async function* blocksOf(firstIndex: number, lastIndex: number, lacksRevision = false) {
+  const piece = samplePiece(firstIndex, lastIndex, { lacksRevision });
   for await (const { block } of readPiece(piece.source.read(piece, signal))) yield block;
 }
 

@@ -67,3 +67,13 @@ test('a view lists the store once, and knows the highest revision of any cluster
   expect(view.highestRevision).toBe(REVISION_STEP + 11);
   expect(await view.log?.list('near')).toHaveLength(2);
 });
+
+test('the last piece of an etcd that died has no revision, and still continues the copy', async () => {
+  await using store = await openTestStore('directory');
+  const host = await openLogHost(store.openHost('h1'), []);
+  const takenAt = new Date(10_000).toISOString();
+  await storeCopy(host, { clusterId: CLUSTER_ID, revision: 10, consistentIndex: 10, takenAt });
+  await storePieces(host, [[11, 20]], true);
+  const view = await viewStore({ store: host, identities: [], signal }, { by: 'now' });
+  expect(view).toMatchObject({ logAfterNewest: { revisionAtMost: 20 }, highestRevision: 20 });
+});
