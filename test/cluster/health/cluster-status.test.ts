@@ -6,8 +6,8 @@ import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
 import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
 import { RELEASE } from '../../package/package-files.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
-import { readPageEvent } from './page-events.ts';
 import {
+  advised,
   loseMembers,
   openHealthyScene,
   PATIENT,
@@ -21,12 +21,15 @@ import {
   viewAt,
   type Scene,
 } from '../restore-scene.ts';
+import { readPageEvent } from './page-events.ts';
 
 /** Waits until the page has this headline, and checks that `lifeboat status --all` has the same text. */
 async function expectStatus(scene: Scene, host: LabHost, headline: string): Promise<ClusterStatus> {
   await expect.poll(async () => (await readPageEvent(host)).headline, PATIENT).toContain(headline);
   const { stdout, exitCode } = await scene.lab.cli(host, 'status', '--all');
-  const page = clusterStatusText(await readPageEvent(host), (_, text) => text).join('\n');
+  const page = clusterStatusText(await readPageEvent(host), (style, text) =>
+    style === 'command' ? advised(host, text) : text,
+  ).join('\n');
   expect(withoutNumbers(stdout)).toBe(withoutNumbers(page));
   expect(exitCode).toBe(0);
   const [table = ''] = stdout.split('\n\n').slice(1);

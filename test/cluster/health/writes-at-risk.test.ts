@@ -24,6 +24,8 @@ test('an idle cluster loses 0, and the loss grows while the store is away', asyn
   await lab.json(host, 'snapshot', 'push');
   await putKeys(host, 1, 'only-in-the-log-');
   await expect.poll(metric, PATIENT).toBe(0);
+  // The status counts a pushed copy only after the agent has listed it, which needs the store.
+  await expect.poll(problems, PATIENT).toBeUndefined();
   // On etcd 3.4, this adds an entry that writes nothing.
   await fetch(`${host.clientUrl}/health`);
   expect(await lab.ask(host, 'cluster.status', {})).toMatchObject({

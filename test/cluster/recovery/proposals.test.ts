@@ -50,7 +50,9 @@ test('what loses least is proposed first, and does what it says', async () => {
   await loseMembers(scene, [h3]);
   await untilQuorumIsBack(scene, [h1, h2]);
   expect(await proposedInstead(scene, h2)).toEqual([
-    expect.stringMatching(/add h3 to the running cluster.*Run this on h3.*lifeboat member rejoin$/),
+    expect.stringMatching(
+      /add h3 to the running cluster.*Run this on h3.*lifeboat --socket \S+ member rejoin$/,
+    ),
   ]);
 
   await flags.refusesOldData(h2).set();
