@@ -54,7 +54,8 @@ export async function* readChain(
 
 /** Returns the pieces to read for a range of entries, in order, up to the first gap. */
 function piecesToRead(pieces: readonly Piece[], afterIndex: number, lastIndex: number): Piece[] {
-  const ranks = new Map(pieces.map((piece, rank) => [piece, rank]));
+  // A piece that is listed twice has the rank of its first place.
+  const ranks = new Map([...new Set(pieces)].map((piece, rank) => [piece, rank]));
   const waiting = pieces.toSorted((a, b) => b.firstIndex - a.firstIndex);
   const route: Piece[] = [];
   let begun: Piece[] = [];

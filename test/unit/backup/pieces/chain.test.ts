@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { coveredTimes } from '../../../../src/backup/pieces/coverage.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { readChain } from '../../../../src/backup/pieces/read-chain.ts';
+import { collect } from '../../../../src/base/batches.ts';
 import { sampleEntry, samplePiece } from '../../../support/log/sample-pieces.ts';
 
 async function read(pieces: Piece[], afterIndex: number, lastIndex: number) {
@@ -75,4 +76,15 @@ test('an idle time is covered, and a pause of the agent only if another host fol
     [20, 30],
   ]);
   expect(seconds([...paused, samplePiece(8, 22)], 5)).toEqual([[5, 30]]);
+});
+
+test('a piece that is put first gives the marks, also if the list has it again', async () => {
+  // A member that was away finds all entries in one late look.
+  const [late, current] = [samplePiece(1, 9, { blockEntries: 9 }), samplePiece(1, 9)];
+  const runs = readChain(
+    [current, late, current],
+    { afterIndex: 0, lastIndex: 9 },
+    new AbortController().signal,
+  );
+  expect((await collect(runs)).map(({ atMs }) => atMs)).toEqual([3000, 6000, 9000]);
 });
