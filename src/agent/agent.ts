@@ -10,12 +10,14 @@ import { watchCluster } from './background/record-members.ts';
 import { repeatWrite } from './background/repeat-write.ts';
 import { scheduleSnapshots } from './background/scheduled-snapshots.ts';
 import { scheduleTestRestores, stopForRestores } from './background/scheduled-test-restores.ts';
+import { watchHistories } from './background/watch-histories.ts';
 import { auditHandlers } from './control/audit-handlers.ts';
 import { BackgroundSaves } from './control/background-saves.ts';
 import { changesHandler } from './control/changes-handler.ts';
 import { statusHandlers, summaryMethods } from './control/cluster-handlers.ts';
 import { distrustHandler } from './control/distrust-handler.ts';
 import { doctorHandlers, doctorMethods } from './control/doctor-handlers.ts';
+import { historyHandlers, historyMethods } from './control/history-handlers.ts';
 import { idHandlers } from './control/id-handlers.ts';
 import { inviteHandler } from './control/invite-handler.ts';
 import { memberHandlers } from './control/member-handlers.ts';
@@ -118,6 +120,7 @@ async function open(
   const points = pointContextOf(options, local);
   methods.serve({
     ...pointMethods(parts, points),
+    ...historyMethods(parts),
     ...doctorMethods(parts, options.environment),
     ...summaryMethods(parts),
     ...offsiteMethods(parts),
@@ -153,6 +156,7 @@ async function openControl(
       ...pointHandlers(parts, points),
       ...testRestoreHandlers(parts),
       ...doctorHandlers(parts, options.environment),
+      ...historyHandlers(parts),
       ...memberHandlers(parts),
       ...idHandlers(parts),
       ...changesHandler(parts, points),
@@ -193,7 +197,8 @@ async function openServices(
   opened.repeat(repeatWrite('the record of snapshots', opening.activity));
   const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   opened.repeat(watchCluster({ ...base, config }));
-  followLog({ ...base, ...started }, opened);
+  followLog({ ...base, ...started, points: pointContextOf(options, base) }, opened);
+  opened.repeat(watchHistories({ ...base, config }));
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {
     await schedule?.close();

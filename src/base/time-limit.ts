@@ -58,3 +58,23 @@ export function orTimeout(signal: AbortSignal, timeoutMs: number, ...others: Abo
   timeout.addEventListener('abort', () => undefined);
   return AbortSignal.any([signal, timeout, ...others]);
 }
+
+/**
+ * Runs work with a signal that follows a lasting one. On Node.js 20, each `AbortSignal.any` with the
+ * lasting signal would leak memory.
+ */
+export async function withOwnSignal<T>(
+  lasting: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const own = new AbortController();
+  const forward = (): void => {
+    own.abort(lasting.reason);
+  };
+  lasting.addEventListener('abort', forward);
+  try {
+    return await work(own.signal);
+  } finally {
+    lasting.removeEventListener('abort', forward);
+  }
+}

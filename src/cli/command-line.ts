@@ -10,18 +10,19 @@ import { addAgentCommand } from './host/agent.ts';
 import { addAuditCommands } from './host/audit.ts';
 import { addConfigCommand } from './host/config.ts';
 import { addDoctorCommand } from './host/doctor.ts';
+import { addHistoryCommands } from './host/history.ts';
 import { addInstallCommands } from './host/install-commands.ts';
 import { addMemberCommands } from './host/member.ts';
 import { addStatusCommand } from './host/status.ts';
 import { refuseControlCharacters, requirePlainPath } from './refuse-control-characters.ts';
 import { addRestoreCommands } from './restore/run.ts';
-import { type RunInSession, errorText, Session, type GlobalOptions, type Surroundings } from './session.ts';
+import { errorText, Session, type GlobalOptions, type RunInSession, type Surroundings } from './session.ts';
 import { addSetupCommands } from './setup/commands.ts';
+import { addSnapshotCommands } from './snapshot/commands.ts';
 import { columnsOf, printableLines } from './terminal/printable.ts';
+import { messageLines } from './terminal/table.ts';
 import type { OutputStream } from './terminal/terminal.ts';
 import { warningPrinter } from './terminal/warning.ts';
-import { addSnapshotCommands } from './snapshot/commands.ts';
-import { messageLines } from './terminal/table.ts';
 
 export const EXIT_STATUS_HELP = `
 Exit status:
@@ -106,6 +107,7 @@ export function buildProgram(
   addChangesCommand(program, run);
   addRestoreCommands(program, run);
   addMemberCommands(program, run);
+  addHistoryCommands(program, run);
   addAuditCommands(program, run);
   addConfigCommand(program, run);
   addSetupCommands(program, run);

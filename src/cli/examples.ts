@@ -20,6 +20,8 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Show what a restore from the latest snapshot would do', 'restore plan'],
   ],
   agent: [['Run the agent in the foreground', 'agent --config /etc/etcd-lifeboat/config.yaml']],
+  history: [["Keep the data after a restore with etcd's own tool", 'history accept']],
+  'history accept': [["Keep the data after a restore with etcd's own tool", 'history accept']],
   status: [
     ['Show the status of this host', 'status'],
     ['Print the status as JSON', 'status -o json'],

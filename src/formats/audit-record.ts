@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { keepAsWritten } from './as-written.ts';
 import { convertAuditEvent } from './first-shape.ts';
+import { historyId } from './history.ts';
 import {
   agentName,
   etcdId,
@@ -153,6 +154,13 @@ export const auditEvent = z.discriminatedUnion('event', [
   }),
   /** An operator let this cluster write to an off-site store with the copies of another one. */
   z.object({ event: z.literal('store-taken-over'), location: z.string().max(4096), requestedBy }),
+  /** An operator gave up these histories for the one that serves. */
+  z.object({
+    event: z.literal('history-accepted'),
+    history: historyId,
+    replaced: z.array(historyId),
+    requestedBy,
+  }),
   restoreKeysEvent,
   z.object({
     event: z.literal('set-aside-removal'),

@@ -1,4 +1,10 @@
 import * as z from 'zod';
+import { auditHead, restoreKeysNote } from './audit-record.ts';
+import { CHANGES_METHODS } from './changes.ts';
+import { clusterStatus } from './cluster-status.ts';
+import { doctorCheck, doctorReport } from './doctor-report.ts';
+import { ACCEPT_HISTORY_METHOD } from './history.ts';
+import { releaseParams, releaseResult } from './host-release.ts';
 import {
   absolutePath,
   agentName,
@@ -12,11 +18,6 @@ import {
   snapshotId,
 } from './identifiers.ts';
 import { atRisk, logStatus } from './log-status.ts';
-import { auditHead, restoreKeysNote } from './audit-record.ts';
-import { CHANGES_METHODS } from './changes.ts';
-import { clusterStatus } from './cluster-status.ts';
-import { doctorCheck, doctorReport } from './doctor-report.ts';
-import { releaseParams, releaseResult } from './host-release.ts';
 import { joinPlan, joinRequest } from './membership.ts';
 import { OFFSITE_METHODS } from './offsite/offsite-methods.ts';
 import { storeFindings } from './offsite/store-claim.ts';
@@ -267,6 +268,7 @@ export const CONTROL_METHODS = {
   },
   ...OFFSITE_METHODS,
   'snapshot.point': POINT_METHOD,
+  'history.accept': ACCEPT_HISTORY_METHOD,
   ...CHANGES_METHODS,
   /** Removes the snapshots that no rule keeps. With `dryRun`, only returns the decisions. */
   'snapshot.prune': {

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { knownHistories } from './history.ts';
 import {
   agentName,
   etcdId,
@@ -8,6 +9,7 @@ import {
   memberUrls,
   operationId,
   revision,
+  sha256Hex,
   snapshotId,
 } from './identifiers.ts';
 
@@ -33,6 +35,8 @@ export const generation = z.object({
   revokedBy: operationId.optional(),
   /** The cluster of the snapshot, or `unknown` for an imported file. Missing in records of release 0.1.0. */
   source: z.union([etcdId, z.literal('unknown')]).optional(),
+  /** The origin of the snapshot's history, if its manifest names one. */
+  sourceOrigin: sha256Hex.optional(),
   /** The revision of the snapshot. The restore discarded all later revisions. */
   restoredRevision: revision,
   /** How far the restore raised the revision. No data belongs to these revisions. */
@@ -92,6 +96,7 @@ export const lineageRecord = z.object({
   /** The last known member on the host of each other agent. */
   peers: z.record(agentName, memberIdentity).optional(),
   generations: z.array(generation),
+  histories: knownHistories.optional(),
   /** Operations that did not take place, according to the operator. Reports about them are ignored. */
   rejected: z.array(operationId).optional(),
 });

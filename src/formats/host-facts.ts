@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { authState } from './auth-state.ts';
 import { generation, knownMember, memberIdentity } from './generation.ts';
+import { knownHistories } from './history.ts';
 import {
   agentName,
   alarm,
@@ -128,6 +129,7 @@ export const hostFacts = z.object({
     .max(64)
     .optional(),
   generations: z.array(generation).max(1024),
+  histories: knownHistories.optional(),
   /** The highest revision with which an operation started etcd here. One that was rolled back has no generation. */
   startedRevision: revision.optional(),
   snapshots: z.array(snapshotManifest).max(2048),

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { endedHistories } from './history.ts';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
 import { limitedRecord } from './limited-record.ts';
 import { atRisk, logStatus } from './log-status.ts';
@@ -60,6 +61,8 @@ export const hostVitals = z.object({
       clusterId: etcdId.optional(),
     })
     .optional(),
+  /** The ended histories that the operator has neither restored nor given up. */
+  openHistories: endedHistories.optional(),
   hasOffsiteStore: z.boolean(),
   /** See `offsiteHashes`. */
   offsiteHashes: limitedRecord(64, z.string().max(64)).optional(),

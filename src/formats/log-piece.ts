@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { requestLink } from './history.ts';
 import { agentName, etcdId, sha256Hex, sizeBytes, versionText } from './identifiers.ts';
 
 const index = z.int().nonnegative();
@@ -39,3 +40,27 @@ export const pieceSummary = chain.extend({
   sizeBytes,
 });
 export type PieceSummary = z.infer<typeof pieceSummary>;
+
+/** The exact state of the live member after an entry. A replay must have the same. */
+const checkpoint = z.object({ index, revision: index, authRevision: index.optional() });
+export type Checkpoint = z.infer<typeof checkpoint>;
+
+/** What the agent recorded beside the entries of a block. Blocks of release 0.2.0 have no note. */
+export const blockNote = z.object({
+  /** The link of the entry before the block. */
+  link: requestLink.optional(),
+  checkpoints: z.array(checkpoint).max(64),
+  etcdVersion: versionText.optional(),
+  /** The earlier blocks have all writes that were acknowledged before this time. */
+  completeBeforeMs: timeMs.optional(),
+  /** Like `completeBeforeMs`, for the blocks up to and including this one. */
+  completeMs: timeMs.optional(),
+  /** The times that the clock of the agent showed twice. */
+  repeated: z
+    .array(z.object({ fromMs: timeMs, toMs: timeMs }))
+    .max(8)
+    .optional(),
+  /** The last entry so far at which a replay is likely to differ. */
+  doubtedIndex: index.optional(),
+});
+export type BlockNote = z.infer<typeof blockNote>;

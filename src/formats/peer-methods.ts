@@ -1,8 +1,9 @@
 import * as z from 'zod';
-import { clockAnswer, hostReport } from './doctor-report.ts';
 import { hostFingerprint, hostSummary } from './cluster-status.ts';
+import { clockAnswer, hostReport } from './doctor-report.ts';
 import { hostKeys, keysRequest, snapshotEncryption } from './encryption-keys.ts';
 import { generationExchange } from './generation.ts';
+import { historyAnnouncement } from './history.ts';
 import {
   hostFacts,
   manifestRequest,
@@ -25,6 +26,7 @@ import {
   memberFacts,
   memberLinks,
 } from './membership.ts';
+import { agentList } from './new-host.ts';
 import { storedLogExchange } from './offsite/log-upload.ts';
 import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
@@ -42,7 +44,6 @@ import {
   participantReport,
   promiseRequest,
 } from './restore-messages.ts';
-import { agentList } from './new-host.ts';
 import { signers } from './signers.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 
@@ -59,12 +60,14 @@ export const PEER_METHODS = {
   /** The agents that each side knows by their keys. */
   'agents.exchange': { since: 1, params: agentList, result: agentList },
   'generation.exchange': { since: 0, params: generationExchange, result: generationExchange },
+  /** Names the history of a cluster after another one has ended. */
+  'history.announce': { since: 3, params: historyAnnouncement, result: nothing },
   'host.changes': { since: 1, params: changesRequest, result: lostKeys },
   'host.clock': { since: 0, params: nothing, result: clockAnswer },
   'host.doctor': { since: 1, params: nothing, result: hostReport },
   /** Whether the Kubernetes API server of the host has some encryption keys. */
   'host.encryption': { since: 2, params: keysRequest, result: hostKeys },
-  'host.facts': { since: 1, params: nothing, result: hostFacts },
+  'host.facts': { since: 2, params: nothing, result: hostFacts },
   'host.fingerprint': { since: 1, params: nothing, result: hostFingerprint },
   'host.next-start': { since: 2, params: nextStartRequest, result: nextStartFacts },
   /** The operation that runs or is stuck on the host, or else the newest one that ended within a day. */
@@ -82,7 +85,7 @@ export const PEER_METHODS = {
   /** Asks the agent to compare the members itself, soon. */
   'member.compare': { since: 2, params: nothing, result: nothing },
   /** Copies the database of the member into the catalog of its host. */
-  'member.copy': { since: 1, params: nothing, result: snapshotManifest },
+  'member.copy': { since: 2, params: nothing, result: snapshotManifest },
   'member.facts': { since: 0, params: nothing, result: memberFacts },
   'member.hash': { since: 2, params: hashScope, result: hashAnswer },
   'member.known': { since: 1, params: knownMemberRequest, result: knownMemberAnswer },
@@ -104,14 +107,14 @@ export const PEER_METHODS = {
   'snapshot.encryption': { since: 2, params: manifestRequest, result: snapshotEncryption },
   /** The files of `snapshots.include` that are stored with a snapshot. Only with mutual TLS. */
   'snapshot.files': { since: 2, params: includedPartRequest, result: includedPartAnswer },
-  'snapshot.manifest': { since: 1, params: manifestRequest, result: snapshotManifest },
+  'snapshot.manifest': { since: 2, params: manifestRequest, result: snapshotManifest },
   /** The newest verified snapshots of the current cluster on the host, newest first. */
   'snapshot.newest': {
-    since: 1,
+    since: 2,
     params: nothing,
     result: z.object({ snapshots: z.array(snapshotManifest).max(64) }),
   },
-  'snapshot.verify': { since: 1, params: manifestRequest, result: snapshotManifest },
+  'snapshot.verify': { since: 2, params: manifestRequest, result: snapshotManifest },
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;

@@ -1,8 +1,8 @@
 import type { SnapshotManifest } from './snapshot-manifest.ts';
 
 /**
- * Begins the text of the verification that identifies the snapshot of a point in time. A manifest
- * cannot get a new field, and this text stays with every copy. Never change it.
+ * Begins the text of the verification that identifies the snapshot of a point in time. Earlier
+ * releases read it, and it stays with every copy. Never change it.
  */
 export const MADE_FOR_POINT = 'made for a point in time: ';
 

@@ -1,16 +1,18 @@
 import * as z from 'zod';
+import { historyId } from './history.ts';
 import { agentName, isoTime, revision, snapshotId } from './identifiers.ts';
-import { snapshotManifest } from './snapshot-manifest.ts';
+import { replayCheck, snapshotManifest } from './snapshot-manifest.ts';
 
 /** `--at` or `--revision`. The command turns a time into UTC, because the agent can have another time zone. */
 export const wantedPoint = z.discriminatedUnion('by', [
-  z.strictObject({ by: z.literal('now') }),
+  z.strictObject({ by: z.literal('now'), history: historyId.optional() }),
   z.strictObject({ by: z.literal('time'), atMs: z.int().nonnegative() }),
   /** With `snapshot`, the revision is taken only from that snapshot. */
   z.strictObject({
     by: z.literal('revision'),
     revision: z.int().positive(),
     snapshot: snapshotId.optional(),
+    history: historyId.optional(),
   }),
 ]);
 export type WantedPoint = z.infer<typeof wantedPoint>;
@@ -25,6 +27,11 @@ export const reachedPoint = z.object({
   revision,
   /** The source of the point, for example `snapshot ID and the log up to entry 120`. */
   madeFrom: z.string(),
+  history: historyId.optional(),
+  /** How the point was checked. `clock` names the agent whose marks gave the time. */
+  check: replayCheck.extend({ clock: agentName.optional(), summary: z.string() }).optional(),
+  /** The writes too near the time to be placed. The point lacks them, and `revision` has them. */
+  unplaced: z.object({ writes: z.int().positive(), revision: revision.optional() }).optional(),
   warnings: z.array(z.string()),
 });
 export type ReachedPoint = z.infer<typeof reachedPoint>;

@@ -9,6 +9,7 @@ export const PROBLEM_IDS = [
   'members-disagree',
   'fork',
   'two-clusters',
+  'history-ended',
   'quota-nearly-full',
   'quota-unknown',
   'audit-unwritable',

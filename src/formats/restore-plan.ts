@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { keepAsWritten } from './as-written.ts';
 import { convertDecision } from './first-shape.ts';
 import { generation } from './generation.ts';
+import { snapshotHistory } from './history.ts';
 import {
   absolutePath,
   agentName,
@@ -71,6 +72,7 @@ const planSnapshot = z.object({
   authEnabled: z.boolean().optional(),
   /** Present if the snapshot has all entries of a member's log. */
   logEnd: logEnd.optional(),
+  history: snapshotHistory.pick({ origin: true }).optional(),
 });
 
 /** How the restore changes the revision. The same on all hosts. */

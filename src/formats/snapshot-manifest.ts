@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { parseStoredJson, type Schema, type UnusableText } from '../base/stored-json.ts';
 import { convertManifest } from './first-shape.ts';
+import { snapshotHistory } from './history.ts';
 import { alarm, etcdId, isoTime, memberName, sha256Hex, versionText } from './identifiers.ts';
 
 /** The version of `manifest.json`, which describes the snapshot file next to it. */
@@ -41,6 +42,17 @@ export const logEnd = z.object({
 });
 export type LogEnd = z.infer<typeof logEnd>;
 
+/** How the replay that made a snapshot was compared with the live member. */
+export const replayCheck = z.object({
+  /** How many checkpoints of the member the replay met. */
+  checkpoints: count,
+  /** How many entries follow the last checkpoint. */
+  uncheckedEntries: count,
+  /** False if the base or a piece lacks the facts for a full check, as those of 0.2.0 do. */
+  isFullyRecorded: z.boolean(),
+});
+export type ReplayCheck = z.infer<typeof replayCheck>;
+
 export const snapshotManifest = z.object({
   version: z.literal(MANIFEST_VERSION),
   id: z.string().regex(SNAPSHOT_ID, 'is not a snapshot ID').max(128),
@@ -62,6 +74,8 @@ export const snapshotManifest = z.object({
   walEntriesNewer: count.exactOptional(),
   /** For a copy with all entries of its member's log. */
   logEnd: logEnd.exactOptional(),
+  history: snapshotHistory.exactOptional(),
+  replayCheck: replayCheck.exactOptional(),
   /** Live keys at `revision`. */
   keyCount: count.exactOptional(),
   /** The HashKV that a member with this data returns at `revision`. */
@@ -90,8 +104,8 @@ export const snapshotManifest = z.object({
   trigger: z.enum(['schedule', 'manual', 'restore', 'import']),
   note: z.string().max(8192).exactOptional(),
   /**
-   * True if a later snapshot of the same cluster had a lower revision. The cluster has then lost
-   * data, and retention keeps this snapshot for good.
+   * True for the last snapshot of a history that its cluster does not continue. Retention
+   * keeps this snapshot for good.
    */
   endsHistory: z.literal(true).exactOptional(),
   /** Set by the agent that downloaded the snapshot: the peer that sent it. */

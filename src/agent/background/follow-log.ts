@@ -1,13 +1,19 @@
 import type { Archive } from '../../backup/archive/archive.ts';
+import { chainName } from '../../backup/archive/piece-names.ts';
+import { isBaseFrom } from '../../backup/catalog/base-index.ts';
+import type { PointContext } from '../../backup/points/point-context.ts';
+import { storeRestoredBase } from '../../backup/points/restored-base.ts';
+import { messageOf } from '../../base/agent-error.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
+import { unlessRestoring } from '../parts/unless-restoring.ts';
 
 type Parts = Pick<
   AgentParts,
-  'backup' | 'operations' | 'joins' | 'underWay' | 'activity' | 'tally' | 'clock' | 'log'
-> & { readonly archive: Archive | undefined };
+  'backup' | 'operations' | 'joins' | 'underWay' | 'activity' | 'tally' | 'history' | 'clock' | 'log'
+> & { readonly archive: Archive | undefined; readonly points: PointContext };
 
 /** How often to check for a base. A random delay is added, so hosts do not all save at once. */
 const CHECK_EVERY_MS = 2000;
@@ -24,6 +30,7 @@ export function followLog(parts: Parts, opened: ShutdownStack): void {
   });
   opened.onClose('log archive', () => archive.close());
   opened.repeat(keepLocalBase(parts, archive));
+  opened.repeat(renewDoubtedBase(parts, archive));
 }
 
 function keepLocalBase(parts: Parts, archive: Archive): RepeatedJob {
@@ -39,9 +46,11 @@ function keepLocalBase(parts: Parts, archive: Archive): RepeatedJob {
       waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs),
     };
   };
+  const storeFirstBase = firstBaseKeeper(parts, archive);
   const everyMs = CHECK_EVERY_MS * (1 + Math.random());
   const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
-    const chain = archive.state.chain?.clusterId;
+    await storeFirstBase(signal);
+    const chain = archive.state.chain && chainName(archive.state.chain);
     if (!keeper.needsBase || chain !== retry.chain) retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
     if (!keeper.needsBase) return everyMs;
     if (archive.state.problem !== undefined || backup.isRunning || clock.now() < retry.afterMs)
@@ -65,4 +74,56 @@ async function takeBase(
   await archive.lookNow(signal);
   if (!(await archive.keeper.decide()).needsBase || parts.backup.isRunning) return;
   if ((await saveBase(parts, isRetry, signal)) !== undefined) await archive.lookNow(signal);
+}
+
+/** Returns a function that stores the restored snapshot as the first base, once for each restore. */
+function firstBaseKeeper(
+  { points, history, operations, log }: Parts,
+  archive: Archive,
+): (signal: AbortSignal) => Promise<void> {
+  let triedClusterId: string | undefined;
+  return async (closing) => {
+    const { chain, isCurrent } = archive.state;
+    if (isCurrent !== true || chain === undefined || chain.clusterId === triedClusterId) return;
+    triedClusterId = chain.clusterId;
+    const restore = history.record.generations.find(({ clusterId }) => clusterId === chain.clusterId);
+    if (restore === undefined) return;
+    const pieces = await archive.source.list();
+    await unlessRestoring(
+      operations,
+      (signal) => storeRestoredBase(points, { restore, chain, pieces }, signal),
+      closing,
+    ).catch((error: unknown) => {
+      log.warn(
+        { problem: messageOf(error) },
+        'cannot store the restored snapshot as the first base of the log',
+      );
+    });
+    archive.keeper.makeDue();
+  };
+}
+
+const FIRST_DOUBT_WAIT_MS = 5000;
+
+/**
+ * Takes a snapshot after an entry at which a replay differs, or is likely to. The wait doubles
+ * while such entries keep coming, so that a client cannot keep the agent taking snapshots.
+ */
+function renewDoubtedBase(parts: Parts, archive: Archive): RepeatedJob {
+  const { backup, clock, points } = parts;
+  let last = { atMs: -Infinity, waitMs: 0 };
+  const step = async (signal: AbortSignal): Promise<void> => {
+    const { chain, doubtedIndex: index = 0, renewedIndex = 0, isCurrent } = archive.state;
+    if (isCurrent !== true || chain === undefined || index <= renewedIndex) return;
+    if ((await points.catalog.list()).some((each) => isBaseFrom(each, chain, index))) {
+      archive.noteRenewed(chain, index);
+      return;
+    }
+    const waitedMs = Math.abs(clock.now() - last.atMs);
+    if (backup.isRunning || waitedMs < last.waitMs) return;
+    const waitMs = waitedMs > 2 * last.waitMs ? FIRST_DOUBT_WAIT_MS : Math.min(MAX_RETRY_MS, 2 * last.waitMs);
+    last = { atMs: clock.now(), waitMs };
+    await saveBase(parts, false, signal);
+  };
+  return { what: 'take a new base of the log', everyMs: CHECK_EVERY_MS / 2, givesWay: true, step };
 }

@@ -10,7 +10,7 @@ import {
 import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import type { Chain } from '../../backup/points/log-chains.ts';
-import { routesOf } from '../../backup/points/point-bases.ts';
+import { firstTimeOf, routesOf } from '../../backup/points/point-bases.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
@@ -20,6 +20,7 @@ import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { ChangeRecord, ChangesQuery, ChangesResult, KeyChange } from '../../formats/changes.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { endedText } from '../../health/advice/history-problems.ts';
 import { gatherLog } from '../../recovery/sources/gather-log.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -52,7 +53,10 @@ async function listChanges(
     formerId === undefined ? await findMember(parts, points, onProblem, signal) : { clusterId: formerId };
   const chains = await findChains(parts, formerId, onProblem, signal);
   const pieces = chains[0]?.pieces ?? [];
-  const snapshots = snapshotsOfHistory(await parts.catalog.list(), clusterId);
+  const origin = originOf(parts, clusterId, pieces);
+  for (const each of parts.history.openHistories)
+    onProblem(`the list lacks the writes of ${endedText(each)}`);
+  const snapshots = snapshotsOfHistory(await parts.catalog.list(), { clusterId, origin });
   const stored = snapshots.map((manifest) => fileOf(parts, manifest));
   const files = member === undefined ? stored : [member, ...stored];
   const replays = replaysOf(routesOf(chains, snapshots));
@@ -81,6 +85,16 @@ async function listChanges(
     signal,
   ).run();
   return { followsLog: parts.archive !== undefined, restorable: restorableOf(stored, replays), problems };
+}
+
+function originOf(
+  { histories }: AgentParts,
+  clusterId: string | undefined,
+  pieces: readonly Piece[],
+): string | undefined {
+  const present = histories.known?.present;
+  return [...pieces, present].find((each) => each?.clusterId === clusterId && each?.origin !== undefined)
+    ?.origin;
 }
 
 function restorableOf(
@@ -149,7 +163,11 @@ async function findChains(
   const { chains, silent } = await gatherLog(sourcesOf(parts), {}, signal);
   if (archive !== undefined)
     for (const { name, problem } of silent) onProblem(`cannot read the log of ${name}: ${problem}`);
-  if (formerId !== undefined) return chains.filter(({ clusterId }) => clusterId === formerId).slice(0, 1);
+  // The restore replaced the last history of the former cluster.
+  const former = chains
+    .filter(({ clusterId }) => clusterId === formerId)
+    .sort((a, b) => firstTimeOf(b) - firstTimeOf(a));
+  if (formerId !== undefined) return former.slice(0, 1);
   const own = archive?.state.chain;
   const current = chains.filter(({ relation }) => relation === 'current');
   const chain = current.find(({ pieces }) => own === undefined || pieces.every((p) => isSameChain(p, own)));

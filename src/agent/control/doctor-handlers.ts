@@ -65,6 +65,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
     staleAfterMs: stale === undefined ? undefined : stale * 1000,
     agent: {
       configReadAtMs: parts.configInForce.readAtMs,
+      wantedSnapshots: () => parts.histories.wantedSnapshots(),
       links: () => parts.mesh.links(),
       peerMembers: parts.history.record.peers ?? {},
       clockOf: async (peer, signal) => {

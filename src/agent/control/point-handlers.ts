@@ -20,6 +20,7 @@ export function pointHandlers(
     'snapshot.point': async ({ point: wanted, identities, keysOnly }, { signal, onProgress }) => {
       refuseDuringRestore(parts);
       onProgress({ phase: 'collecting facts from all hosts' });
+      await parts.histories.observe(signal).catch(() => false);
       const hosts = await surveyHosts(planner(parts), [], signal);
       const task = { ...sourcesOf(parts), points, identities, without: [], onProgress, signal };
       // The later users and leases of a cut do no harm to a caller that reads only keys.

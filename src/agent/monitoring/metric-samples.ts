@@ -17,7 +17,7 @@ export function metricSamples(status: AgentStatus, facts: MonitorFacts): Sample[
     ...riskSamples(status),
     ...scheduleSamples('etcd_lifeboat_schedule', status.schedule),
     ...testRestoreSamples(status, facts),
-    ...etcdSamples(status.etcd),
+    ...etcdSamples(status.etcd, hasLostData(status)),
     ...peerSamples(status.peers),
     ...restoreSamples(status, facts),
     ...hostSamples(facts),
@@ -143,7 +143,11 @@ function lastRunSamples(
   ];
 }
 
-function etcdSamples(etcd: AgentStatus['etcd']): Sample[] {
+function hasLostData({ etcd, problems = [] }: AgentStatus): boolean {
+  return etcd.snapshotAhead !== undefined || problems.some(({ id }) => id === 'history-ended');
+}
+
+function etcdSamples(etcd: AgentStatus['etcd'], isDataLost: boolean): Sample[] {
   const { clusterId, dbSizeBytes, leaderId, memberId, process: state, revision, version } = etcd;
   const isLearner = etcd.isLearner === true;
   const quorum = quorumOfMember(etcd);
@@ -156,7 +160,7 @@ function etcdSamples(etcd: AgentStatus['etcd']): Sample[] {
     sample('etcd_lifeboat_etcd_process_running', state === 'running'),
     ...(quorum === 'unknown' ? [] : [sample('etcd_lifeboat_etcd_has_quorum', quorum === 'yes')]),
     sample('etcd_lifeboat_etcd_is_learner', isLearner),
-    ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_data_lost', etcd.snapshotAhead !== undefined)]),
+    ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_data_lost', isDataLost)]),
     sample('etcd_lifeboat_etcd_has_leader', leaderId !== undefined),
     sample('etcd_lifeboat_etcd_is_leader', leaderId !== undefined && leaderId === memberId),
     ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_info', 1, info)]),

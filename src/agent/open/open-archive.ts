@@ -4,17 +4,31 @@ import { StoredPieces } from '../../backup/archive/stored-pieces.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
+import { readCheckpoint } from '../../host/temporary-etcd/replay-entries.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
+import { HistoryWatch } from '../parts/history-watch.ts';
 
-type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'stray' | 'clock'> & {
+type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'stray' | 'history' | 'clock'> & {
   readonly reservedBytes: () => Promise<number>;
 };
 
 /** Opens the pieces of the log. The archive reads nothing until `followLog` starts it. */
 export function openArchive(
-  { config, environment, log }: Pick<AgentOptions, 'config' | 'environment' | 'log'>,
-  { catalog, stray, ...parts }: Parts,
+  options: AgentOptions,
+  parts: Parts,
+): ReturnType<typeof openPieces> & Pick<AgentParts, 'histories'> {
+  const { config, log } = options;
+  const pieces = openPieces(options, parts);
+  return {
+    ...pieces,
+    histories: new HistoryWatch({ ...parts, ...pieces, walDir: walDirOf(config.etcd), log }),
+  };
+}
+
+function openPieces(
+  { config, environment, threadProgram, log }: AgentOptions,
+  { catalog, stray, history, ...parts }: Parts,
 ): { readonly archive: Archive | undefined; readonly localLog: LogSource } {
   const { directory, log: settings } = config.snapshots;
   const localLog = new StoredPieces(directory, config.agent.name);
@@ -25,6 +39,8 @@ export function openArchive(
     windowMs: settings.windowHours * 3_600_000,
     maxSizeBytes: settings.maxSizeMiB * 1024 * 1024,
     bases: async () => localBasesOf(await catalog.list()),
+    lineage: () => history.record,
+    readDatabase: (signal) => readCheckpoint(threadProgram, config.etcd.dataDir, signal),
     isStray: (signal) => stray.isStray(signal),
     pass: crashPoints(environment.crash),
     log,

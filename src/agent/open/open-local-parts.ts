@@ -42,10 +42,8 @@ export type LocalParts = Awaited<ReturnType<typeof openLocalParts>>;
 
 /** Opens everything that works without other hosts: snapshots, etcd and its supervisor. */
 // eslint-disable-next-line @typescript-eslint/explicit-module-boundary-types -- named by LocalParts
-export async function openLocalParts(
-  { config, environment, threadProgram, log, signal }: AgentOptions,
-  opened: ShutdownStack,
-) {
+export async function openLocalParts(options: AgentOptions, opened: ShutdownStack) {
+  const { config, environment, threadProgram, log, signal } = options;
   const clock = systemClock;
   const { stateDir } = config.agent;
   const audit = await AuditLog.open({ stateDir, clock, log });
@@ -84,7 +82,8 @@ export async function openLocalParts(
     threadProgram,
     clock,
   });
-  const taking = backupOf(config, { catalog, etcd, verifier, applyLog, threadProgram, clock, log });
+  const ofLog = openArchive(options, { stray: start.stray, catalog, history, etcd, clock, reservedBytes });
+  const taking = backupOf(config, { ...ofLog, catalog, etcd, verifier, applyLog, threadProgram, clock, log });
   return {
     ...start,
     audit,
@@ -98,7 +97,7 @@ export async function openLocalParts(
     supervisor,
     etcd,
     ...taking,
-    ...openArchive({ config, environment, log }, { stray: start.stray, catalog, etcd, clock, reservedBytes }),
+    ...ofLog,
     journalId: await readJournalId(stateDir),
     release: readRelease(),
   };

@@ -8,7 +8,7 @@ import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
 
-type Parts = Pick<AgentParts, 'config' | 'archive' | 'offsite' | 'etcd' | 'stray' | 'call'> &
+type Parts = Pick<AgentParts, 'config' | 'archive' | 'offsite' | 'etcd' | 'stray' | 'histories' | 'call'> &
   Parameters<typeof saveBase>[0];
 
 /** Keeps the log in the off-site store. Returns `undefined` without a store, or without `snapshots.log`. */
@@ -33,6 +33,7 @@ export function openLogUploads(
     isStray: (signal) => stray.isStray(signal),
     isRestoring: () => operations.active !== undefined,
     save: (signal) => saveBase(parts, false, signal),
+    onFork: (revision) => parts.histories.fork(revision),
     onStored: offsite.lookNow,
   };
   const uploader = new LogUploader(context);

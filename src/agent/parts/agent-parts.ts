@@ -32,6 +32,7 @@ import type { StartMarks } from '../../recovery/start-guard/start-marks.ts';
 import type { TestRestores } from '../../recovery/test-restore/test-restores.ts';
 import type { ConfigInForce } from '../reload/config-in-force.ts';
 import type { ActivityLog } from './activity-log.ts';
+import type { HistoryWatch } from './history-watch.ts';
 import type { ListenerState, Monitor } from './monitor-facts.ts';
 
 /** The off-site copies. */
@@ -65,6 +66,7 @@ export interface AgentParts {
   /** The pieces of the log on this host, also without `snapshots.log`. */
   readonly localLog: LogSource;
   readonly history: HistoryStore;
+  readonly histories: HistoryWatch;
   readonly audit: AuditLog;
   readonly backup: Backup;
   /** Whether the members have the same keys. */

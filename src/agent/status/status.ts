@@ -33,7 +33,7 @@ export async function readHost(
   const [stored, { etcd, vitals }, snapshotAhead, early] = await Promise.all([
     snapshotsStatus(catalog),
     etcdStatus(parts, signal),
-    readSnapshotAhead(parts.etcd, () => catalog.list(), signal),
+    readSnapshotAhead(parts.etcd, () => parts.histories.wantedSnapshots(), signal),
     parts.monitor.earlyProblems(),
   ]);
   const fence = fenceStatusOf(parts.fence.view, parts.joins.unfinished);

@@ -15,7 +15,7 @@ const AUDIT_TIMEOUT_MS = 1000;
  * @param reading - `undefined` if the member does not respond.
  */
 export async function readOwnVitals(
-  { config, etcd, monitor, audit, agreement, fence, joins, offsite, clock }: AgentParts,
+  { config, etcd, monitor, audit, agreement, fence, joins, offsite, history, clock }: AgentParts,
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
@@ -39,5 +39,10 @@ export async function readOwnVitals(
     readVitals(sources, reading, signal),
     monitor.protection(reading),
   ]);
-  return { ...vitals, ...protection, offsiteHashes: settings && offsiteHashes(settings) };
+  return {
+    ...vitals,
+    ...protection,
+    openHistories: history.openHistories,
+    offsiteHashes: settings && offsiteHashes(settings),
+  };
 }

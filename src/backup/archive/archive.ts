@@ -4,21 +4,19 @@ import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { repeat } from '../../base/repeat.ts';
-import type { EtcdClient } from '../../etcd/client/client.ts';
-import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
-import { isNotAllowed } from '../../etcd/client/grpc-failure.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
-import type { LogBlock } from '../pieces/log-block.ts';
+import { linkIn, type LogBlock } from '../pieces/log-block.ts';
+import { AskedMember, type MemberAccess } from './ask-member.ts';
+import { ClockSteps } from './clock-steps.ts';
 import type { ArchiveState, LogArchive } from './log-archive.ts';
 import { MemberFollower } from './member-follower.ts';
 import { PieceKeeper, type KeeperOptions } from './piece-keeper.ts';
+import { chainName } from './piece-names.ts';
 import { PieceWriter } from './piece-writer.ts';
 import type { StoredPieces } from './stored-pieces.ts';
 
-export interface ArchiveOptions extends KeeperOptions {
+export interface ArchiveOptions extends KeeperOptions, MemberAccess {
   readonly walDir: string;
-  readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly pass: PassPoint;
   readonly clock: Clock;
@@ -28,7 +26,8 @@ export interface ArchiveOptions extends KeeperOptions {
 const LOOK_EVERY_MS = 500;
 /** The waits after failed looks. Each retry reads a whole segment and a whole piece again. */
 const RETRY = { firstMs: 1000, longestMs: 8000 };
-const STATUS_TIMEOUT_MS = 2000;
+/** The first look after a restore or an undo comes soon, because only marks give times. */
+const PAUSED_MS = 50;
 const MAX_PIECE_BYTES = 8 << 20;
 
 type Listener = Parameters<LogArchive['onAppended']>[0];
@@ -41,20 +40,25 @@ export class Archive implements LogArchive {
   readonly #options: ArchiveOptions;
   readonly #writer: PieceWriter;
   readonly #follower: MemberFollower;
+  readonly #member: AskedMember;
+  readonly #steps: ClockSteps;
   readonly #looks = new OneAtATime();
   readonly #listeners = new Set<Listener>();
   readonly #closing = new AbortController();
   #whyPaused: () => string | undefined = () => 'the agent is starting';
   #failures: { readonly count: number; readonly last?: unknown } = { count: 0 };
+  #renewed = { name: '', index: 0 };
   #running: Promise<void> | undefined;
 
   constructor(pieces: StoredPieces, options: ArchiveOptions) {
-    const { walDir, clock, log, bases, isStray, maxSizeBytes } = options;
+    const { walDir, clock, log, bases, lineage, isStray, maxSizeBytes } = options;
     const writer = new PieceWriter(pieces, options.pass, this.#closing.signal);
     this.source = pieces;
     this.#options = options;
     this.#writer = writer;
     this.keeper = new PieceKeeper(pieces, writer, options);
+    this.#member = new AskedMember(options);
+    this.#steps = new ClockSteps(clock);
     this.#follower = new MemberFollower({
       pieces,
       writer,
@@ -63,9 +67,10 @@ export class Archive implements LogArchive {
       bases,
       isStray,
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
-      etcdVersion: () => this.state.etcdVersion,
-      status: (signal) => this.#status(signal),
-      isBehind: (signal) => this.#isBehind(signal),
+      etcdVersion: () => this.#member.version,
+      lineage,
+      member: this.#member,
+      steps: this.#steps,
       requireSpace: (sizeBytes) => this.keeper.requireSpace(sizeBytes),
       onAppended: (chain, block, isAfterGap) => {
         this.#onAppended(chain, block, isAfterGap);
@@ -79,10 +84,11 @@ export class Archive implements LogArchive {
   /** @param whyPaused - Names the work during which the agent must leave the files of etcd alone. */
   start(whyPaused: () => string | undefined): void {
     this.#whyPaused = whyPaused;
-    const step = async (): Promise<void> => {
+    const step = async (): Promise<number> => {
       await this.#look(false);
       // Two failed looks in a row are not reported: a start or an election of etcd can cause them.
       if (this.#failures.count > 2) throw this.#failures.last;
+      return whyPaused() === undefined ? LOOK_EVERY_MS : PAUSED_MS;
     };
     const job = { what: 'follow the log of the member', everyMs: LOOK_EVERY_MS, retry: RETRY, step };
     this.#running = repeat(job, this.#options, this.#closing.signal).ended;
@@ -114,6 +120,34 @@ export class Archive implements LogArchive {
     return this.source.blocksAfter(chain, index, signal);
   }
 
+  doubt(index: number): void {
+    if (index <= (this.state.lastIndex ?? 0)) this.#follower.following?.appender.record.doubt(index);
+  }
+
+  noteRenewed(chain: ChainId, index: number): void {
+    this.#renewed = { name: chainName(chain), index };
+  }
+
+  async linkAt(index: number, signal: AbortSignal): Promise<string | undefined> {
+    const { chain } = this.state;
+    if (chain === undefined) return undefined;
+    for await (const block of this.blocksAfter(chain, index - 1, signal))
+      return block.firstIndex <= index + 1 ? linkIn(block, index) : undefined;
+    return undefined;
+  }
+
+  async rename(origin: string): Promise<void> {
+    await this.#looks.run(async () => {
+      const { chain } = this.state;
+      if (chain === undefined) return;
+      await this.#writer.close();
+      this.#follower.forget();
+      await this.#writer.label(chain, origin);
+      this.state = { ...this.state, chain: { ...chain, origin } };
+    });
+    await this.#look(true);
+  }
+
   /** Ends the looks, and closes the open piece. If that fails, the next start closes it. */
   async close(): Promise<void> {
     this.#closing.abort();
@@ -129,7 +163,10 @@ export class Archive implements LogArchive {
       let problem: string | undefined;
       try {
         signal.throwIfAborted();
-        problem = this.#whyPaused() ?? (await this.#follower.look(isThorough, signal));
+        this.#steps.check();
+        problem = this.#whyPaused();
+        if (problem === undefined) problem = await this.#follower.look(isThorough, signal);
+        else this.#follower.pause();
         this.#failures = { count: 0 };
       } catch (error) {
         if (signal.aborted) return;
@@ -149,12 +186,18 @@ export class Archive implements LogArchive {
       chain: appender.chain,
       lastIndex: appender.end?.index,
       lastTerm: appender.end?.term,
+      doubtedIndex: appender.record.doubtedIndex,
+      renewedIndex: this.#renewed.name === chainName(appender.chain) ? this.#renewed.index : 0,
     };
     if (appender !== undefined) this.keeper.newest = appender.end?.pieceName;
     this.state = {
       ...this.state,
       ...position,
       problem,
+      etcdVersion: this.#member.version,
+      isContinued: this.#follower.isContinued,
+      isCurrent: this.#follower.isCurrent,
+      repeated: this.#steps.repeated,
       ...(problem === undefined ? { lookedAtMs: startedMs } : {}),
     };
   }
@@ -165,31 +208,8 @@ export class Archive implements LogArchive {
     if (isAfterGap) log.info({ ...chain, firstIndex }, 'the pieces of the log begin at a new entry');
     this.keeper.newest = this.source.open?.summary.name;
     if (isAfterGap) this.keeper.makeDue();
-    this.state = { ...this.state, chain, lastIndex, lastTerm };
+    const isCurrent = !isAfterGap && this.state.isCurrent;
+    this.state = { ...this.state, chain, lastIndex, lastTerm, isCurrent, etcdVersion: this.#member.version };
     for (const listener of this.#listeners) listener(chain, block);
-  }
-
-  /**
-   * Whether the member lacks a leader, or does not answer a linearizable read in time. False for a
-   * learner and after a refused login: they cannot tell, and their log must still be followed.
-   */
-  async #isBehind(signal: AbortSignal): Promise<boolean> {
-    const status = await this.#status(signal);
-    if (status?.leaderId === undefined) return true;
-    if (status.isLearner) return false;
-    try {
-      await readLinearizably(this.#options.etcd, AbortSignal.timeout(STATUS_TIMEOUT_MS));
-      return false;
-    } catch (error) {
-      return !isNotAllowed(error);
-    }
-  }
-
-  async #status(signal: AbortSignal): Promise<MemberStatus | undefined> {
-    const timeout = AbortSignal.timeout(STATUS_TIMEOUT_MS);
-    const status = await this.#options.etcd.status(timeout).catch(() => undefined);
-    signal.throwIfAborted();
-    if (status !== undefined) this.state = { ...this.state, etcdVersion: status.version };
-    return status;
   }
 }

@@ -5,10 +5,12 @@ import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { listSegments } from '../../etcd/wal/segments.ts';
 import { WalCursor } from '../../etcd/wal/wal-cursor.ts';
+import type { LineageRecord, Generation } from '../../formats/generation.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import { damagedLog, type LogBlock } from '../pieces/log-block.ts';
-import { ChainAppender, type AppenderParts, type ChainEnd } from './chain-appender.ts';
-import { chainToContinue, firstIndexOf, newChain } from './choose-start.ts';
+import { damagedLog, indexOfLink, linkIn, type LogBlock } from '../pieces/log-block.ts';
+import { isOfLog } from './ask-member.ts';
+import { ChainAppender, type AppenderParts, type ChainStart } from './chain-appender.ts';
+import { chainToContinue, firstIndexOf, newChain, type LogExtent } from './choose-start.ts';
 import { chainName, chainOf, madeUpOrigin } from './piece-names.ts';
 import { endMsOf, type LocalBase } from './piece-retention.ts';
 
@@ -22,6 +24,7 @@ export interface Following {
 export interface BeginParts extends AppenderParts {
   readonly walDir: string;
   readonly bases: () => Promise<LocalBase[]>;
+  readonly lineage: () => Pick<LineageRecord, 'generations' | 'histories'>;
 }
 
 interface Known {
@@ -54,19 +57,12 @@ export async function beginFollowing(
   return { identity, cursor, appender: new ChainAppender(parts, start) };
 }
 
-export function isOfLog(status: MemberStatus | undefined, log: LogIdentity): status is MemberStatus {
-  return status?.clusterId === log.clusterId && status.memberId === log.memberId;
-}
-
-interface Start {
-  readonly chain: ChainId;
+interface Start extends ChainStart {
   readonly fromIndex: number;
-  readonly end?: ChainEnd;
-  readonly knownMs?: number | undefined;
 }
 
 async function startChain(
-  { pieces, writer, bases }: BeginParts,
+  { pieces, writer, bases, lineage }: BeginParts,
   { log, status, segments }: { log: ChainId; status: MemberStatus | undefined; segments: number[] },
   ended: ChainId | undefined,
 ): Promise<Start> {
@@ -74,15 +70,24 @@ async function startChain(
   // Only snapshots after the stored pieces count as bases. Older ones are of an earlier history.
   const knownMs = endMsOf((await pieces.list()).filter(isOfCluster)) || undefined;
   if (ended !== undefined && ended.origin === undefined) await writer.label(chainOf(ended), madeUpOrigin());
+  const { generations, histories } = lineage();
+  const known = { pieces: await pieces.list(), histories, followsEnd: ended !== undefined };
+  const chain = newChain(known, log, madeUpOrigin());
+  const restore = knownMs === undefined && segments[0] === 0 ? generations.find(isOfCluster) : undefined;
+  if (restore !== undefined) return { chain, ...startAfter(restore) };
   const own = (await bases()).filter((base) => isOfCluster(base) && base.takenAtMs > (knownMs ?? 0));
-  const { raftAppliedIndex: appliedIndex = 0, revision = 0 } = status ?? {};
-  const isOld = ended !== undefined && log.origin === undefined;
-  return {
-    // The new chain needs an origin, because other hosts still have the old history without one.
-    chain: isOld ? { ...log, origin: madeUpOrigin() } : newChain(await pieces.list(), log, madeUpOrigin()),
-    fromIndex: firstIndexOf(own, { segments, appliedIndex, revision }),
-    knownMs,
-  };
+  return { chain, fromIndex: firstIndexOf(own, extentOf(segments, status)), knownMs };
+}
+
+/** The log of a restored cluster is followed from its first entry, and from the restore's end. */
+function startAfter({ finishedAt }: Generation): Omit<Start, 'chain'> {
+  const knownMs = Date.parse(finishedAt);
+  // Clients can have written before that end, so no time counts as surely before the first writes.
+  return { fromIndex: 1, knownMs, completeMs: knownMs - 1 };
+}
+
+function extentOf(segments: readonly number[], status: MemberStatus | undefined): LogExtent {
+  return { segments, appliedIndex: status?.raftAppliedIndex ?? 0, revision: status?.revision ?? 0 };
 }
 
 /** Returns the end of the last piece, or of its undamaged part. The agent follows from there. */
@@ -98,8 +103,10 @@ async function continueChain(
     await writer.remove((await pieces.find()).closed.filter(({ name }) => name === last.name));
     throw damagedLog(`the piece ${last.name} had no good block, and was removed`);
   }
-  const { lastIndex: index, lastTerm: term, lastDigest: digest } = block;
-  const isWhole = index === last.lastIndex;
-  const end = { index, term, digest, pieceName: last.name, isMarked: isWhole && block.atMs !== undefined };
-  return { chain, fromIndex: index, end, knownMs: isWhole ? last.lastMs : undefined };
+  const { lastIndex: index, lastTerm: term, lastDigest: digest, atMs, note } = block;
+  const [isWhole, link] = [index === last.lastIndex, linkIn(block)];
+  const end = { index, term, digest, link, pieceName: last.name, isMarked: isWhole && atMs !== undefined };
+  const knownMs = isWhole ? last.lastMs : undefined;
+  const completeMs = note !== undefined && knownMs === atMs ? note.completeMs : knownMs;
+  return { chain, fromIndex: indexOfLink(link) ?? index, end, note, knownMs, completeMs };
 }

@@ -1,15 +1,22 @@
 import type { Clock } from '../../base/clock.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
+import type { ChainId, BlockNote } from '../../formats/log-piece.ts';
 import { MAX_LOOK_DISTANCE_MS } from '../pieces/coverage.ts';
 import {
+  areInConflict,
   BLOCK_CONTENT_BYTES,
   digestOf,
   encodeBlock,
+  indexOfLink,
+  linkAfter,
+  NO_REQUEST,
   type BlockMark,
   type LogBlock,
   type LogEntry,
 } from '../pieces/log-block.ts';
+import type { Standing } from './ask-member.ts';
+import type { ClockSteps } from './clock-steps.ts';
 import type { PieceWriter } from './piece-writer.ts';
+import { ReplayRecord } from './replay-record.ts';
 import type { StoredPieces } from './stored-pieces.ts';
 
 /** The last stored entry of a chain. */
@@ -17,15 +24,35 @@ export interface ChainEnd {
   readonly index: number;
   readonly term: number;
   readonly digest: string;
+  readonly link: string | undefined;
   readonly pieceName: string;
   /** Whether the entry's block has a mark, which tells since when the log has ended there. */
   readonly isMarked: boolean;
+}
+
+/** Where a chain goes on. For the times, see the fields of `ChainAppender`. */
+export interface ChainStart {
+  readonly chain: ChainId;
+  readonly end?: ChainEnd | undefined;
+  /** The note of the last stored block. */
+  readonly note?: BlockNote | undefined;
+  readonly knownMs?: number | undefined;
+  readonly completeMs?: number | undefined;
+}
+
+/** A look that found entries. `standing` is that of the member at `startedMs`. */
+export interface FinishedLook {
+  readonly startedMs: number;
+  readonly standing: Standing;
+  readonly atMs: number;
+  readonly revisionAtMost: number | undefined;
 }
 
 export interface AppenderParts {
   readonly pieces: StoredPieces;
   readonly writer: PieceWriter;
   readonly clock: Clock;
+  readonly steps: ClockSteps;
   /** A piece is closed at about this size. */
   readonly pieceBytes: number;
   readonly etcdVersion: () => string | undefined;
@@ -45,33 +72,28 @@ export class ChainAppender {
   end: ChainEnd | undefined;
   /** Whether the member's log has shown that it continues the stored entries. */
   isCompared: boolean;
+  readonly record: ReplayRecord;
   readonly #parts: AppenderParts;
   /** The last time at which the log was known to end at the last mark. */
   #knownMs: number | undefined;
-  /** Like `#knownMs`, but only from looks that also asked the member for its status. */
-  #confirmedMs: number | undefined;
-  /**
-   * The last mark is the first after a pause, and the member may have had only a part of what it
-   * missed. The time after that mark is not covered until the member gives a good answer.
-   */
-  #isCatchingUp = false;
+  /** The written blocks have all writes that were acknowledged before this time. */
+  #completeMs: number | undefined;
+  /** Both times, without the looks that did not ask the member. */
+  #confirmed: readonly [knownMs: number | undefined, completeMs: number | undefined];
+  /** The last request that the member's log has before the end of the stored entries. */
+  #comparedRequest: LogEntry[] = [];
   #batch: LogEntry[] = [];
   #batchBytes = 0;
 
-  constructor(
-    parts: AppenderParts,
-    start: {
-      readonly chain: ChainId;
-      readonly end?: ChainEnd | undefined;
-      readonly knownMs?: number | undefined;
-    },
-  ) {
+  constructor(parts: AppenderParts, { chain, end, note, knownMs, completeMs }: ChainStart) {
     this.#parts = parts;
-    this.chain = start.chain;
-    this.end = start.end;
-    this.isCompared = start.end === undefined;
-    this.#knownMs = start.knownMs;
-    this.#confirmedMs = start.knownMs;
+    this.chain = chain;
+    this.end = end;
+    this.isCompared = end === undefined;
+    this.record = new ReplayRecord(note);
+    this.#confirmed = [knownMs, completeMs];
+    [this.#knownMs, this.#completeMs] = this.#confirmed;
+    parts.steps.add(note?.repeated);
   }
 
   /** The last entry that `add` took and `mark` has not written. */
@@ -91,66 +113,95 @@ export class ChainAppender {
       if (entry.index <= lastIndex) continue;
       if (this.#batchBytes >= BLOCK_CONTENT_BYTES || entry.index > lastIndex + 1) await this.#write({});
       this.#batch.push(entry);
+      this.record.addEntry(entry);
       this.#batchBytes += ENTRY_BYTES + (entry.request?.length ?? 0);
     }
     return true;
   }
 
   /** Writes the remaining entries of a look, with its time. */
-  async mark(atMs: number, revisionAtMost: number | undefined): Promise<void> {
-    this.#isCatchingUp = !this.#isCatchingUp && atMs - (this.#knownMs ?? atMs) > MAX_LOOK_DISTANCE_MS;
-    await this.#write({ atMs, revisionAtMost });
-    this.#knownMs = atMs;
-    if (!this.#isCatchingUp) this.#confirmedMs = atMs;
+  async mark({ startedMs, standing, atMs, revisionAtMost }: FinishedLook): Promise<void> {
+    const completeMs = standing === 'current' ? startedMs : this.#completeMs;
+    await this.#write({ atMs, revisionAtMost }, completeMs);
+    // The time after the mark is not covered if the member may have had only a part of the entries.
+    const isLate = standing === 'behind' && atMs - (completeMs ?? -Infinity) > MAX_LOOK_DISTANCE_MS;
+    this.#confirmed = [isLate ? undefined : atMs, completeMs];
+    [this.#knownMs, this.#completeMs] = this.#confirmed;
   }
 
-  /** Notes that nothing followed the last entry at this time. */
-  async noteUnchanged(atMs: number, wasAsked: boolean): Promise<void> {
+  /**
+   * Notes that nothing followed the last entry at this time.
+   *
+   * @param standing - `leading`: the member was not asked, but it was the leader at its last answer.
+   */
+  async noteUnchanged(atMs: number, standing: Standing | 'leading'): Promise<void> {
     const { end } = this;
     if (end?.isMarked !== true) return;
-    if (this.#parts.clock.now() < (this.#knownMs ?? 0) - MAX_LOOK_DISTANCE_MS) {
+    if (this.#parts.clock.now() < (this.#knownMs ?? 0)) {
       // If the clock was set back, the open piece is closed: the times in a piece never fall.
       await this.#parts.writer.close();
-      [this.end, this.#knownMs] = [{ ...end, isMarked: false }, undefined];
-      return;
+      this.#knownMs = undefined;
     }
     this.#knownMs = Math.max(atMs, this.#knownMs ?? 0);
-    if (wasAsked) [this.#confirmedMs, this.#isCatchingUp] = [this.#knownMs, false];
-    this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
+    if (standing === 'unknown') return;
+    this.#completeMs = atMs;
+    if (standing === 'current') this.#confirmed = [this.#knownMs, atMs];
+    this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: atMs };
   }
 
   /** Takes back the idle time since the member's last good answer: it can have been cut off. */
   noteUnwell(): void {
     const { end } = this;
-    if (end?.isMarked !== true || this.#confirmedMs === undefined) return;
-    this.#knownMs = this.#confirmedMs;
-    this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#knownMs };
+    if (end?.isMarked !== true) return;
+    [this.#knownMs, this.#completeMs] = this.#confirmed;
+    this.#parts.pieces.unchanged = { name: end.pieceName, untilMs: this.#completeMs ?? 0 };
   }
 
-  /** Whether an entry fits the last stored one: by digest, or by term if etcd has removed that. */
+  /** Whether an entry fits the last stored one: by its hashes, or by term if etcd removed that. */
   #compare(entry: LogEntry): boolean {
     const { end } = this;
-    if (end === undefined || entry.index < end.index) return true;
+    if (end === undefined) return true;
+    if (entry.index <= end.index && entry.request !== undefined) this.#comparedRequest = [entry];
+    if (entry.index === indexOfLink(end.link) && linkAfter(undefined, [entry]) !== end.link) return false;
+    if (entry.index < end.index) return true;
     this.isCompared = true;
-    return entry.index === end.index ? digestOf(entry) === end.digest : entry.term >= end.term;
+    if (entry.index > end.index) return entry.term >= end.term;
+    return (
+      digestOf(entry) === end.digest && !areInConflict(linkAfter(undefined, this.#comparedRequest), end.link)
+    );
   }
 
-  async #write(mark: BlockMark): Promise<void> {
+  async #write(mark: BlockMark, completeMs?: number): Promise<void> {
     const { pieces, writer, clock, etcdVersion, requireSpace, onAppended } = this.#parts;
-    const [first] = this.#batch;
+    const entries = this.#batch;
+    const [first] = entries;
     if (first === undefined) return;
     const previous = this.end?.index === first.index - 1 ? this.end : undefined;
     const nowMs = mark.atMs ?? clock.now();
     const afterMs = this.#endedUntilMs(nowMs);
-    const block = encodeBlock(this.#batch, { ...mark, afterMs, previousDigest: previous?.digest });
+    const note = { ...this.#noteFor(entries, previous), completeMs };
+    const block = encodeBlock(entries, { ...mark, afterMs, note, previousDigest: previous?.digest });
     [this.#batch, this.#batchBytes] = [[], 0];
     if (previous === undefined || this.#endsPiece(nowMs, previous.isMarked)) await writer.close();
     await requireSpace(block.bytes.length);
     const header = { version: 1, ...this.chain, agent: pieces.name, etcdVersion: etcdVersion() } as const;
     const { name: pieceName } = await writer.append(block, header);
     const { lastIndex: index, lastTerm: term, lastDigest: digest } = block;
-    this.end = { index, term, digest, pieceName, isMarked: mark.atMs !== undefined };
+    const link = linkAfter(note.link, entries);
+    this.end = { index, term, digest, link, pieceName, isMarked: mark.atMs !== undefined };
     onAppended(this.chain, block, previous === undefined);
+  }
+
+  #noteFor(entries: readonly LogEntry[], previous: ChainEnd | undefined): BlockNote {
+    const { steps, etcdVersion } = this.#parts;
+    steps.check();
+    const isFirst = entries[0]?.index === 1;
+    return {
+      ...this.record.noteFor(entries, etcdVersion()),
+      link: isFirst ? NO_REQUEST : previous?.link,
+      completeBeforeMs: isFirst || previous !== undefined ? this.#completeMs : undefined,
+      repeated: steps.repeated.length === 0 ? undefined : steps.repeated,
+    };
   }
 
   /** The last time at which the log still ended before the next block, if that is known. */

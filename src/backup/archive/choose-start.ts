@@ -1,6 +1,7 @@
+import type { KnownHistories } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import { chainOf, hasMadeUpOrigin } from './piece-names.ts';
+import { chainName, chainOf, hasMadeUpOrigin } from './piece-names.ts';
 import { chainsIn, type LocalBase } from './piece-retention.ts';
 
 // Chooses the chain and the entry at which the agent begins to follow a log. Pure.
@@ -12,12 +13,37 @@ export function chainToContinue(pieces: readonly PieceSummary[], log: ChainId): 
   return chainsIn(pieces.filter(mayFit)).at(-1);
 }
 
-/** Returns the name for a history that differs from all stored ones. It must match none of them. */
-export function newChain(pieces: readonly PieceSummary[], log: ChainId, madeUp: string): ChainId {
-  return pieces.some((piece) => isSameChain(piece, log)) ? { ...log, origin: madeUp } : chainOf(log);
+interface KnownChains {
+  readonly pieces: readonly PieceSummary[];
+  readonly histories: KnownHistories | undefined;
+  /** Whether the log was found not to continue a stored chain. */
+  readonly followsEnd: boolean;
 }
 
-interface LogExtent {
+/** Returns the name for a chain that continues no stored one. It must match none of them. */
+export function newChain(
+  { pieces, histories, followsEnd }: KnownChains,
+  log: ChainId,
+  madeUp: string,
+): ChainId {
+  const isTaken = (chain: ChainId): boolean =>
+    [...pieces, ...(histories?.ended ?? [])].some((each) => chainName(each) === chainName(chain));
+  // A log that was just turned on, or whose pieces were removed, has the history of the snapshots.
+  const chain = followsEnd ? chainOf(log) : chainOfLog(log, histories);
+  // A fork needs an origin, because other hosts still have the old history without one.
+  const isUnnamed = followsEnd && log.origin === undefined;
+  return isUnnamed || isTaken(chain) ? { ...log, origin: madeUp } : chain;
+}
+
+/** Returns the name of a log's history: the recorded one, unless the log has another beginning. */
+export function chainOfLog(log: ChainId, histories: KnownHistories | undefined): ChainId {
+  const present = histories?.present;
+  const goesOn =
+    present?.clusterId === log.clusterId && (log.origin ?? present.logOrigin) === present.logOrigin;
+  return chainOf(goesOn ? present : log);
+}
+
+export interface LogExtent {
   /** The index of the first entry in each file of the member's log. */
   readonly segments: readonly number[];
   readonly appliedIndex: number;

@@ -1,4 +1,5 @@
 import type { ChainId } from '../../formats/log-piece.ts';
+import type { TimeRange } from '../pieces/coverage.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 
@@ -14,6 +15,15 @@ export interface ArchiveState {
   /** Why the last look failed. Missing after a good look. */
   readonly problem?: string | undefined;
   readonly etcdVersion?: string | undefined;
+  /** Whether the last look found that the member's log continues `chain`. */
+  readonly isContinued?: boolean | undefined;
+  /** Whether the last look also found that the member has all entries of a cluster with quorum. */
+  readonly isCurrent?: boolean | undefined;
+  /** See `BlockNote`. */
+  readonly doubtedIndex?: number | undefined;
+  /** The last doubted entry after which this host has a base. The store then needs one too. */
+  readonly renewedIndex?: number | undefined;
+  readonly repeated?: readonly TimeRange[] | undefined;
 }
 
 /** Follows the log of this host's member, and stores its committed entries as pieces. */
@@ -25,6 +35,12 @@ export interface LogArchive {
   /** Resolves after a look that began after this call. A failed look sets `state.problem`, and does not reject. */
   lookNow(signal: AbortSignal): Promise<void>;
 
+  /** Asks for a new base at this entry or later, because a replay differs there. */
+  doubt(index: number): void;
+  /** Returns the link of an entry of the member's chain, if the pieces tell it. */
+  linkAt(index: number, signal: AbortSignal): Promise<string | undefined>;
+  /** Gives the member's chain another origin. */
+  rename(origin: string): Promise<void>;
   /** Calls the listener after each block, when it is on the disk. Returns a function that removes the listener. */
   onAppended(listener: (chain: ChainId, block: LogBlock) => void): () => void;
 

@@ -1,40 +1,53 @@
 import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
-import { beginFollowing, isOfLog, type BeginParts, type Following } from './begin-following.ts';
+import { isOfLog, type AskedMember, type Standing } from './ask-member.ts';
+import { beginFollowing, type BeginParts, type Following } from './begin-following.ts';
 
 export interface FollowerParts extends BeginParts {
-  /** Returns `undefined` if the member does not answer. */
-  readonly status: (signal: AbortSignal) => Promise<MemberStatus | undefined>;
-  /** Whether the member cannot show within seconds that it has all committed entries. */
-  readonly isBehind: (signal: AbortSignal) => Promise<boolean>;
+  readonly member: AskedMember;
   /** Whether this host is a stray. It gets no pieces: a later log could seem to continue them. */
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly onOtherHistory: (ended: ChainId) => void;
 }
 
-/** How often to ask an idle member for its status. Its log does not show that it is cut off. */
-const ASK_IDLE_MS = 3000;
-const ASK_UNWELL_MS = 1000;
-/** A member that stays behind the stored entries for this long has another history. */
-const CATCH_UP_MS = 30_000;
+/** How often to ask an idle leader. Its log does not show that it is cut off. */
+const ASK_LEADER_MS = 3000;
+/** The log of any other member proves nothing by itself, because entries can reach it late. */
+const ASK_OTHERS_MS = 1000;
 /** The attempts of a look: the first, one for a swapped directory, and one for a new history. */
 const MAX_BEGINNINGS = 3;
-/** How often a look asks whether the member has applied the new entries, which takes a moment. */
-const MAX_APPLY_CHECKS = 5;
-
 const STRAY = 'this host lost its data, and its etcd then founded a new cluster of one member';
+
+/** A look that asks the member. */
+interface Question {
+  readonly startedMs: number;
+  readonly standing: Standing;
+  readonly hasNews: boolean;
+}
+
+interface Answered extends Question {
+  readonly status: MemberStatus | undefined;
+}
 
 /** Copies the committed entries of the member's log to the pieces, one look at a time. */
 export class MemberFollower {
   following: Following | undefined;
   readonly #parts: FollowerParts;
   #ended: ChainId | undefined;
-  #asked: { readonly atMs: number; readonly problem: string | undefined } | undefined;
-  #behindSinceMs: number | undefined;
+  #asked: (Question & { readonly problem: string | undefined }) | undefined;
+  /** The term in which the member was the leader at its last answer. */
+  #leadingTerm: number | undefined;
+  /** Whether the member was too busy for a checkpoint at the last mark. */
+  #isBusy = false;
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
+  }
+
+  /** Whether the last look proved that the pieces had all that the cluster had committed. */
+  get isCurrent(): boolean {
+    return this.#asked?.standing === 'current' && this.#asked.problem === undefined;
   }
 
   /**
@@ -46,7 +59,7 @@ export class MemberFollower {
     try {
       const hasNews = (await this.following?.cursor.hasNews()) ?? false;
       const asks = hasNews || isThorough || this.#mustAsk(startedMs);
-      if (asks) this.#asked = { atMs: startedMs, problem: await this.#ask(hasNews, signal) };
+      if (asks) await this.#ask({ startedMs, hasNews }, signal);
       return await this.#noteResult(startedMs, asks);
     } catch (error) {
       this.forget();
@@ -54,50 +67,68 @@ export class MemberFollower {
     }
   }
 
-  /** Drops the position in the log, so that the next look finds it again from the files. */
-  forget(): void {
-    [this.following, this.#asked, this.#behindSinceMs] = [undefined, undefined, undefined];
+  get isContinued(): boolean {
+    return this.#asked !== undefined && this.following?.appender.isCompared === true;
   }
 
-  /**
-   * Copies the new entries, and returns the problem of the member, if any. A member that was away
-   * must first show that it has caught up, because it names its leader before it has all writes.
-   */
-  async #ask(hasNews: boolean, signal: AbortSignal): Promise<string | undefined> {
-    const wasWell = this.#asked !== undefined && this.#asked.problem === undefined;
-    const isBehind = !wasWell && (await this.#parts.isBehind(signal));
-    return (
-      (await this.#follow(hasNews, signal)) ??
-      (isBehind ? 'the member has not caught up with its leader' : undefined)
-    );
+  /** Drops the last answer of the member, because its files can be replaced meanwhile. */
+  pause(): void {
+    this.#asked = undefined;
+  }
+
+  /** Drops the position in the log, so that the next look finds it again from the files. */
+  forget(): void {
+    [this.following, this.#asked, this.#leadingTerm] = [undefined, undefined, undefined];
+  }
+
+  /** Copies the new entries, and records the problem of the member, if any. */
+  async #ask(look: Omit<Question, 'standing'>, signal: AbortSignal): Promise<void> {
+    const { member } = this.#parts;
+    const question = { ...look, standing: await member.standing(this.isCurrent, signal) };
+    // The database is read before the log, so that the block of its checkpoint is not written yet.
+    if (this.#isBusy && look.hasNews)
+      this.following?.appender.record.addCheckpoint(await member.storedCheckpoint(0, signal));
+    const late = question.standing === 'behind' ? 'the member has not caught up with its leader' : undefined;
+    this.#asked = { ...question, problem: (await this.#follow(question, signal)) ?? late };
   }
 
   async #noteResult(startedMs: number, wasAsked: boolean): Promise<string | undefined> {
-    const problem = this.#asked?.problem;
-    if (problem === undefined) await this.following?.appender.noteUnchanged(startedMs, wasAsked);
-    else this.following?.appender.noteUnwell();
+    const { problem, standing = 'behind' } = this.#asked ?? {};
+    const appender = this.following?.appender;
+    if (appender === undefined) return problem;
+    if (problem !== undefined) appender.noteUnwell();
+    else if (wasAsked) await appender.noteUnchanged(startedMs, standing);
+    else if (this.#leadingTerm !== undefined) await appender.noteUnchanged(startedMs, 'leading');
     return problem;
   }
 
   #mustAsk(nowMs: number): boolean {
     if (this.#asked === undefined) return true;
-    const { atMs, problem } = this.#asked;
+    const { startedMs, problem } = this.#asked;
     if (problem === undefined && this.following?.cursor.entries.isWaiting === true) return true;
-    return nowMs < atMs || nowMs - atMs >= (problem === undefined ? ASK_IDLE_MS : ASK_UNWELL_MS);
+    const leads = problem === undefined && this.#leadingTerm !== undefined;
+    return nowMs < startedMs || nowMs - startedMs >= (leads ? ASK_LEADER_MS : ASK_OTHERS_MS);
   }
 
-  async #follow(hasNews: boolean, signal: AbortSignal): Promise<string | undefined> {
+  #noteLeader(status: MemberStatus | undefined): void {
+    const term = status?.leaderId === status?.memberId ? status?.raftTerm : undefined;
+    if (this.#leadingTerm !== undefined && term !== this.#leadingTerm) this.following?.appender.noteUnwell();
+    this.#leadingTerm = term;
+  }
+
+  async #follow(question: Question, signal: AbortSignal): Promise<string | undefined> {
     for (let count = 0; count < MAX_BEGINNINGS; count += 1) {
       // The status is read before the log, so that the log has all that is reported as applied.
-      const answer = await this.#parts.status(signal);
+      const answer = await this.#parts.member.status(signal);
+      this.#noteLeader(answer);
       const isNew = this.following === undefined;
       if (isNew && (await this.#parts.isStray(signal))) return STRAY;
       const following = (this.following ??= await this.#begin(answer, signal));
       if (following === undefined) return 'the log of the member has no committed request yet';
       const status = isOfLog(answer, following.identity) ? answer : undefined;
 
-      const outcome = await this.#copy(following, { status, hasNews }, signal);
-      if (outcome === 'copied') return await this.#finish(following, status, signal);
+      const outcome = await this.#copy(following, { ...question, status }, signal);
+      if (outcome === 'copied') return await this.#finish(following, { ...question, status }, signal);
       if (outcome === 'other history') this.#end(following.appender.chain);
       this.forget();
     }
@@ -115,7 +146,7 @@ export class MemberFollower {
 
   async #copy(
     following: Following,
-    { status, hasNews }: { readonly status: MemberStatus | undefined; readonly hasNews: boolean },
+    { status, hasNews, standing }: Answered,
     signal: AbortSignal,
   ): Promise<'copied' | 'lost' | 'other history'> {
     const { cursor, appender } = following;
@@ -131,67 +162,56 @@ export class MemberFollower {
     if (status !== undefined)
       cursor.entries.applied({ index: status.raftAppliedIndex, term: status.raftTerm });
     const fits = await appender.add(cursor.entries.take());
-    return fits && !this.#staysBehind(following, status) ? 'copied' : 'other history';
-  }
-
-  /** Whether the member's log ends before the pieces, although it leads or could catch up. */
-  #staysBehind({ cursor, appender }: Following, status: MemberStatus | undefined): boolean {
-    const lastIndex = cursor.entries.last?.index ?? Infinity;
-    if (appender.isCompared || status?.leaderId === undefined || lastIndex >= (appender.end?.index ?? 0)) {
-      this.#behindSinceMs = undefined;
-      return false;
-    }
-    return status.raftAppliedIndex <= lastIndex && this.#hadTimeToCatchUp(status);
-  }
-
-  #hadTimeToCatchUp(status: MemberStatus): boolean {
-    const nowMs = this.#parts.clock.now();
-    return status.leaderId === status.memberId || nowMs - (this.#behindSinceMs ??= nowMs) >= CATCH_UP_MS;
+    return fits && !(standing === 'current' && endsTooEarly(following, status)) ? 'copied' : 'other history';
   }
 
   async #finish(
-    { identity, appender }: Following,
-    status: MemberStatus | undefined,
+    { appender }: Following,
+    { status, startedMs, standing }: Answered,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const index = appender.unmarkedIndex;
     if (index !== undefined) {
       const atMs = this.#parts.clock.now();
-      const earlier = await this.#whenApplied(index, status, signal);
-      const later = isOfLog(earlier, identity) ? await this.#parts.status(signal) : undefined;
-      await appender.mark(atMs, isOfLog(later, identity) ? revisionAtMost(index, earlier, later) : undefined);
+      const revisionAtMost = status && (await this.#measure(appender, { index, status }, signal));
+      // A member can apply entries before it has written them to its log.
+      const hasAll = status !== undefined && status.raftAppliedIndex <= index;
+      await appender.mark({ startedMs, standing: hasAll ? standing : 'behind', atMs, revisionAtMost });
       this.#ended = undefined;
     }
     return problemOf(status, appender);
   }
 
-  /**
-   * Returns the status once the member has applied an entry, or after a few attempts. An earlier
-   * one gives the mark too high a revision, and `lifeboat changes` would date the next write back.
-   */
-  async #whenApplied(
-    index: number,
-    first: MemberStatus | undefined,
+  /** Records checkpoints for the entries up to `index`, and returns a bound of their revision. */
+  async #measure(
+    { record, end }: Following['appender'],
+    { index, status }: { readonly index: number; readonly status: MemberStatus },
     signal: AbortSignal,
-  ): Promise<MemberStatus | undefined> {
-    let status = first;
-    for (let count = 0; count < MAX_APPLY_CHECKS && (status?.raftAppliedIndex ?? index) < index; count += 1)
-      status = await this.#parts.status(signal);
-    return status;
+  ): Promise<number | undefined> {
+    const { member } = this.#parts;
+    const { atMost, checkpoint } = await member.revisionAfter(index, status, signal);
+    record.addCheckpoint(checkpoint);
+    this.#isBusy = checkpoint === undefined;
+    // Only the database has the auth revision: the call for it would add an entry to the log.
+    const { authIndex } = record;
+    if (authIndex !== undefined)
+      record.addCheckpoint(
+        await member.storedCheckpoint(authIndex > (end?.index ?? 0) ? authIndex : 0, signal),
+      );
+    return atMost;
   }
+}
+
+/** Whether the log of a member that has all committed entries ends before the pieces do. */
+function endsTooEarly({ cursor, appender }: Following, status: MemberStatus | undefined): boolean {
+  if (appender.isCompared || status?.leaderId === undefined) return false;
+  const lastIndex = cursor.entries.last?.index ?? Infinity;
+  return lastIndex < (appender.end?.index ?? 0) && status.raftAppliedIndex <= lastIndex;
 }
 
 /** Whether the cursor has read exactly what the member has applied. */
 function isLevel({ cursor }: Following, status: MemberStatus | undefined): boolean {
   return status !== undefined && status.raftAppliedIndex === cursor.entries.last?.index;
-}
-
-/**
- * Returns an upper bound of the revision after an entry. Each entry adds at most 1. It needs two
- * statuses, because etcd reads the revision of a status before its index.
- */
-function revisionAtMost(index: number, earlier: MemberStatus | undefined, later: MemberStatus): number {
-  return later.revision + Math.max(0, index - (earlier?.raftAppliedIndex ?? 0));
 }
 
 function problemOf(

@@ -2,11 +2,13 @@ import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { freeSpaceBytes, requireFreeSpace } from '../../base/free-space.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
+import { openHistories } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import {
+  bytesOfPieces,
   chainsIn,
   decidePieceRetention,
-  bytesOfPieces,
   type LocalBase,
   type LogLimits,
   type PieceRetention,
@@ -16,6 +18,7 @@ import type { StoredPieces } from './stored-pieces.ts';
 
 export interface KeeperOptions extends LogLimits {
   readonly bases: () => Promise<LocalBase[]>;
+  readonly lineage: () => Pick<LineageRecord, 'generations' | 'histories'>;
   /** Returns the space that must stay free for etcd. */
   readonly reservedBytes: () => Promise<number>;
   readonly clock: Clock;
@@ -52,7 +55,8 @@ export class PieceKeeper {
     const bases = known ?? (await this.#options.bases());
     const pieces = await this.#pieces.list();
     const newest = this.newest ?? chainsIn(pieces).at(-1)?.at(-1)?.name;
-    return decidePieceRetention({ ...limits, pieces, bases, newest, nowMs: clock.now() });
+    const held = openHistories(this.#options.lineage().histories);
+    return decidePieceRetention({ ...limits, held, pieces, bases, newest, nowMs: clock.now() });
   }
 
   makeDue(): void {

@@ -1,7 +1,8 @@
+import { isOfEnded, type EndedHistory } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf } from '../catalog/base-index.ts';
-import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import { basesOf, claimOfPiece, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { chainName } from './piece-names.ts';
 
 // Which pieces and bases a host keeps. Pure.
@@ -22,6 +23,8 @@ export interface RetentionFacts extends LogLimits {
   readonly bases: readonly LocalBase[];
   /** The name of the piece that the log continues. It stays, also in an idle cluster. */
   readonly newest: string | undefined;
+  /** The histories whose end stays: the last base, and the pieces after it. */
+  readonly held?: readonly EndedHistory[];
   readonly nowMs: number;
 }
 
@@ -39,19 +42,22 @@ export interface PieceRetention {
 /** Returns the snapshots from which a replay can begin. */
 export function localBasesOf(manifests: readonly SnapshotManifest[]): LocalBase[] {
   return manifests.flatMap((manifest) => {
-    const { id, clusterId, revision, takenAt, durationMs = 0, endsHistory } = manifest;
+    const { id, clusterId, revision, takenAt, durationMs = 0, endsHistory, history } = manifest;
     const index = baseIndexOf(manifest);
-    // A snapshot that ends a history is no base: the log has gone on with other data.
-    if (index === undefined || clusterId === undefined || endsHistory === true) return [];
-    return [{ id, clusterId, index, revision, takenAtMs: Date.parse(takenAt) + durationMs }];
+    // The log has gone on with other data, which only an origin tells apart from the ended history.
+    const isMistakable = endsHistory === true && history?.origin === undefined;
+    if (index === undefined || clusterId === undefined || isMistakable) return [];
+    return [{ id, clusterId, index, revision, history, takenAtMs: Date.parse(takenAt) + durationMs }];
   });
 }
 
 export function decidePieceRetention(facts: RetentionFacts): PieceRetention {
   const inWindow = stretchesIn(facts.pieces).flatMap((stretch) => neededOf(stretch, facts));
-  const kept = [...inWindow];
+  const held = new Set(chainsIn(facts.pieces).flatMap((chain) => heldEndOf(chain, facts)));
+  const kept = inWindow.filter((piece) => !held.has(piece));
   for (let excess = bytesOfPieces(kept) - facts.maxSizeBytes; excess > 0 && kept[0]?.name !== facts.newest;)
     excess -= kept.shift()?.sizeBytes ?? Infinity;
+  kept.push(...held);
   const stretches = stretchesIn(kept);
   const current = stretches.find(({ pieces }) => pieces.some(({ name }) => name === facts.newest));
   const isKept = new Set(kept);
@@ -85,6 +91,17 @@ export function endMsOf(pieces: readonly PieceSummary[]): number {
 
 function stretchesIn(pieces: readonly PieceSummary[]): Stretch[] {
   return chainsIn(pieces).flatMap((chain) => stretchesOf(chain));
+}
+
+function heldEndOf(chain: readonly PieceSummary[], facts: RetentionFacts): PieceSummary[] {
+  const isHeld = (piece: PieceSummary): boolean =>
+    (facts.held ?? []).some((ended) => isOfEnded(claimOfPiece(piece), ended));
+  if (!chain.some(isHeld)) return [];
+  const baseIndex = Math.max(
+    0,
+    ...stretchesOf(chain).flatMap((stretch) => basesIn(stretch, facts).map(({ index }) => index)),
+  );
+  return chain.filter(({ lastIndex }) => lastIndex >= baseIndex);
 }
 
 function neededOf(stretch: Stretch, facts: RetentionFacts): readonly PieceSummary[] {

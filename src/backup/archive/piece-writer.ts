@@ -5,6 +5,7 @@ import { changeIn, lookAt } from '../../base/directory-access.ts';
 import { removeIfEmpty } from '../../base/files/directories.ts';
 import { renameDurably, syncDirectory } from '../../base/files/durable-file.ts';
 import { writeFully } from '../../base/files/write-fully.ts';
+import { withOwnSignal } from '../../base/time-limit.ts';
 import type { ChainId, PieceHeader, PieceSummary } from '../../formats/log-piece.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import { encodeHeader, extendedBy } from '../pieces/piece-file.ts';
@@ -91,7 +92,7 @@ export class PieceWriter {
     }
   }
 
-  /** Gives an origin to a closed chain without one, so that it no longer matches every other chain of its cluster ID. */
+  /** Gives a closed chain an origin, so that it no longer matches another history. */
   async label(chain: ChainId, origin: string): Promise<void> {
     const [from, to] = [this.#pieces.pathOf(chain), this.#pieces.pathOf({ ...chain, origin })];
     await this.#change(() => renameDurably(from, to));
@@ -122,16 +123,8 @@ export class PieceWriter {
   }
 
   async #change(change: () => Promise<void>): Promise<void> {
-    // Each change gets its own signal, because Node.js 20 would leak memory with the lasting one.
-    const own = new AbortController();
-    const forward = (): void => {
-      own.abort();
-    };
-    this.#signal.addEventListener('abort', forward);
-    try {
-      await changeIn(this.#pieces.snapshotDirectory, change, { signal: own.signal });
-    } finally {
-      this.#signal.removeEventListener('abort', forward);
-    }
+    await withOwnSignal(this.#signal, (signal) =>
+      changeIn(this.#pieces.snapshotDirectory, change, { signal }),
+    );
   }
 }

@@ -488,11 +488,16 @@ export class Catalog {
   async #keepEndedHistory(justTaken: string | undefined): Promise<void> {
     const all = await this.list();
     const taken = all.find(({ id }) => id === justTaken);
-    for (const { id } of taken === undefined ? [] : findEndedHistory(all, taken)) {
-      await this.#manifestChanges.run(async () => {
-        await this.#snapshots.replaceManifest({ ...(await this.get(id)), endsHistory: true });
-      });
-    }
+    const present = all.filter((each) => this.#settings.lineage?.(each) !== 'ended');
+    for (const { id } of taken === undefined ? [] : findEndedHistory(present, taken))
+      await this.recordHistory(id, { endsHistory: true });
+  }
+
+  /** Durably changes what a manifest says about its history. */
+  async recordHistory(id: string, facts: Pick<SnapshotManifest, 'history' | 'endsHistory'>): Promise<void> {
+    await this.#manifestChanges.run(async () => {
+      await this.#snapshots.replaceManifest({ ...(await this.get(id)), ...facts });
+    });
   }
 
   async #remove(id: string): Promise<void> {

@@ -8,11 +8,11 @@ import { laterStatesFirst } from './state-beside-keys.ts';
 /**
  * The relation of a snapshot to the cluster that is restored: from the cluster's own restore
  * history, from a generation that the operator discarded, from another cluster, or unknown because
- * the manifest has no cluster ID.
+ * the manifest has no cluster ID. `ended`: it has the cluster's ID, but is from an `EndedHistory`.
  */
-export type Lineage = 'own' | 'discarded' | 'foreign' | 'unknown';
+export type Lineage = 'own' | 'ended' | 'discarded' | 'foreign' | 'unknown';
 
-const LINEAGE_ORDER = { own: 0, unknown: 1, discarded: 2, foreign: 3 } as const satisfies Record<
+const LINEAGE_ORDER = { own: 0, unknown: 1, ended: 2, discarded: 3, foreign: 4 } as const satisfies Record<
   Lineage,
   number
 >;

@@ -1,4 +1,5 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { namesOtherHistory } from '../../formats/history.ts';
 import { isPointSnapshot, pointRecordOf } from '../../formats/point-snapshot.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -64,7 +65,10 @@ export function decideRetention(
     ...applyKeepRules(
       received,
       { last: keepReceived },
-      { uncounted: reasonsOf(received, pinnedReason), counted: new Map(inUse) },
+      {
+        uncounted: reasonsOf(received, (each) => (each.endsHistory ? HAS_LOST_DATA : pinnedReason(each))),
+        counted: new Map(inUse),
+      },
     ),
   ];
   const byId = new Map(decisions.map((decision) => [decision.manifest.id, decision]));
@@ -195,10 +199,15 @@ export function findEndedHistory(
 }
 
 /** Returns the IDs of the highest revision of each cluster, and of the highest verified one. */
-function findHighest(manifests: readonly SnapshotManifest[]): Set<string> {
+function findHighest(newestFirst: readonly SnapshotManifest[]): Set<string> {
+  const manifests = newestFirst.filter(
+    (each) => !isDisputed(each) && each.trigger !== 'import' && each.grade !== 'failed',
+  );
   const highest = new Map<string, SnapshotManifest>();
-  for (const manifest of manifests.filter((each) => !isDisputed(each))) {
-    if (manifest.trigger === 'import' || manifest.grade === 'failed') continue;
+  for (const manifest of manifests) {
+    // The newest snapshot names the present history. `endsHistory` keeps the end of each other one.
+    const newest = manifests.find(({ clusterId }) => clusterId === manifest.clusterId) ?? manifest;
+    if (namesOtherHistory(manifest, newest)) continue;
     const cluster = manifest.clusterId ?? 'unknown';
     for (const key of isVerified(manifest) ? [cluster, `${cluster} verified`] : [cluster]) {
       if (manifest.revision > (highest.get(key)?.revision ?? -1)) highest.set(key, manifest);

@@ -4,7 +4,7 @@ import type { DatabaseFacts } from './database-facts.ts';
 
 // Users, roles, leases, alarms and compactions change without a new revision.
 
-/** Begins the text of a verification, because a manifest cannot get a new field. Never change it. */
+/** Begins the text of a verification, which earlier releases read too. Never change it. */
 const AUTH_REVISION = 'users and roles read, auth revision ';
 
 /**

@@ -1,4 +1,5 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import type { HistoryClaim } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { canBeLatest } from '../catalog/grade.ts';
@@ -18,12 +19,16 @@ export interface DatedSources {
 /** Returns the snapshots that have the history of the present cluster. */
 export function snapshotsOfHistory(
   manifests: readonly SnapshotManifest[],
-  clusterId: string | undefined,
+  { clusterId, origin }: HistoryClaim,
 ): SnapshotManifest[] {
   const own = manifests.filter((each) => each.clusterId === clusterId);
-  // A wiped cluster uses its revisions again, so its snapshots from before the wipe are left out.
+  // Without an origin, only the date tells whether a snapshot is from before a wipe.
   const endedMs = Math.max(...own.filter(({ endsHistory }) => endsHistory).map(takenMsOf));
-  return own.filter((each) => canBeLatest(each) && takenMsOf(each) > endedMs);
+  const fits = (each: SnapshotManifest): boolean =>
+    origin === undefined || each.history?.origin === undefined
+      ? takenMsOf(each) > endedMs
+      : each.history.origin === origin;
+  return own.filter((each) => canBeLatest(each) && fits(each));
 }
 
 /** Returns revisions between which all writes of a time are. Without marks, these can be many more. */

@@ -3,6 +3,7 @@ import { runInThread } from '../../base/threads/run-in-thread.ts';
 import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
 import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/changes.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { logStartOf } from '../catalog/base-index.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { readChain, type EntryRun } from '../pieces/read-chain.ts';
 import type { Route } from '../points/point-bases.ts';
@@ -142,7 +143,7 @@ export class HistoryWalk {
 
   /** Yields the entries after a base. Ends quietly at damage, so that earlier ones are applied. */
   async *#runsOf({ base, pieces, lastIndex }: RouteToReplay, lastRevision: number): AsyncGenerator<EntryRun> {
-    const range = { afterIndex: base.consistentIndex ?? 0, lastIndex };
+    const range = { ...logStartOf(base), lastIndex };
     try {
       for await (const run of readChain(pieces, range, this.#signal)) {
         if (this.#next.modRevision > lastRevision) return;

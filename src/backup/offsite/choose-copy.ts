@@ -1,4 +1,10 @@
 import { AgentError } from '../../base/agent-error.ts';
+import {
+  claimOfSnapshot,
+  historyIdOf,
+  namesOtherHistory,
+  replacedHistoriesIn,
+} from '../../formats/history.ts';
 import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -25,12 +31,51 @@ export function chooseLatest(
   { copies, unusable, pieces }: Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>,
   { lineage, recipients }: Pick<OffsiteContext, 'lineage' | 'recipients'>,
 ): OffsiteCopy['manifest'] {
-  const usable = copies.filter(isUsable);
+  const usable = withoutReplaced(copies.filter(isUsable));
   const [first] = usable;
   if (first === undefined) refuseLatest({ copies, unusable });
   const relation = lineage(first.manifest);
   const others = relation === 'own' ? [] : usable.filter(({ manifest }) => lineage(manifest) === relation);
-  return preferRecipients(findNewestCopy(others, pieces)?.copy ?? first, usable, recipients).manifest;
+  const { manifest } = preferRecipients(findNewestCopy(others, pieces)?.copy ?? first, usable, recipients);
+  const alike = usable.map((copy) => copy.manifest).filter((each) => lineage(each) === relation);
+  const rivals = newestOfHistories(alike, manifest.clusterId);
+  if (rivals.length < 2) return manifest;
+  throw new AgentError(
+    'SNAPSHOT_UNKNOWN',
+    severalHistoriesText(rivals, ({ id }) => fetchCommand(id)),
+  );
+}
+
+/** Returns the copies, except those of histories that an operator has given up. */
+function withoutReplaced(copies: readonly OffsiteCopy[]): OffsiteCopy[] {
+  const replaced = replacedHistoriesIn(copies.map(({ manifest }) => manifest));
+  const left = copies.filter(({ manifest }) => !replaced.has(historyIdOf(claimOfSnapshot(manifest))));
+  return left.length > 0 ? left : [...copies];
+}
+
+/** Returns the newest snapshot of each named history of a cluster ID that had a write. */
+export function newestOfHistories(
+  snapshots: readonly SnapshotManifest[],
+  clusterId: string | undefined,
+): SnapshotManifest[] {
+  const named = snapshots
+    .filter((each) => each.clusterId === clusterId && each.history?.origin !== undefined && each.revision > 1)
+    .sort((a, b) => a.revision - b.revision);
+  return [...new Map(named.map((each) => [each.history?.origin, each])).values()];
+}
+
+export function severalHistoriesText(
+  newest: readonly SnapshotManifest[],
+  commandFor: (manifest: SnapshotManifest) => NextCommand,
+): string {
+  const choices = newest.map(
+    (each) =>
+      `For history ${historyIdOf(claimOfSnapshot(each))} (revision ${each.revision}, last copy from ${each.takenAt}), run \`${commandText(commandFor(each))}\``,
+  );
+  return [
+    `the off-site store has ${newest.length} histories of this cluster, and nobody has chosen one`,
+    ...choices,
+  ].join('. ');
 }
 
 /**
@@ -67,7 +112,7 @@ export function hasAllDataOf(copy: SnapshotManifest, snapshot: SnapshotManifest)
   if (copy.sha256 === snapshot.sha256 && isSameButForEnding(copy.id, snapshot.id)) return true;
   // The cluster of an imported file is unknown.
   const isSameCluster = copy.clusterId !== undefined && copy.clusterId === snapshot.clusterId;
-  return isSameCluster && hasAllOf(copy, snapshot);
+  return isSameCluster && !namesOtherHistory(copy, snapshot) && hasAllOf(copy, snapshot);
 }
 
 function refuseLatest({ copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>): never {
@@ -97,7 +142,11 @@ export function findNewestOfAll(
   { copies, pieces }: Pick<OffsiteCopies, 'copies' | 'pieces'>,
   { lineage, claim, cluster, recipients }: Chooser,
 ): Partial<NewestOfClusters> {
-  const usable = copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded');
+  const kept = withoutReplaced(
+    copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded'),
+  );
+  const present = kept.filter(({ manifest }) => lineage(manifest) !== 'ended');
+  const usable = present.some(({ manifest }) => manifest.clusterId === cluster().id) ? present : kept;
   const { clusterIds, createdAt } = claim.file;
   const ownerSinceMs = clusterIds.includes(cluster().id ?? '') ? Date.parse(createdAt) : Infinity;
   const earlier = new Set(usable.filter(({ storedAtMs }) => storedAtMs < ownerSinceMs).map(writerOf));

@@ -9,13 +9,13 @@ import {
   type KeepPolicy,
 } from '../catalog/keep-rules.ts';
 import { newestFirst, type SnapshotOrder } from '../catalog/ranking.ts';
-import { uncountedReason } from '../catalog/retention.ts';
+import { HAS_LOST_DATA, uncountedReason } from '../catalog/retention.ts';
 import type { RemoteFile } from '../stores/remote-store.ts';
 import {
   BOOTED_NAME,
   dataNameOf,
-  isOfStoredFile,
   EXPIRED_NAME,
+  isOfStoredFile,
   manifestNameOf,
   MARK_NAMES,
   nameIn,
@@ -96,7 +96,7 @@ function applyRules(copies: readonly OffsiteCopy[], { keep, lineage }: CopyRules
   const lastOfHosts = findLastOfHosts(copies);
   const lines = new Map<string, OffsiteCopy[]>();
   for (const copy of copies) {
-    const isOwn = ['own', 'discarded'].includes(lineage(copy.manifest));
+    const isOwn = ['own', 'ended', 'discarded'].includes(lineage(copy.manifest));
     const name = isOwn ? 'own' : (copy.manifest.clusterId ?? 'unknown');
     const line = lines.get(name) ?? [];
     line.push(copy);
@@ -107,6 +107,7 @@ function applyRules(copies: readonly OffsiteCopy[], { keep, lineage }: CopyRules
       line.map(({ manifest }) => manifest),
       { lineage },
     );
+    const ends = findEnds(ordered.filter((manifest) => lineage(manifest) === 'ended'));
     const uncounted = new Map(line.flatMap(pinOf));
     const decide = (manifests: readonly SnapshotManifest[]): KeepDecision[] =>
       applyKeepRules(manifests, keep, { uncounted, counted: new Map() });
@@ -116,12 +117,21 @@ function applyRules(copies: readonly OffsiteCopy[], { keep, lineage }: CopyRules
       const copy = byId.get(manifest.id);
       if (copy === undefined) return [];
       if (decision.isKept) return [{ copy, ...decision }];
+      if (ends.has(manifest)) return [{ copy, isKept: true, reasons: [HAS_LOST_DATA] }];
       const reasons = lastOfHosts.has(copy)
         ? [`last copy from ${copy.manifest.stored.by}`]
         : (uploadRules.get(manifest.id) ?? []).map((rule) => `${rule} by upload time`);
       return [{ copy, isKept: reasons.length > 0, reasons }];
     });
   });
+}
+
+/** Returns the newest verified copy of each history that had a write. */
+function findEnds(newestFirst: readonly SnapshotManifest[]): Set<SnapshotManifest> {
+  const usable = newestFirst.filter((manifest) => canBeLatest(manifest) && manifest.revision > 1);
+  return new Set(
+    new Map(usable.toReversed().map((manifest) => [manifest.history?.origin, manifest])).values(),
+  );
 }
 
 /** Returns the manifests with the time of their upload as their date, the last upload first. */

@@ -171,7 +171,7 @@ async function chooseSnapshot(
 /** Whether the copy has the present data of this host's cluster, or earlier data of it. */
 function protects({ lineage }: Context, copy: SnapshotManifest, latest: SnapshotManifest): boolean {
   const isOwn = copy.clusterId === latest.clusterId || ['own', 'unknown'].includes(lineage(copy));
-  return isOwn && !hasLostData(copy, latest);
+  return isOwn && !hasLostData(copy, latest) && (lineage(copy) !== 'ended' || lineage(latest) === 'ended');
 }
 
 /** Returns when this host must upload in any case: see `ownUploadTimeMs`. */

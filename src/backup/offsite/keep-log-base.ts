@@ -1,8 +1,7 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { baseIndexOf } from '../catalog/base-index.ts';
-import { canBeLatest } from '../catalog/grade.ts';
+import { baseIndexOf, isBaseFrom, isRestoredBase } from '../catalog/base-index.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isUsable } from './list-copies.ts';
 import type { LogUploader, UploaderContext } from './log-uploader.ts';
@@ -62,23 +61,31 @@ export function keepStoredBase(context: BaseContext, uploader: LogUploader): Rep
 
 function nextNeed(context: BaseContext, uploader: LogUploader, need: Need | undefined): Need | undefined {
   const { current: upload, state } = uploader;
-  if (upload?.verdict === undefined || !lacksBase(context, state)) return undefined;
+  if (upload?.verdict === undefined || !lacksBase(context, state, upload)) return undefined;
   const firstIndex = state.stored?.firstIndex;
   if (need?.upload === upload && need.firstIndex === firstIndex) return need;
   return { upload, firstIndex, sinceMs: context.clock.now(), attempts: 0, nextAtMs: 0 };
 }
 
-function lacksBase(context: BaseContext, { withheld, hasBase }: LogUploader['state']): boolean {
-  return (
-    withheld === undefined && hasBase !== true && !context.isRestoring() && !context.cluster().isSuperseded
-  );
+function lacksBase(
+  context: BaseContext,
+  { withheld, hasBase }: LogUploader['state'],
+  { facts }: ChainUpload,
+): boolean {
+  const isCovered = hasBase === true && (facts.baseIndex ?? 0) >= renewedIndexOf(context);
+  return withheld === undefined && !isCovered && !context.isRestoring() && !context.cluster().isSuperseded;
+}
+
+function renewedIndexOf({ archive }: BaseContext): number {
+  return archive.state.renewedIndex ?? 0;
 }
 
 async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSignal): Promise<void> {
   const { catalog, recipients, findings } = context;
   const { upload } = need;
-  const fromIndex = await indexBefore(need, signal);
-  const latest = (await catalog.list()).find(canBeLatest);
+  const fromIndex = Math.max(await indexBefore(need, signal), renewedIndexOf(context));
+  const own = (await catalog.list()).filter((each) => isBaseFrom(each, upload.chain, 0));
+  const [latest] = own;
   const copy = (await lookAtStore(context, signal)).copies.find(
     (each) =>
       isUsable(each) &&
@@ -89,8 +96,8 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
   upload.learn({ ranges: [], baseIndex: copy && baseIndexOf(copy.manifest) });
   upload.hasLooked.forBase = true;
   if (copy !== undefined || findings.current?.isReadOnly === true || !isOwnTurn(context, need)) return;
-  const isUsableBase = latest !== undefined && isBase(latest, upload, fromIndex);
-  const base = isUsableBase ? latest : await takeBase(context, need, signal);
+  const fitting = own.filter((each) => isBase(each, upload, fromIndex));
+  const base = fitting.find(isRestoredBase) ?? fitting[0] ?? (await takeBase(context, need, signal));
   if (base !== undefined) await storeBase(context, upload, base, signal);
 }
 
@@ -130,6 +137,5 @@ function isOwnTurn({ identity, place, clock }: BaseContext, { upload: { facts },
 
 /** Whether a snapshot is a base. One beyond this host's log can be from another history. */
 function isBase(manifest: SnapshotManifest, { chain, lastIndex }: ChainUpload, fromIndex: number): boolean {
-  const index = baseIndexOf(manifest) ?? -Infinity;
-  return manifest.clusterId === chain.clusterId && index >= fromIndex && index <= lastIndex;
+  return isBaseFrom(manifest, chain, fromIndex) && !isBaseFrom(manifest, chain, lastIndex + 1);
 }

@@ -1,10 +1,12 @@
 import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
-import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
+import type { StoredLogExchange, PieceSeal } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
+import { areInConflict } from '../pieces/log-block.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';
@@ -27,6 +29,8 @@ export interface UploaderContext extends OffsiteContext, UploadingMember {
   readonly everyMs: number;
   /** The position of this host among the sorted names of all hosts. See `patienceMs`. */
   readonly place: number;
+  /** Called if the store continues the chain with entries that the cluster does not have. */
+  readonly onFork: (storedRevision: number) => Promise<void>;
   readonly pass: PassPoint;
   readonly log: Log;
 }
@@ -54,7 +58,8 @@ export class LogUploader implements LogUploads {
     const { chain, lastIndex = 0, lookedAtMs } = this.#context.archive.state;
     if (chain === undefined) return undefined;
     if (this.#current?.isContinuedBy(chain, lastIndex) !== true) {
-      this.#former = this.#current;
+      // A former chain without an origin would read the blocks of the new one.
+      this.#former = this.#current && !isSameChain(this.#current.chain, chain) ? this.#current : undefined;
       this.#current = new ChainUpload(chain, this.#context.archive);
     }
     const upload = this.#current;
@@ -141,11 +146,43 @@ export class LogUploader implements LogUploads {
 
   /** Takes over the uploads. Lists the store first, as the uploader may only be unreachable. */
   async #takeOver(upload: ChainUpload, isFirst: boolean, signal: AbortSignal): Promise<number> {
+    if (upload === this.current && !(await this.#continuesStore(upload, signal))) return STEP_MS;
     const hasMore = upload.learn(await this.#store.look(upload, signal));
     upload.hasLooked.forPieces = true;
     if (!hasMore) return await this.#upload(upload, signal);
     this.tellPeers(upload, signal);
     return isFirst ? await this.#upload(upload, signal) : STEP_MS;
+  }
+
+  /**
+   * Whether the member's log has the last stored entry. A virtual machine that is put back also gets
+   * its old pieces back, so only the store shows the writes that it has lost.
+   */
+  async #continuesStore(upload: ChainUpload, signal: AbortSignal): Promise<boolean> {
+    const { archive, clock, onFork } = this.#context;
+    const last = upload.hasLooked.forFork ? undefined : await this.#store.lastPieceOf(upload, signal);
+    if (last !== undefined && (await this.#lacks(upload, last, signal))) {
+      // A member without quorum can be behind, so the question is asked again later.
+      if (archive.state.isCurrent === true && upload === this.current)
+        await onFork(last.revisionAtMost ?? last.lastIndex);
+      else this.#uploadedAtMs = clock.now();
+      return false;
+    }
+    upload.hasLooked.forFork = true;
+    return true;
+  }
+
+  async #lacks(
+    upload: ChainUpload,
+    { lastIndex, link }: Pick<PieceSeal, 'link'> & PieceSummary,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { archive } = this.#context;
+    if (lastIndex > upload.lastIndex) await archive.lookNow(signal);
+    return (
+      lastIndex > (archive.state.lastIndex ?? 0) ||
+      areInConflict(link, await archive.linkAt(lastIndex, signal))
+    );
   }
 
   async #upload(upload: ChainUpload, signal: AbortSignal): Promise<number> {

@@ -2,6 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { mapInBatches } from '../../base/batches.ts';
 import { baseIndexOf } from '../catalog/base-index.ts';
 import type { KeepPolicy } from '../catalog/keep-rules.ts';
+import { HAS_LOST_DATA } from '../catalog/retention.ts';
 import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
 import { withDirectories, type CopyDirectory } from './copy-directories.ts';
 import { CopyReader } from './copy-reader.ts';
@@ -19,8 +20,8 @@ import { readTrustInStore } from './copy-trust.ts';
 import { isUsable } from './list-copies.ts';
 import { expirePieces, type StoredBase } from './log/expire-pieces.ts';
 import { listPieces, type StoredPiece } from './log/list-pieces.ts';
-import type { OffsiteCopy } from './offsite-copy.ts';
 import type { StoreContext } from './offsite-context.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 
 export interface PruneRules {
   readonly keep: KeepPolicy;
@@ -95,7 +96,7 @@ async function decide(
     leftovers.push(...names);
     assumedManifests.push(...findAssumedManifests(names, directory.files));
     if (copy === undefined) continue;
-    bases.push(...asBase(copy));
+    bases.push(...asBase(copy, rules));
     if (copy.signatureProblem === undefined) fold.add(copy);
     else
       untrusted.push({
@@ -115,11 +116,12 @@ async function decide(
   };
 }
 
-function asBase(copy: OffsiteCopy): StoredBase[] {
-  const { id, clusterId, takenAt } = copy.manifest;
+function asBase(copy: OffsiteCopy, { lineage }: CopyRules): StoredBase[] {
+  const { id, clusterId, takenAt, history } = copy.manifest;
   const index = baseIndexOf(copy.manifest);
   if (!isUsable(copy) || clusterId === undefined || index === undefined) return [];
-  return [{ id, clusterId, index, takenAtMs: Date.parse(takenAt) }];
+  const isOfEnded = copy.pinReason === HAS_LOST_DATA || lineage(copy.manifest) === 'ended';
+  return [{ id, clusterId, index, history, isOfEnded, takenAtMs: Date.parse(takenAt) }];
 }
 
 /** Asks for each file by its name. A server can leave out files of a list without a sign. */

@@ -1,9 +1,10 @@
 import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
+import { namesOtherHistory } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { HAS_LOST_DATA } from '../catalog/retention.ts';
 import { markBooted } from './booted-mark.ts';
-import type { OffsiteCopy } from './offsite-copy.ts';
 import type { OffsiteContext } from './offsite-context.ts';
+import type { OffsiteCopy } from './offsite-copy.ts';
 import { pinCopy } from './pin-copy.ts';
 
 /**
@@ -24,20 +25,34 @@ export async function protectCopies(
   const tested = copies.find(({ manifest }) => booted.some(({ sha256 }) => sha256 === manifest.sha256));
   if (tested?.manifest.grade === 'hashed') await markBooted(context, tested.manifest, signal);
 
-  const lost = copies.filter(({ manifest }) => hasLostData(manifest, latest));
-  const [highest] = lost;
-  // A member that is only behind the others never has less data than in its own earlier snapshots.
-  const isProven = lost.some(({ manifest }) => manifest.memberId === latest.memberId);
-  if (highest === undefined || highest.pinReason !== undefined || !isProven) return;
-  await pinCopy(context, { id: highest.manifest.id, reason: HAS_LOST_DATA }, signal);
+  const lost = copies.filter(({ manifest }) => hasLostData(manifest, latest) || isEnded(context, manifest));
+  for (const origin of new Set(lost.map(({ manifest }) => manifest.history?.origin))) {
+    const own = lost.filter(({ manifest }) => manifest.history?.origin === origin);
+    const [highest] = own;
+    // A member that is only behind the others never has less data than in its earlier snapshots.
+    const isProven = own.some(
+      ({ manifest }) =>
+        manifest.memberId === latest.memberId ||
+        namesOtherHistory(manifest, latest) ||
+        isEnded(context, manifest),
+    );
+    if (highest !== undefined && highest.pinReason === undefined && isProven)
+      await pinCopy(context, { id: highest.manifest.id, reason: HAS_LOST_DATA }, signal);
+  }
+}
+
+function isEnded({ lineage }: OffsiteContext, copy: SnapshotManifest): boolean {
+  return copy.revision > 1 && lineage(copy) === 'ended';
 }
 
 /**
- * Whether the copy has data that its cluster has lost: a later snapshot has a lower revision. For
- * example, wiped hosts formed an empty cluster with the old ID. See `findEndedHistory`.
+ * Whether the copy has data that its cluster has lost: a later snapshot is from another history,
+ * or has a lower revision. See `findEndedHistory`.
  */
 export function hasLostData(copy: SnapshotManifest, latest: SnapshotManifest): boolean {
   const isSameCluster = copy.clusterId !== undefined && copy.clusterId === latest.clusterId;
+  if (isSameCluster && namesOtherHistory(copy, latest))
+    return copy.revision > 1 && copy.takenAt < latest.takenAt;
   const isEarlier = Date.parse(copy.takenAt) + MAX_CLOCK_DIFFERENCE_MS < Date.parse(latest.takenAt);
   return isSameCluster && isEarlier && copy.revision > latest.revision;
 }

@@ -1,3 +1,4 @@
+import type { SnapshotHistory, HistoryClaim } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 
 // Which entries and times the pieces of one chain cover. Pure.
@@ -24,6 +25,7 @@ export interface Base {
   /** The last raft entry in the snapshot. */
   readonly index: number;
   readonly takenAtMs: number;
+  readonly history?: SnapshotHistory | undefined;
 }
 
 /** Whether two chains can be one. An unknown origin matches all: `readChain` compares entries. */
@@ -47,16 +49,28 @@ export function stretchesOf<P extends PieceSummary>(pieces: readonly P[]): Stret
   }));
 }
 
+/** Whether a base names the history of some pieces. `undefined` if one of them cannot tell. */
+export function namesChain({ history = {} }: Base, pieces: readonly PieceSummary[]): boolean | undefined {
+  const origin = pieces.find((piece) => piece.origin !== undefined)?.origin;
+  if (origin !== undefined && history.origin !== undefined) return origin === history.origin;
+  // Without origins, the link decides when the pieces are read.
+  return origin === history.origin && history.link !== undefined ? true : undefined;
+}
+
+export function claimOfPiece({ clusterId, origin, afterMs, firstMs }: PieceSummary): HistoryClaim {
+  return { clusterId, origin, atMs: firstMs ?? afterMs };
+}
+
 /** Returns the bases from which a replay can reach the end of a stretch, the oldest first. */
 export function basesOf<B extends Base>(
   { firstIndex, lastIndex, pieces }: Stretch,
   bases: readonly B[],
 ): B[] {
-  // A snapshot that is older than its last entry is from an earlier history with the same cluster ID.
+  // A snapshot that names no history, and is older than its last entry, is from an earlier one.
   const beginMs = pieces.find((piece) => piece.firstIndex === firstIndex)?.afterMs ?? 0;
   return bases
     .filter(({ index }) => index >= firstIndex - 1 && index <= lastIndex)
-    .filter(({ index, takenAtMs }) => index < firstIndex || takenAtMs >= beginMs)
+    .filter((base) => namesChain(base, pieces) ?? (base.index < firstIndex || base.takenAtMs >= beginMs))
     .sort((a, b) => a.index - b.index || a.takenAtMs - b.takenAtMs);
 }
 

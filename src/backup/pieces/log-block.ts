@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { AgentError } from '../../base/agent-error.ts';
+import { blockNote, type BlockNote } from '../../formats/log-piece.ts';
 
 // A block has committed entries from one look at the log. It can be checked and copied alone, so a
 // piece is a header and any consecutive blocks. docs/formats.md has the layout.
@@ -31,6 +32,7 @@ export interface LogBlock extends BlockMark {
   /** The hash of the entry before this block. Missing if the agent never read that entry. */
   readonly previousDigest: string | undefined;
   readonly lastDigest: string;
+  readonly note?: BlockNote | undefined;
   /** The size of the entries without compression. */
   readonly contentBytes: number;
   /** The whole block, as it is stored. */
@@ -56,6 +58,8 @@ const AT = {
   sha256: 68,
 } as const;
 export const BLOCK_HEAD_BYTES = 100;
+const NOTE_SIZE_BYTES = 2;
+const NOTE_END = Buffer.from('\xffnote-1\xff', 'latin1');
 const DIGEST_BYTES = 8;
 const NO_DIGEST = '00'.repeat(DIGEST_BYTES);
 /** The size of the fields before each request: the term, and the size of the request. */
@@ -67,6 +71,36 @@ export function digestOf({ index, term, request }: LogEntry): string {
   return (request === undefined ? hash : hash.update(request)).digest('hex').slice(0, 2 * DIGEST_BYTES);
 }
 
+/** The link of the entries before the first request of a log. */
+export const NO_REQUEST = 'none';
+
+/**
+ * Returns the link after some entries: see `requestLink`. An entry without a request proves
+ * nothing, because each history has such entries after an election.
+ *
+ * @param before - The link of the entry before them.
+ */
+export function linkAfter(before: string | undefined, entries: readonly LogEntry[]): string | undefined {
+  const last = entries.findLast(({ request }) => request !== undefined);
+  // The hash is short, because it is stored in clear and must not confirm a guess of the request.
+  return last === undefined ? before : `${last.index}-${digestOf(last).slice(0, 8)}`;
+}
+
+/** Returns the index of the request that a link names. */
+export function indexOfLink(link = NO_REQUEST): number | undefined {
+  return link === NO_REQUEST ? undefined : Number.parseInt(link, 10);
+}
+
+/** Returns the link of an entry in a block, by default of its last one. */
+export function linkIn(block: LogBlock, index = block.lastIndex): string | undefined {
+  return linkAfter(block.note?.link, entriesOf(block).slice(0, index + 1 - block.firstIndex));
+}
+
+/** Whether two links or digests of one index are both known, and show two histories. */
+export function areInConflict(one: string | undefined, other: string | undefined): boolean {
+  return one !== undefined && other !== undefined && one !== other;
+}
+
 /**
  * Makes a block. Blocks the thread for about 10 ms for each MiB.
  *
@@ -74,13 +108,13 @@ export function digestOf({ index, term, request }: LogEntry): string {
  */
 export function encodeBlock(
   entries: readonly LogEntry[],
-  mark: BlockMark & Pick<LogBlock, 'previousDigest'>,
+  mark: BlockMark & Pick<LogBlock, 'previousDigest' | 'note'>,
 ): LogBlock {
   const [first, last] = [entries[0], entries.at(-1)];
   if (first === undefined || last?.index !== first.index + entries.length - 1)
     throw new Error('a block needs entries without a gap');
   const content = encodeEntries(entries);
-  const data = deflateRawSync(content, { level: 1 });
+  const data = Buffer.concat([deflateRawSync(content, { level: 1 }), ...encodeNote(mark.note)]);
   const bytes = Buffer.allocUnsafe(BLOCK_HEAD_BYTES + data.length);
   bytes.writeUInt32BE(data.length, AT.dataBytes);
   bytes.writeUInt32BE(content.length, AT.contentBytes);
@@ -173,8 +207,28 @@ function describeBlock(bytes: Buffer): LogBlock {
     previousDigest: previousDigest === NO_DIGEST ? undefined : previousDigest,
     lastDigest: digestAt(AT.lastDigest),
     contentBytes: bytes.readUInt32BE(AT.contentBytes),
+    note: noteIn(bytes),
     bytes,
   };
+}
+
+/** The note follows the compressed entries. Release 0.2.0 reads no further than their end. */
+function encodeNote(note: BlockNote | undefined): Buffer[] {
+  if (note === undefined) return [];
+  const text = Buffer.from(JSON.stringify(note));
+  const size = Buffer.alloc(NOTE_SIZE_BYTES);
+  size.writeUInt16BE(text.length);
+  return [text, size, NOTE_END];
+}
+
+function noteIn(bytes: Buffer): BlockNote | undefined {
+  if (!bytes.subarray(-NOTE_END.length).equals(NOTE_END)) return undefined;
+  const end = bytes.length - NOTE_END.length - NOTE_SIZE_BYTES;
+  try {
+    return blockNote.parse(JSON.parse(bytes.toString('utf8', end - bytes.readUInt16BE(end), end)));
+  } catch (cause) {
+    throw damagedLog('the note of a block cannot be decoded', cause);
+  }
 }
 
 function checksumOf(bytes: Buffer): Buffer {

@@ -1,16 +1,33 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { isSameChain } from './coverage.ts';
-import { damagedLog, digestOf, entriesOf, type BlockMark, type LogEntry } from './log-block.ts';
+import type { BlockNote } from '../../formats/log-piece.ts';
+import {
+  areInConflict,
+  damagedLog,
+  digestOf,
+  entriesOf,
+  linkAfter,
+  type BlockMark,
+  type LogBlock,
+  type LogEntry,
+} from './log-block.ts';
 import type { LogSource, Piece } from './log-source.ts';
 import { readPiece } from './piece-file.ts';
 
 /** Consecutive entries from one block. The mark belongs to the last of them. */
 export interface EntryRun extends BlockMark {
   readonly entries: readonly LogEntry[];
+  /** The note of the whole block. */
+  readonly note?: BlockNote | undefined;
+  /** The link of the last entry. */
+  readonly link?: string | undefined;
+  /** The agent whose clock gave the times. */
+  readonly clock: string;
 }
 
 export interface IndexRange {
   readonly afterIndex: number;
+  /** The link of the entry `afterIndex`. Pieces with another one are not used. */
+  readonly link?: string | undefined;
   readonly lastIndex: number;
 }
 
@@ -19,6 +36,7 @@ interface Position {
   index: number;
   /** The digest of the entry at `index`. Unknown before the first block is read. */
   digest: string | undefined;
+  link: string | undefined;
 }
 
 /**
@@ -26,17 +44,18 @@ interface Position {
  * continues with another piece that has the next entry. Keeps one block in memory.
  *
  * @throws {AgentError} `LOG_GAP` if no piece has an entry. `details.lastIndex` is the last entry that was read.
+ *   `details.isOtherStart` says that a piece has the first entry, but not the link before it.
  */
 export async function* readChain(
   pieces: readonly Piece[],
-  { afterIndex, lastIndex }: IndexRange,
+  { afterIndex, link, lastIndex }: IndexRange,
   signal: AbortSignal,
 ): AsyncGenerator<EntryRun> {
-  const position: Position = { index: afterIndex, digest: undefined };
+  const position: Position = { index: afterIndex, digest: undefined, link };
   const problems: string[] = [];
   let usable = pieces.filter((piece) => piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex);
   for (let route = piecesToRead(usable, afterIndex, lastIndex); position.index < lastIndex;) {
-    if (route.length === 0) throw gapAfter(position.index, problems);
+    if (route.length === 0) throw gapAfter(position, problems);
     announce(route, signal);
     for (const piece of route) {
       try {
@@ -88,34 +107,47 @@ async function* readFrom(
 ): AsyncGenerator<EntryRun> {
   const endIndex = Math.min(lastIndex, piece.lastIndex);
   for await (const { header, block } of readPiece(piece.source.read(piece, signal))) {
-    if (!isSameChain(header, piece)) throw damagedLog(`it belongs to cluster ${header.clusterId}`);
+    // The origin is not compared, because a chain gets a new one when it turns out to be a fork.
+    if (header.clusterId !== piece.clusterId) throw damagedLog(`it belongs to cluster ${header.clusterId}`);
     if (block.lastIndex <= position.index) continue;
     if (block.firstIndex > position.index + 1) throw damagedLog(`it begins with entry ${block.firstIndex}`);
     const all = entriesOf(block);
     const skipped = position.index + 1 - block.firstIndex;
-    const previous = all[skipped - 1];
-    requireSameHistory(position, previous === undefined ? block.previousDigest : digestOf(previous));
+    const linkBefore = requireSameHistory(position, block, all.slice(0, skipped));
     const entries = all.slice(skipped, endIndex + 1 - block.firstIndex);
     const last = entries.at(-1);
     if (last === undefined) return;
-    const { afterMs, atMs, revisionAtMost } = block;
-    Object.assign(position, { index: last.index, digest: digestOf(last) });
-    yield { entries, afterMs, ...(last.index === block.lastIndex ? { atMs, revisionAtMost } : {}) };
+    const { afterMs, atMs, revisionAtMost, note } = block;
+    const link = linkAfter(linkBefore, entries);
+    Object.assign(position, { index: last.index, digest: digestOf(last), link });
+    const mark = last.index === block.lastIndex ? { atMs, revisionAtMost } : {};
+    yield { entries, afterMs, note, link, clock: header.agent, ...mark };
     if (last.index === endIndex) return;
   }
   throw damagedLog(`it ends before entry ${position.index + 1}`);
 }
 
-function requireSameHistory(position: Position, digest: string | undefined): void {
-  if (digest !== undefined && position.digest !== undefined && digest !== position.digest)
-    throw damagedLog(`its entry ${position.index} is from another history`);
+/** Returns the link at the position. `skipped` are the entries of the block up to there. */
+function requireSameHistory(
+  position: Position,
+  block: LogBlock,
+  skipped: readonly LogEntry[],
+): string | undefined {
+  const previous = skipped.at(-1);
+  const digest = previous === undefined ? block.previousDigest : digestOf(previous);
+  const link = linkAfter(block.note?.link, skipped);
+  if (areInConflict(digest, position.digest) || areInConflict(link, position.link))
+    throw damagedLog(`its entry ${position.index} ${OTHER_HISTORY}`);
+  return link ?? position.link;
 }
 
 const MAX_PROBLEMS = 3;
+const OTHER_HISTORY = 'is from another history';
 
-function gapAfter(lastIndex: number, problems: readonly string[]): AgentError {
+function gapAfter({ index: lastIndex, digest }: Position, problems: readonly string[]): AgentError {
   const why = problems.length === 0 ? '' : `: ${problems.slice(-MAX_PROBLEMS).join('; ')}`;
+  const isOtherStart = digest === undefined && problems.some((text) => text.endsWith(OTHER_HISTORY));
   return new AgentError('LOG_GAP', `no usable piece of the log has entry ${lastIndex + 1}${why}`, {
-    details: { lastIndex: `${lastIndex}` },
+    details: { lastIndex: `${lastIndex}`, ...(isOtherStart && { isOtherStart }) },
   });
 }

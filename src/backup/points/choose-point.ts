@@ -2,11 +2,13 @@ import { AgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { Generation } from '../../formats/generation.ts';
+import type { SnapshotClaim } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { isEtcd34 } from '../catalog/base-index.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import type { Lineage } from '../catalog/ranking.ts';
-import { coveredTimes, joined, timesOf, type TimeRange } from '../pieces/coverage.ts';
+import { coveredTimes, joined, markedTimes, type TimeRange } from '../pieces/coverage.ts';
 import { highestRevisionOf, type Chain } from './log-chains.ts';
 import { baseOf, firstTimeOf, lastTimeOf, routesOf, type PointBase, type Route } from './point-bases.ts';
 
@@ -14,23 +16,19 @@ import { baseOf, firstTimeOf, lastTimeOf, routesOf, type PointBase, type Route }
 
 /** The pieces, snapshots and records of restores that the hosts and the store have. */
 export interface PointSources<P extends PieceSummary = PieceSummary> {
-  /** All chains. Among those of one cluster ID, the real history comes first. */
+  /** All chains. See `chainsOf` for their order. */
   readonly chains: readonly Chain<P>[];
   /** The snapshots that no host doubts. */
   readonly snapshots: readonly SnapshotManifest[];
   readonly generations: readonly Generation[];
   /** Tells whether a revision of a cluster is in the history of the present cluster. */
-  readonly lineage: (position: {
-    readonly clusterId?: string | undefined;
-    readonly revision: number;
-  }) => Lineage;
+  readonly lineage: (position: SnapshotClaim & { readonly revision: number }) => Lineage;
 }
 
 export interface TimeChoice<P extends PieceSummary> {
-  readonly base: PointBase;
   readonly route: Route<P>;
-  /** The point is this piece's last mark up to the time, or else the entry before the piece. */
-  readonly piece: P;
+  /** Present if no base is dated before the time. One can still fit, but only the marks tell. */
+  readonly refusal?: AgentError;
 }
 
 export type RevisionChoice<P extends PieceSummary> =
@@ -46,26 +44,55 @@ export interface Reach<P extends PieceSummary> {
   readonly revisionAtMost: number;
 }
 
-const LINEAGES: readonly Lineage[] = ['own', 'unknown', 'discarded', 'foreign'];
+const LINEAGES: readonly Lineage[] = ['own', 'unknown', 'ended', 'discarded', 'foreign'];
 
 /**
- * Returns the way to the state of the cluster that served at a time.
+ * Returns the entries of the cluster that served at a time.
  *
  * @throws {AgentError} `LOG_GAP` with both ends, or `POINT_UNAVAILABLE` with the covered times. Each end is accepted.
  */
 export function chooseTime<P extends PieceSummary>(sources: PointSources<P>, atMs: number): TimeChoice<P> {
-  const covering = servingFirst(sources).map((route) => ({ route, ranges: timesOfRoute(route, sources) }));
+  const covering = servingFirst(sources).map((route) => ({
+    route,
+    ranges: whileServing(coveredTimes(route.pieces, route.bases), route, sources),
+  }));
   const has = ({ fromMs, toMs }: TimeRange): boolean => fromMs <= atMs && atMs <= toMs;
   const { route } = covering.find(({ ranges }) => ranges.some(has)) ?? {};
-  const base = route?.bases.findLast(({ takenAtMs }) => takenAtMs <= atMs);
-  // A time is looked up in the marks of one piece only, because the clocks of hosts differ.
-  const piece =
-    route?.pieces.find((each) => [timesOf(each) ?? []].flat().some(has)) ??
-    route?.pieces
-      .filter(({ lastMs = Infinity }) => lastMs <= atMs)
-      .sort((a, b) => b.lastIndex - a.lastIndex)[0];
-  if (route !== undefined && base !== undefined && piece !== undefined) return { base, route, piece };
-  throw uncoveredTime(joined(covering.flatMap(({ ranges }) => ranges)), atMs);
+  if (route !== undefined) return { route };
+  const refusal = uncoveredTime(joined(covering.flatMap(({ ranges }) => ranges)), atMs);
+  const marked = covering
+    .map((each) => each.route)
+    .filter(({ bases }) => bases.some(({ history }) => history?.index !== undefined))
+    .find((each) => whileServing(markedTimes(each), each, sources).some(has));
+  if (marked === undefined) throw refusal;
+  return { route: marked, refusal };
+}
+
+/** Where the marks of one clock place a time in the log. */
+export interface TimeInLog {
+  /** The last entry that was surely committed then. */
+  readonly index: number;
+  /** The entries after `index` up to this one have no request. */
+  readonly quietIndex: number;
+  /** The last entry that can have been committed then. */
+  readonly lastIndex: number;
+}
+
+/** Returns the newest base with nothing from after a time. Its date can be from another clock. */
+export function chooseBase(
+  { bases }: Route,
+  { quietIndex, lastIndex }: TimeInLog,
+  atMs: number,
+): PointBase | undefined {
+  const fits = ({ index, manifest, takenAtMs, history = {} }: PointBase): boolean => {
+    if (history.index !== undefined) return (history.lastIndex ?? index) <= quietIndex;
+    // Only the date limits which later leases an older snapshot of etcd 3.4 has.
+    return index <= quietIndex && (!isEtcd34(manifest) || takenAtMs <= atMs);
+  };
+  // The first base can have entries that only the next look found.
+  return (
+    bases.findLast(fits) ?? bases.find(({ index, takenAtMs }) => index <= lastIndex && takenAtMs <= atMs)
+  );
 }
 
 /**
@@ -87,8 +114,8 @@ export function chooseRevision<P extends PieceSummary>(
     return base === undefined || route.revisionAtMost < revision ? [] : [{ base, route }];
   });
   const rankOf = (choice: RevisionChoice<P>): number => {
-    const { clusterId } = 'snapshot' in choice ? choice.snapshot : choice.route;
-    return LINEAGES.indexOf(sources.lineage({ clusterId, revision }));
+    const manifest = 'snapshot' in choice ? choice.snapshot : choice.base.manifest;
+    return LINEAGES.indexOf(sources.lineage({ ...manifest, revision }));
   };
   const cuts = snapshotsWith(sources.snapshots, revision).map((snapshot) => ({ snapshot }));
   const [best] = [...replays, ...cuts].sort((a, b) => rankOf(a) - rankOf(b));
@@ -148,8 +175,8 @@ function servingFirst<P extends PieceSummary>({ chains, snapshots, lineage }: Po
     : routes;
 }
 
-/** Returns the covered times, except while a restore had replaced the cluster, even if it ran. */
-function timesOfRoute({ clusterId, pieces, bases }: Route, { generations }: PointSources): TimeRange[] {
+/** Returns some times, except while a restore had replaced the cluster, even if it ran. */
+function whileServing(times: TimeRange[], { clusterId }: Route, { generations }: PointSources): TimeRange[] {
   return generations
     .filter(({ parentClusterId }) => parentClusterId === clusterId)
     .reduce(
@@ -160,7 +187,7 @@ function timesOfRoute({ clusterId, pieces, bases }: Route, { generations }: Poin
             { fromMs: Math.max(fromMs, timeOfOperation(revokedBy), Date.parse(finishedAt)), toMs },
           ])
           .filter(({ fromMs, toMs }) => fromMs <= toMs),
-      coveredTimes(pieces, bases),
+      times,
     );
 }
 

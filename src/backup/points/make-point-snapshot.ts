@@ -1,18 +1,18 @@
 import { randomBytes } from 'node:crypto';
-import { rename, stat } from 'node:fs/promises';
+import { rename } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
-import type { IncludedFiles } from '../../formats/included-files.ts';
+import { namesOtherHistory } from '../../formats/history.ts';
 import { MADE_FOR_POINT, pointRecordOf } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { SnapshotManifest, ReplayCheck } from '../../formats/snapshot-manifest.ts';
 import type { ReplayRun, ReplayTarget } from '../../host/temporary-etcd/replay-types.ts';
-import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
+import type { SoundKeyspace } from '../catalog/check-structure.ts';
 import { isVerified } from '../catalog/grade.ts';
-import { appendTrailer } from '../take/pinned-copy.ts';
+import { checkAhead, type RunsAfter } from './check-ahead.ts';
 import { cutSnapshot } from './cut-snapshot.ts';
+import { finishDatabase, includedFilesOf } from './finish-database.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
 import { pointManifest, type MadePoint } from './point-manifest.ts';
-import { replayLog } from './replay-log.ts';
-import { shrinkDatabase } from './shrink-database.ts';
+import { replayLog, type ReplayedDatabase } from './replay-log.ts';
 
 export type PointToMake = {
   /** A verified snapshot in the catalog of this host. */
@@ -21,13 +21,21 @@ export type PointToMake = {
   readonly atMs?: number | undefined;
   readonly onProgress?: OnPointProgress | undefined;
 } & (
-  | { readonly runs: AsyncIterable<ReplayRun>; readonly target: ReplayTarget }
+  | {
+      readonly runs: AsyncIterable<ReplayRun>;
+      readonly target: ReplayTarget;
+      /** Without it, the entries after the last checkpoint stay unchecked. */
+      readonly runsAfter?: RunsAfter;
+    }
   /** Cuts the keys of the base back to this revision. Users and leases stay as they are. */
   | { readonly cutAt: number }
 );
 
 /** A database without a trailer, and what is known about it. */
-interface Written extends Pick<MadePoint, 'madeFrom' | 'atMs' | 'logEnd' | 'note'> {
+interface Written extends Pick<
+  MadePoint,
+  'madeFrom' | 'atMs' | 'logEnd' | 'note' | 'replayCheck' | 'etcdVersion'
+> {
   readonly revision: number;
   readonly expected?: Pick<SoundKeyspace, 'keyCount' | 'hashKv'>;
 }
@@ -52,7 +60,10 @@ export async function makePointSnapshot(
       `a point in time needs a verified snapshot, but ${base.id} has the grade ${base.grade}`,
     );
   if ('cutAt' in point && point.cutAt === base.revision) return base;
-  const known = await findStored(context, madeFromOf(point));
+  const known = await findStored(context, base, {
+    madeFrom: madeFromOf(point),
+    unchecked: 'cutAt' in point ? undefined : 0,
+  });
   if (known !== undefined) return known;
   using _lock = catalog.use(base.id);
   const draft = await catalog.createDraft();
@@ -64,10 +75,13 @@ export async function makePointSnapshot(
       signal,
     );
     // Search for a stored point again, because the end of the log is known only after the replay.
-    const stored = await findStored(context, written.madeFrom);
+    const stored = await findStored(context, base, {
+      ...written,
+      unchecked: written.replayCheck?.uncheckedEntries,
+    });
     if (stored !== undefined) return stored;
     const toFinish = { path: draft.path, revision, expected, baseBytes: base.sizeBytes, onProgress };
-    const file = await finish(context, toFinish, signal);
+    const file = await finishDatabase(context, toFinish, signal);
     const manifest = pointManifest({
       ...written,
       ...file,
@@ -101,13 +115,17 @@ function replayText({ id }: SnapshotManifest, target: Exclude<ReplayTarget, 'end
   return `snapshot ${id} and the log up to ${end}`;
 }
 
+/** Returns a stored point with the same source and history, and as many unchecked entries. */
 async function findStored(
   { catalog }: PointContext,
-  madeFrom: string | undefined,
+  base: SnapshotManifest,
+  { madeFrom, unchecked }: { readonly madeFrom: string | undefined; readonly unchecked: number | undefined },
 ): Promise<SnapshotManifest | undefined> {
   if (madeFrom === undefined) return undefined;
   const all = await catalog.list();
-  const stored = all.find((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom);
+  const stored = all
+    .filter((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom)
+    .find((one) => one.replayCheck?.uncheckedEntries === unchecked && !namesOtherHistory(one, base));
   // A point that is used again gets a new record, because retention counts from its time.
   return (
     stored &&
@@ -127,75 +145,50 @@ async function write(
     const cut = await cutSnapshot(context, { base, revision, to, onProgress }, signal);
     return { ...cut, revision, atMs, madeFrom: cutText(base, revision) };
   }
-  const { runs, target } = point;
+  const { target } = point;
+  const recorded = { isFullyRecorded: base.history?.index !== undefined };
+  const runs = noticingOldPieces(point.runs, recorded);
   await using replayed = await replayLog(context, { base, runs, target, onProgress }, signal);
+  const replayCheck = { ...(await countChecks(context, replayed, point.runsAfter, signal)), ...recorded };
   await rename(replayed.database, to);
-  const { index, term, revision, committedRevision } = replayed;
+  const { index, term, revision, committedRevision, etcdVersion } = replayed;
   const madeFrom = replayText(base, target === 'end' ? { index } : target);
-  const written = { revision, madeFrom, atMs: atMs ?? replayed.atMs ?? Date.parse(base.takenAt) };
+  const written = {
+    revision,
+    madeFrom,
+    replayCheck,
+    etcdVersion,
+    atMs: atMs ?? replayed.atMs ?? Date.parse(base.takenAt),
+  };
   if (committedRevision === undefined) return written;
   // The text names the term, because another leader can have other entries at the same indices.
   const logEnd = { term, index, committedRevision };
   return { ...written, logEnd, madeFrom: `${madeFrom}, from a member in term ${term}` };
 }
 
-interface FileToFinish extends Pick<Written, 'revision'> {
-  readonly expected: Written['expected'];
-  readonly path: string;
-  readonly baseBytes: number;
-  readonly onProgress: OnPointProgress;
-}
-
-/** Verifies a written database, and appends its trailer. */
-async function finish(
-  context: PointContext,
-  { path, revision, expected, baseBytes, onProgress }: FileToFinish,
-  signal: AbortSignal,
-): Promise<Pick<MadePoint, 'sha256' | 'sizeBytes' | 'keyspace'>> {
-  const { verifier, threadProgram, stallMs, clock } = context;
-  const { size: totalBytes } = await stat(path);
-  const reporting = (phase: string) => (bytes: number) => {
-    onProgress({ phase, bytes, totalBytes });
-  };
-  const verify = async (wanted: Written['expected']): Promise<SoundKeyspace> => {
-    const verification = await verifier.verifyKeyspace(path, { signal, onBytes: reporting('verifying') });
-    const sound = requireSound('the new snapshot', verification);
-    requireExpected(sound, revision, wanted);
-    return sound;
-  };
-  let keyspace = await verify(expected);
-  if (await shrinkDatabase(context, { path, keyspace, baseBytes }, signal)) keyspace = await verify(keyspace);
-  const hashing = { threadProgram, stallMs, clock, signal, onBytes: reporting('hashing') };
-  const { sha256, sizeBytes } = await appendTrailer({ path, bodyBytes: keyspace.sizeBytes }, hashing);
-  return { sha256, sizeBytes, keyspace };
-}
-
-function requireExpected(
-  { facts, keyCount, hashKv }: SoundKeyspace,
-  revision: number,
-  expected: Written['expected'],
-): void {
-  const describe = (at: number, state = { keyCount, hashKv }): string =>
-    `revision ${at} with ${state.keyCount} keys and HashKV ${state.hashKv.hash}`;
-  const [found, wanted] = [describe(facts.revision), describe(revision, expected)];
-  if (found !== wanted)
-    throw new AgentError('REPLAY_MISMATCH', `the new snapshot has ${found}, expected ${wanted}`);
-}
-
-/** Returns the included files of the base. If they cannot be read, the snapshot goes without. */
-async function includedFilesOf(
-  { catalog, log }: PointContext,
-  base: SnapshotManifest,
-  { sha256 }: SnapshotManifest,
-): Promise<IncludedFiles | undefined> {
-  try {
-    const files = await catalog.includedFiles(base.id);
-    return files && { ...files, snapshotSha256: sha256 };
-  } catch (error) {
-    log.warn(
-      { err: error, base: base.id },
-      'the snapshot of a point in time lacks the included files of its base',
-    );
-    return undefined;
+async function* noticingOldPieces(
+  runs: AsyncIterable<ReplayRun>,
+  check: Pick<ReplayCheck, 'isFullyRecorded'>,
+): AsyncGenerator<ReplayRun> {
+  for await (const run of runs) {
+    if (run.note === undefined && run.mayBeUncommitted !== true) check.isFullyRecorded = false;
+    yield run;
   }
+}
+
+async function countChecks(
+  context: PointContext,
+  replayed: ReplayedDatabase,
+  runsAfter: RunsAfter | undefined,
+  signal: AbortSignal,
+): Promise<Omit<ReplayCheck, 'isFullyRecorded'>> {
+  const { index, checked } = replayed;
+  const isCheckedAhead =
+    index > checked.index &&
+    runsAfter !== undefined &&
+    (await checkAhead(context, replayed, runsAfter, signal));
+  return {
+    checkpoints: checked.count + Number(isCheckedAhead),
+    uncheckedEntries: isCheckedAhead ? 0 : index - checked.index,
+  };
 }

@@ -1,6 +1,8 @@
+import { namesOtherHistory } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { logStartOf } from '../catalog/base-index.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { isSameChain, MAX_LOOK_DISTANCE_MS, stretchesOf, type Stretch } from '../pieces/coverage.ts';
 
@@ -27,7 +29,7 @@ export function planProof<P extends PieceSummary>(
   // The base must not be older than the chain, or it can be of an earlier cluster with this ID.
   const beginMs = Math.min(...chain.map(beginOf)) - MAX_LOOK_DISTANCE_MS;
   const [base] = snapshots
-    .filter((one) => isInLog(one) && one.clusterId === tested.clusterId)
+    .filter((one) => isInLog(one) && one.clusterId === tested.clusterId && !namesOtherHistory(one, tested))
     .filter((one) => indexOf(one) >= stretch.firstIndex - 1 && indexOf(one) < index)
     .filter((one) => timeOf(one) >= beginMs && timeOf(one) <= timeOf(tested))
     .sort((a, b) => indexOf(b) - indexOf(a));
@@ -37,6 +39,7 @@ export function planProof<P extends PieceSummary>(
 /** Returns the chain of a snapshot: the last one of its cluster ID that began before it. */
 function chainAt<P extends PieceSummary>(tested: SnapshotManifest, pieces: readonly P[]): P[] {
   const [last] = pieces
+    .filter(({ origin }) => !namesOtherHistory({ history: { origin } }, tested))
     .filter(
       (piece) =>
         piece.clusterId === tested.clusterId && beginOf(piece) <= timeOf(tested) + MAX_LOOK_DISTANCE_MS,
@@ -53,8 +56,8 @@ function beginOf({ afterMs, firstMs }: PieceSummary): number {
   return afterMs ?? firstMs ?? Infinity;
 }
 
-export function indexOf({ consistentIndex = 0 }: SnapshotManifest): number {
-  return consistentIndex;
+export function indexOf(manifest: SnapshotManifest): number {
+  return logStartOf(manifest).afterIndex;
 }
 
 export function timeOf({ takenAt }: SnapshotManifest): number {

@@ -3,7 +3,7 @@ import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf } from '../catalog/base-index.ts';
 import { undatedKind } from '../catalog/dates.ts';
-import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import { basesOf, namesChain, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { highestRevisionOf, type Chain } from './log-chains.ts';
 
 // Finds the snapshots from which each stretch of the log can be replayed. Pure.
@@ -27,7 +27,12 @@ export function baseOf(manifest: SnapshotManifest): PointBase | undefined {
   const index = baseIndexOf(manifest);
   if (index === undefined) return undefined;
   // A base has the time at which the snapshot ended, as etcd chooses the content after the start.
-  return { manifest, index, takenAtMs: Math.ceil(Date.parse(takenAt) + durationMs) };
+  return {
+    manifest,
+    index,
+    history: manifest.history,
+    takenAtMs: Math.ceil(Date.parse(takenAt) + durationMs),
+  };
 }
 
 /** Returns the stretches with their bases, chain by chain, and in a chain the oldest first. */
@@ -66,8 +71,10 @@ function revisionAtEnd({ pieces, lastIndex }: Stretch, base: PointBase | undefin
   return Number.isFinite(bound) ? bound : highestRevisionOf({ pieces });
 }
 
-/** Whether a base is from a chain, by its time and its revision. A manifest names no chain. */
+/** Whether a base is from a chain, by its origin. Without one, by its time and its revision. */
 function belongsTo(base: PointBase, chain: Chain, rivals: readonly Chain[]): boolean {
+  const isNamed = namesChain(base, chain.pieces);
+  if (isNamed !== undefined) return isNamed;
   const wasLive = (each: Chain): boolean =>
     firstTimeOf(each) <= base.takenAtMs && Date.parse(base.manifest.takenAt) <= (lastTimeOf(each) ?? 0);
   if (!wasLive(chain) && rivals.some(wasLive)) return false;

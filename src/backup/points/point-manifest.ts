@@ -1,12 +1,18 @@
 import { MADE_FOR_POINT } from '../../formats/point-snapshot.ts';
 import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
 import { MANIFEST_VERSION, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { newerVersion } from '../../host/discovery/etcd-release.ts';
 import type { SoundKeyspace } from '../catalog/check-structure.ts';
 import { verifiedFacts } from '../catalog/database-facts.ts';
 import { makeSnapshotId } from '../catalog/snapshot-id.ts';
 import { authRecords } from '../catalog/state-beside-keys.ts';
 
-export interface MadePoint extends Pick<SnapshotManifest, 'sha256' | 'sizeBytes' | 'logEnd' | 'note'> {
+export interface MadePoint extends Pick<
+  SnapshotManifest,
+  'sha256' | 'sizeBytes' | 'logEnd' | 'note' | 'replayCheck'
+> {
+  /** The newest release whose entries the point has. */
+  readonly etcdVersion?: string | undefined;
   readonly base: SnapshotManifest;
   readonly madeFrom: string;
   readonly keyspace: SoundKeyspace;
@@ -19,8 +25,9 @@ export interface MadePoint extends Pick<SnapshotManifest, 'sha256' | 'sizeBytes'
 
 /** Returns the manifest for the snapshot of a point in time. Pure. */
 export function pointManifest(made: MadePoint): SnapshotManifest {
-  const { base, madeFrom, keyspace, atMs, nowMs, random, ...file } = made;
+  const { base, madeFrom, keyspace, atMs, nowMs, random, etcdVersion: logged, ...file } = made;
   const facts = verifiedFacts(keyspace);
+  const etcdVersion = newerVersion(base.etcdVersion, logged);
   const takenAtMs = atMs ?? Date.parse(base.takenAt);
   const at = new Date(nowMs).toISOString();
   const verified = { grade: 'hashed', at } as const;
@@ -38,6 +45,7 @@ export function pointManifest(made: MadePoint): SnapshotManifest {
     ],
     ...facts,
     ...identityOf(base),
+    ...(etcdVersion === undefined ? {} : { etcdVersion }),
     takenAt: new Date(takenAtMs).toISOString(),
     // A point counts as an import, so that earlier releases do not take it for the current state.
     method: 'import',
@@ -51,12 +59,12 @@ function identityOf({
   clusterId,
   memberId,
   memberName,
-  etcdVersion,
+  history,
 }: SnapshotManifest): Partial<SnapshotManifest> {
   return {
     ...(clusterId === undefined ? {} : { clusterId }),
     ...(memberId === undefined ? {} : { memberId }),
     ...(memberName === undefined ? {} : { memberName }),
-    ...(etcdVersion === undefined ? {} : { etcdVersion }),
+    ...(history?.origin === undefined ? {} : { history: { origin: history.origin } }),
   };
 }

@@ -5,6 +5,7 @@ import { compactionRequest } from '../../etcd/wal/encode-request.ts';
 import { proofRecord, type LogProof } from '../../formats/log-proof.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { ReplayRun } from '../../host/temporary-etcd/replay-types.ts';
+import { hasExactIndex, isEtcd34, logStartOf } from '../catalog/base-index.ts';
 import { requireSound } from '../catalog/check-structure.ts';
 import { MAX_LOOK_DISTANCE_MS } from '../pieces/coverage.ts';
 import type { LogSource, Piece } from '../pieces/log-source.ts';
@@ -63,7 +64,7 @@ async function judge(context: PointContext, toProve: LogToProve, signal: AbortSi
     const differences = await findDifferences(context, toProve, plan, signal);
     if (differences.length === 0)
       return { outcome: 'passed', message: `${what} give the same HashKV, leases and users` };
-    const limit = isEtcd34(plan.base) ? LIMIT_OF_34 : '';
+    const limit = isEtcd34(plan.base) && !hasExactIndex(plan.base) ? LIMIT_OF_34 : '';
     return { outcome: 'failed', message: `${what} give other data: ${differences.join('; ')}${limit}` };
   } catch (thrown) {
     const { code, message } = asAgentError(thrown);
@@ -104,7 +105,7 @@ async function* runsUpTo(
   signal: AbortSignal,
 ): AsyncGenerator<ReplayRun> {
   const lastIndex = indexOf(tested);
-  yield* readChain(stretch.pieces, { afterIndex: indexOf(base), lastIndex }, signal);
+  yield* readChain(stretch.pieces, { ...logStartOf(base), lastIndex }, signal);
   const { compactRevision = -1 } = tested;
   // The replay repeats the compaction of a 3.4 snapshot, because HashKV depends on it, and it can
   // come after the index of the snapshot: see `Uncertain`.
@@ -139,8 +140,4 @@ async function readState(
   const keyspace = requireSound(path, await verifier.verifyKeyspace(path, { signal }));
   const job = { job: 'read-lease-ids', params: { path } };
   return { ...keyspace, leaseIds: (await runInThread(threadProgram, job, { signal })) as string[] };
-}
-
-function isEtcd34({ etcdVersion, clusterVersion }: SnapshotManifest): boolean {
-  return (etcdVersion ?? clusterVersion)?.startsWith('3.4.') ?? false;
 }

@@ -7,6 +7,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { replayEntries } from '../../host/temporary-etcd/replay-entries.ts';
 import type { Replayed, ReplayOptions } from '../../host/temporary-etcd/replay-types.ts';
 import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
+import { logStartOf } from '../catalog/base-index.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
 
 export interface LogReplay extends Omit<ReplayOptions, 'onIndex'> {
@@ -48,12 +49,13 @@ export async function replayLog(
       {
         ...options,
         database,
+        afterIndex: base.history?.index,
         membersFrom: catalog.pathOf(base.id),
         scratchRoot: root,
         etcdVersion: await context.runningVersion(signal),
         requireSpace: (bytes) => catalog.requireSpace(bytes),
         onIndex: (index) => {
-          onProgress({ phase: replayPhase(base, options, index) });
+          onProgress({ phase: replayPhase(logStartOf(base).afterIndex, options, index) });
         },
       },
       signal,
@@ -100,11 +102,7 @@ export async function copyBase(
   throw await catalog.markFailed(base.id, new AgentError('SNAPSHOT_HASH_MISMATCH', problem));
 }
 
-function replayPhase(
-  { consistentIndex = 0 }: SnapshotManifest,
-  { target }: Pick<LogReplay, 'target'>,
-  index: number,
-): string {
-  const total = target !== 'end' && 'index' in target ? ` of ${target.index - consistentIndex}` : '';
-  return `replaying the log: ${index - consistentIndex}${total} entries`;
+function replayPhase(afterIndex: number, { target }: Pick<LogReplay, 'target'>, index: number): string {
+  const total = target !== 'end' && 'index' in target ? ` of ${target.index - afterIndex}` : '';
+  return `replaying the log: ${index - afterIndex}${total} entries`;
 }

@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
+import type { SnapshotHistory } from '../../formats/history.ts';
 import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot-manifest.ts';
 import type { ApplyLog } from '../../host/temporary-etcd/apply-log.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -37,6 +38,22 @@ export interface SnapshotJudge {
   compareSoon(): void;
 }
 
+/** The member had applied `first` before the data was read, and nothing after `last` afterwards. */
+export interface AppliedEntries {
+  readonly first: number;
+  readonly last: number | undefined;
+}
+
+interface SnapshotHistories {
+  /** Never rejects, because a snapshot without a history is better than none. */
+  historyOf(
+    taken: SnapshotManifest,
+    applied: AppliedEntries | undefined,
+  ): Promise<SnapshotHistory | undefined>;
+  /** Whether a snapshot is from the history in which the member is now. */
+  isPresent(manifest: SnapshotManifest): Promise<boolean>;
+}
+
 export interface BackupContext {
   readonly catalog: Catalog;
   /** The local member. */
@@ -45,6 +62,8 @@ export interface BackupContext {
   readonly verifier: Verifier;
   /** Without it, snapshots are not compared with other members. */
   readonly judge?: SnapshotJudge;
+  /** Names the history of a new snapshot. Without it, manifests have none. */
+  readonly histories?: SnapshotHistories;
   readonly applyLog: ApplyLog;
   /** Copies files in worker threads. Contains `COPY_JOBS`. */
   readonly threadProgram: ThreadProgram;

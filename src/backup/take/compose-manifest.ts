@@ -1,16 +1,17 @@
 import { randomBytes } from 'node:crypto';
+import type { Clock } from '../../base/clock.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import {
   MANIFEST_VERSION,
   type SnapshotManifest,
-  type SnapshotVerification,
   type SnapshotTrigger,
+  type SnapshotVerification,
 } from '../../formats/snapshot-manifest.ts';
 import type { SoundKeyspace } from '../catalog/check-structure.ts';
 import { verifiedFacts } from '../catalog/database-facts.ts';
 import { makeSnapshotId } from '../catalog/snapshot-id.ts';
 import { authRecords } from '../catalog/state-beside-keys.ts';
-import type { BackupContext } from './backup-context.ts';
+import type { BackupSettings } from './backup-context.ts';
 
 export interface TakenSnapshot {
   readonly file: Pick<
@@ -37,7 +38,10 @@ export interface TakenSnapshot {
 
 /** Builds the manifest of a new snapshot. `takenAt` is the time when the snapshot started. */
 export function composeManifest(
-  { settings, clock }: Pick<BackupContext, 'settings' | 'clock'>,
+  {
+    settings,
+    clock,
+  }: { readonly settings: Pick<BackupSettings, 'agent' | 'memberName'>; readonly clock: Clock },
   taken: TakenSnapshot,
 ): SnapshotManifest {
   const { status, keyspace, startedMs } = taken;

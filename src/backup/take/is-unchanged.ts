@@ -38,10 +38,14 @@ export async function isUnchanged(
   if (newest === undefined || isInFuture(newest, clock.now()) || !canBeLatest(newest)) return false;
   if (newest.revision !== status.revision || newest.clusterId !== status.clusterId) return false;
   return (
-    (await hasIncludedFiles(context, newest)) &&
+    (await hasHistoryAndFiles(context, newest)) &&
     // Logins and elections are also entries of the log.
     (isAtIndex(newest, { status, saved }) || (await isStateOfFile(context, newest, signal)))
   );
+}
+
+async function hasHistoryAndFiles(context: BackupContext, newest: SnapshotManifest): Promise<boolean> {
+  return (await context.histories?.isPresent(newest)) !== false && (await hasIncludedFiles(context, newest));
 }
 
 function isAtIndex(

@@ -5,7 +5,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
 import { verifiedFacts, type VerifiedFacts } from '../catalog/database-facts.ts';
-import type { BackupContext, SnapshotRequest } from './backup-context.ts';
+import type { BackupContext, SnapshotRequest, AppliedEntries } from './backup-context.ts';
 import { collectFiles, includeProblemText } from './collect-files.ts';
 import { composeManifest, type TakenSnapshot } from './compose-manifest.ts';
 import type { HashedCopy } from './copy-state.ts';
@@ -59,6 +59,7 @@ export async function publishSnapshot(
   return await orDiscard(
     draft,
     async () => {
+      const applied = status && (await appliedAround(context, status, signal));
       const file = {
         ...origin,
         hasTrailer: true,
@@ -71,19 +72,33 @@ export async function publishSnapshot(
       onProgress({ phase: 'publishing', bytes: file.sizeBytes });
       const checked = { grade: 'hashed', by: verifiedBy(origin, isCompared) } as const;
       const manifest = composeManifest(context, { ...written, file, verification: checked, keyspace: sound });
-      return await publishJudged(context, draft, manifest);
+      return await publishJudged(context, draft, manifest, applied);
     },
     isKept,
   );
+}
+
+/** The database of etcd 3.4 has the index of its last write, and effects of later entries. */
+async function appliedAround(
+  { etcd, histories }: BackupContext,
+  before: MemberStatus,
+  signal: AbortSignal,
+): Promise<AppliedEntries> {
+  const asks = histories !== undefined && before.version.startsWith('3.4.');
+  const after = asks ? await etcd.status(signal).catch(() => undefined) : undefined;
+  return { first: before.raftAppliedIndex, last: after?.raftIndex };
 }
 
 /** Publishes a draft with the included files, and with the contradiction of the other members if there is one. */
 export async function publishJudged(
   context: BackupContext,
   draft: SnapshotDraft,
-  manifest: SnapshotManifest,
+  taken: SnapshotManifest,
+  applied?: AppliedEntries,
 ): Promise<SnapshotManifest> {
-  const { judge } = context;
+  const { judge, histories } = context;
+  const history = await histories?.historyOf(taken, applied);
+  const manifest = history === undefined ? taken : { ...taken, history };
   const included = await filesToInclude(context, manifest);
   const publish = async (judged: SnapshotManifest): Promise<void> => {
     await draft.publish(judged, included);

@@ -51,6 +51,8 @@ const EVENT_TEXTS: EventTexts = {
   'snapshot-pin': ({ snapshot, requestedBy, reason, offsite }) =>
     `${offsiteText(offsite)}${snapshot} ${reason === undefined ? 'unpinned' : 'pinned'}, by ${requestedBy}${because(reason)}`,
   'store-taken-over': ({ location, requestedBy }) => `${location}, by ${requestedBy}`,
+  'history-accepted': ({ history, replaced, requestedBy }) =>
+    `${history} in place of ${replaced.join(', ')}, by ${requestedBy}`,
   'restore-keys': restoreKeysText,
   'set-aside-removal': ({ stage, items, requestedBy, reason }) =>
     `${stage}: ${items.map(({ path }) => path).join(', ')}, by ${requestedBy}${because(reason)}`,

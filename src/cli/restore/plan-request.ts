@@ -29,6 +29,7 @@ export function givenPlanFlags(options: PlanOptions): string[] {
     snapshot: '--snapshot',
     at: '--at',
     revision: '--revision',
+    history: '--history',
     file: '--file',
     fromMember: '--from-member',
     skipHashCheck: '--skip-hash-check',
@@ -110,6 +111,7 @@ function sourceOf(options: PlanOptions, workingDirectory: string, nowMs: number)
     '--file',
     '--from-member',
     ...(revision === undefined ? ['--snapshot'] : []),
+    ...((file ?? fromMember) === undefined ? [] : ['--history']),
   ];
   const sources = givenPlanFlags(options).filter((flag) => exclusive.includes(flag));
   if (sources.length > 1) throw new AgentError('USAGE', `${sources.join(' and ')} cannot be used together`);

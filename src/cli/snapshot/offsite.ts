@@ -12,7 +12,14 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange } from '../terminal/confirm.ts';
 import { formatFields, indent } from '../terminal/table.ts';
-import { pointLines, TIME_FORMS, wantedPointOf, withWholeId, type PointOptions } from './point-options.ts';
+import {
+  HISTORY_OPTION,
+  pointLines,
+  TIME_FORMS,
+  wantedPointOf,
+  withWholeId,
+  type PointOptions,
+} from './point-options.ts';
 import { readSecretFile } from './read-secret-file.ts';
 import { warnIfDisputed } from './warn-disputed.ts';
 
@@ -42,6 +49,7 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .argument('[copy]', 'snapshot ID, or latest (the default)')
     .option('--at <time>', `make the snapshot of this point from the log: ${TIME_FORMS}`)
     .option('--revision <n>', 'make the snapshot of this revision, from the log or from inside a snapshot')
+    .option('--history <id>', HISTORY_OPTION)
     .option('--identity-file <path>', 'file with the secret key of age; - reads it from standard input')
     .action((id: string | undefined, options: FetchOptions, command: Command) =>
       run(command, (session) => fetchSnapshot(session, id, options)),

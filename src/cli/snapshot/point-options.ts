@@ -2,6 +2,7 @@ import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import type { IdKind } from '../../formats/control.ts';
+import { historyId } from '../../formats/history.ts';
 import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { Session } from '../session.ts';
@@ -12,21 +13,37 @@ import { formatFields } from '../terminal/table.ts';
 export interface PointOptions {
   readonly at?: string;
   readonly revision?: string;
+  readonly history?: string;
 }
 
+export const HISTORY_OPTION = 'use the end of this history, or its --revision';
 export const TIME_FORMS = '2026-12-26T16:59:57Z, 16:59:57, "10m ago" or now';
 
 /**
- * Returns the point that `--at` or `--revision` names.
+ * Returns the point that `--at`, `--revision` or `--history` names.
  *
  * @param snapshot - The snapshot that the operator also named.
  * @throws {AgentError} `USAGE`
  */
 export function wantedPointOf(
-  { at, revision }: PointOptions,
+  options: PointOptions,
   nowMs: number,
   snapshot?: string,
 ): WantedPoint | undefined {
+  const [point, history] = [pointOf(options, nowMs, snapshot), options.history?.trim().toLowerCase()];
+  if (history === undefined) return point;
+  if (!historyId.safeParse(history).success)
+    throw new AgentError(
+      'USAGE',
+      `--history ${history}: must be the ID of a history, as \`lifeboat status\` prints it`,
+    );
+  if (snapshot !== undefined) throw new AgentError('USAGE', 'use either --history or a snapshot');
+  if (point?.by === 'time')
+    throw new AgentError('USAGE', 'use either --history or --at: a time means the history that served then');
+  return { by: 'now', ...point, history };
+}
+
+function pointOf({ at, revision }: PointOptions, nowMs: number, snapshot?: string): WantedPoint | undefined {
   if (at !== undefined && (revision ?? snapshot) !== undefined)
     throw new AgentError(
       'USAGE',
@@ -53,7 +70,10 @@ export async function withWholeId(session: Session, of: IdKind, point: WantedPoi
   return { ...point, snapshot: await wholeId(session, of, point.snapshot) };
 }
 
-export function pointLines({ by, isDefault, at, revision, madeFrom }: ReachedPoint, nowMs: number): string[] {
+export function pointLines(
+  { by, isDefault, at, revision, madeFrom, history, check }: ReachedPoint,
+  nowMs: number,
+): string[] {
   const newest = `the newest point that can be proved (--at now${isDefault ? ', the default with the log' : ''})`;
   return formatFields([
     ['chosen', by === 'now' ? newest : undefined],
@@ -66,6 +86,8 @@ export function pointLines({ by, isDefault, at, revision, madeFrom }: ReachedPoi
       at === undefined ? undefined : `${formatLocalTime(Date.parse(at))}, ${formatAge(at, nowMs)}`,
     ],
     ['revision', formatCount(revision)],
+    ['history', history],
     ['made from', madeFrom],
+    ['checked', check?.summary],
   ]);
 }

@@ -5,7 +5,13 @@ import { keyOfText } from '../../etcd/mvcc/key-text.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { namesSnapshot } from './find-snapshot.ts';
 import { ETCD_PREFIX_OPTION, namespaceOption, objectQueryOf, type ObjectOptions } from './object-options.ts';
-import { parseRevision, TIME_FORMS, wantedPointOf, type PointOptions } from './point-options.ts';
+import {
+  HISTORY_OPTION,
+  parseRevision,
+  TIME_FORMS,
+  wantedPointOf,
+  type PointOptions,
+} from './point-options.ts';
 import type { RestoreKeysInput } from './restore-keys.ts';
 
 interface RestoreKeysOptions extends ObjectOptions, PointOptions {
@@ -40,6 +46,7 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     .option(...ETCD_PREFIX_OPTION)
     .option('--at <time>', `restore the keys as of this point: ${TIME_FORMS}`)
     .option('--revision <n>', 'restore the keys as of this revision (default: the latest in the snapshot)')
+    .option('--history <id>', HISTORY_OPTION)
     .option('--before-deletion', 'restore the keys as of the revision before they were deleted')
     .option('--missing', 'write only absent keys, and leave other values as they are')
     .option('--overwrite', 'replace keys that have another value in the cluster')
@@ -80,6 +87,8 @@ async function sourceOf(
     return { which: point, keys: words };
   if (first === undefined) throw new AgentError('USAGE', 'name a snapshot, or use --at TIME or --revision N');
   if (options.at !== undefined) throw new AgentError('USAGE', `use either the snapshot ${first} or --at`);
+  if (options.history !== undefined)
+    throw new AgentError('USAGE', `use either the snapshot ${first} or --history`);
   return { which: first, keys };
 }
 

@@ -11,7 +11,7 @@ import { readLeases } from '../mvcc/stored-leases.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
 import { readRequests } from '../wal/request-file.ts';
 import { writeLog } from '../wal/write-log.ts';
-import { changeDatabase } from './change-database.ts';
+import { changeDatabase, type RestoredContent } from './change-database.ts';
 import { cutDatabase } from './cut-database.ts';
 import { readDowngrade } from './downgrade.ts';
 import { keepMembership, type MembershipToKeep } from './keep-membership.ts';
@@ -83,6 +83,9 @@ export const MEMBER_JOBS = {
   'build-member': (member: MemberToBuild) => buildMember(member),
   'keep-membership': (membership: MembershipToKeep) => {
     keepMembership(membership);
+  },
+  'restore-database': ({ path, ...content }: RestoredContent & { readonly path: string }) => {
+    changeFile(path, content);
   },
   'cut-database': cutDatabase,
   'rewrite-database': rewriteDatabase,

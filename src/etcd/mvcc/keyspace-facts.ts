@@ -94,7 +94,9 @@ function countEntries(bucket: Bucket, limit: number): number {
   return count;
 }
 
-function readPosition(meta: Bucket): Pick<KeyspaceFacts, 'consistentIndex' | 'term' | 'storageVersion'> {
+export function readPosition(
+  meta: Bucket,
+): Pick<KeyspaceFacts, 'consistentIndex' | 'term' | 'storageVersion'> {
   const index = readValue(meta, 'consistent_index');
   const term = readValue(meta, 'term');
   const version = readValue(meta, 'storageVersion');

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { keepAsWritten } from '../as-written.ts';
+import { requestLink } from '../history.ts';
 import { agentName, etcdId, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
 import { agentSignature } from './copy-manifest.ts';
 
@@ -18,6 +19,8 @@ export const pieceSeal = keepAsWritten(
     ageHeaderBytes: sizeBytes.optional(),
     /** The store had all entries from this one up to the piece. */
     sinceIndex: index,
+    /** The link of the last entry. With it, a host without the secret key can compare its log. */
+    link: requestLink.optional(),
     by: agentName,
     at: isoTime,
     /** The uploader's signature of the other fields. See `textToSign`. */

@@ -31,8 +31,10 @@ export function memberOptions(agent: string, reason: string): NextOptions {
 
 /** Returns the options that select the same point again. */
 export function pointOptions(point: WantedPoint): NextOptions {
-  if (point.by === 'revision') return { '--snapshot': point.snapshot, '--revision': String(point.revision) };
-  return { '--at': point.by === 'now' ? 'now' : momentText(point.atMs) };
+  if (point.by === 'revision')
+    return { '--snapshot': point.snapshot, '--revision': String(point.revision), '--history': point.history };
+  if (point.by === 'time') return { '--at': momentText(point.atMs) };
+  return point.history === undefined ? { '--at': 'now' } : { '--history': point.history };
 }
 
 /** Makes the snapshot of a point in time from the off-site store. */

@@ -6,6 +6,7 @@ import { strayText } from '../assessment/find-strays.ts';
 import { memberOptions, planWith, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
 import { isAboutLostData } from './describe-fence.ts';
+import { historyProblems } from './history-problems.ts';
 import { logProblems } from './log-problems.ts';
 import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
@@ -26,6 +27,7 @@ export function findProblems(facts: ProblemFacts): KnownProblem[] {
     ...fork(facts),
     ...twoClusters(facts),
     ...servingStrays(facts),
+    ...historyProblems(facts.hosts),
     ...facts.hosts.flatMap(auditProblems),
     ...offsiteProblems(facts.hosts),
     ...logProblems(facts.hosts),

@@ -1,9 +1,20 @@
+import { canBeLatest } from '../../backup/catalog/grade.ts';
+import {
+  claimOfSnapshot,
+  historyIdOf,
+  awaitsDecision,
+  withoutEnded,
+  type EndedHistory,
+} from '../../formats/history.ts';
 import type { NextCommand, NextOptions } from '../../formats/next-command.ts';
+import { endedHistoriesOf } from '../assessment/displaced-histories.ts';
 import type { ClusterEvidence, HostEvidence } from '../assessment/evidence.ts';
 import { isRival } from '../assessment/member-logs.ts';
+import { isSameHistory } from '../history/ended-histories.ts';
 import type { Advice } from './advice.ts';
 import { memberOptions, planWith, REJOIN_COMMAND } from './commands.ts';
 import { findSnapshotAhead, snapshotAheadText, type CurrentMember } from './find-snapshot-ahead.ts';
+import { ACCEPT_HISTORY_COMMAND, endedText, historyOptions, longestFirst } from './history-problems.ts';
 
 /**
  * Returns a restore if a snapshot or a stopped member has newer data than the running cluster. The cluster has then lost
@@ -23,7 +34,11 @@ export function restoreLostData(
   const options = { '--without': silent.map(({ agent }) => agent), '--discard-current': true };
   // A member that founded the cluster anew and then caught up has another origin than the members beside which it serves.
   const origins = serving.map(({ data }) => data).filter((log) => log?.origin !== undefined);
-  const rival = hosts.find(
+  const ended = endedHistoriesOf(hosts, etcd.clusterId);
+  const wanted = hosts.filter(
+    ({ histories }) => !ended.some((each) => each.isAccepted && isSameHistory(each, histories?.present)),
+  );
+  const rival = wanted.find(
     ({ data }) =>
       data?.clusterId === etcd.clusterId &&
       data.isNewLog !== true &&
@@ -31,9 +46,8 @@ export function restoreLostData(
       origins.every((log) => isRival(data, log)),
   );
   const keep = (agent: string): NextCommand => planWith({ ...options, ...memberOptions(agent, 'lost data') });
-  const snapshots = hosts.flatMap((host) => host.snapshots);
-  const snapshot = findSnapshotAhead(etcd, snapshots);
-  const member = findMemberAhead(etcd, hosts);
+  const snapshot = findStoredLoss(etcd, hosts, ended);
+  const member = findMemberAhead(etcd, wanted);
   if (member !== undefined && member.revision > (snapshot?.revision ?? 0)) {
     const { agent, revision } = member;
     return {
@@ -46,13 +60,38 @@ export function restoreLostData(
     const what = `the cluster has lost data: it began again on empty disks, and ${rival.agent} has its earlier data. To keep the present data instead, run \`${REJOIN_COMMAND}\` on ${rival.agent}`;
     return { ...proposal, what, command: keep(rival.agent) };
   }
-  const command = planWith({ ...options, ...logOption(hosts) });
-  return snapshot && { ...proposal, what: snapshotAheadText(snapshot, etcd.revision), command };
+  return (
+    snapshot && { ...proposal, what: snapshot.what, command: planWith({ ...options, ...snapshot.options }) }
+  );
 }
 
-/** The log can continue a snapshot. */
-function logOption(hosts: readonly HostEvidence[]): NextOptions {
-  return { '--at': hosts.every(({ followsLog }) => followsLog) && 'now' };
+/** Returns the stored data that the cluster lacks, with options that keep their meaning. */
+function findStoredLoss(
+  etcd: CurrentMember,
+  hosts: readonly HostEvidence[],
+  ended: readonly EndedHistory[],
+): { readonly revision: number; readonly what: string; readonly options: NextOptions } | undefined {
+  const [open] = longestFirst(ended.filter(awaitsDecision));
+  if (open !== undefined) {
+    const what = `the cluster has lost data: it does not continue ${endedText(open)}. To keep the present data instead, run \`${ACCEPT_HISTORY_COMMAND}\``;
+    return { revision: open.revision, what, options: historyOptions(open) };
+  }
+  const snapshots = withoutEnded(
+    hosts.flatMap((host) => host.snapshots),
+    ended,
+  );
+  const ahead = findSnapshotAhead(etcd, snapshots);
+  if (ahead === undefined) return undefined;
+  const manifest = snapshots.find(({ id }) => id === ahead.id);
+  // The log can continue the snapshot, but only an origin keeps it apart from the present one.
+  const hasLog =
+    manifest?.history?.origin !== undefined &&
+    canBeLatest(manifest) &&
+    hosts.every(({ followsLog }) => followsLog);
+  const options = hasLog
+    ? { '--history': historyIdOf(claimOfSnapshot(manifest)) }
+    : { '--snapshot': ahead.id };
+  return { revision: ahead.revision, what: snapshotAheadText(ahead, etcd.revision), options };
 }
 
 /** Returns the stopped member with the highest committed revision, if the running cluster does not have it. */

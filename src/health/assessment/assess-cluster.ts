@@ -1,9 +1,11 @@
 import type { Generation } from '../../formats/generation.ts';
+import { withoutEnded, type EndedHistory } from '../../formats/history.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { generationsOf } from '../history/merge-generations.ts';
 import { assessLoss, hasLogEnd, isLogReplaced, type Loss } from './assess-loss.ts';
 import { assessQuorum } from './assess-quorum.ts';
 import { findClusters, type ClustersOnHosts } from './current-cluster.ts';
+import { displacedHistoriesOf, withoutSnapshotsOf } from './displaced-histories.ts';
 import type { Answer, ClusterEvidence, HostEvidence } from './evidence.ts';
 import { findContradictions } from './find-contradictions.ts';
 import { lossOfStray, withStraysWiped } from './find-strays.ts';
@@ -16,6 +18,8 @@ export interface ClusterAssessment extends ClustersOnHosts {
   /** Whether the cluster has quorum. */
   readonly quorum: Answer<boolean>;
   readonly generations: readonly Generation[];
+  /** See `displacedHistoriesOf`. `hosts` lack their snapshots. */
+  readonly displaced: readonly EndedHistory[];
   /** Missing if no host has data of the current cluster. */
   readonly newest?: NewestData;
   /** The other clusters that can have writes of their own. */
@@ -28,9 +32,10 @@ export interface ClusterAssessment extends ClustersOnHosts {
 /** Assesses the cluster from the facts of all hosts. Pure. */
 export function assessCluster(collected: ClusterEvidence): ClusterAssessment {
   const evidence = withStraysWiped(collected);
-  const { hosts } = evidence;
-  const generations = generationsOf(hosts);
-  const { clusterId, others } = findClusters(hosts, generations);
+  const generations = generationsOf(evidence.hosts);
+  const { clusterId, others } = findClusters(evidence.hosts, generations);
+  const displaced = displacedHistoriesOf(evidence.hosts, clusterId);
+  const hosts = withoutSnapshotsOf(evidence.hosts, displaced);
   const quorum = assessQuorum(clusterId, evidence, generations);
   const newest =
     clusterId === undefined ? undefined : findNewestData({ clusterId, hosts, quorum, generations });
@@ -39,6 +44,7 @@ export function assessCluster(collected: ClusterEvidence): ClusterAssessment {
     others,
     quorum,
     generations,
+    displaced,
     ...(newest === undefined ? {} : { newest }),
     otherData: findOtherData({ others, hosts, generations }),
     hosts,
@@ -53,7 +59,11 @@ export function hasNewestLog({ clusterId, newest }: ClusterAssessment, snapshot:
 
 /** Returns what a restore from this snapshot loses, in the current cluster and in every other one on the hosts. */
 export function lossOf(assessment: ClusterAssessment, snapshot: SnapshotPosition): Loss {
-  const { clusterId, newest, generations, otherData, hosts } = assessment;
+  const { clusterId, newest, generations, otherData, hosts, displaced } = assessment;
+  if (withoutEnded([snapshot], displaced).length === 0)
+    return {
+      atMost: { unknown: 'the snapshot is from an ended history, and lacks all writes of the present one' },
+    };
   const loss = assessLoss({ snapshot, clusterId, newest, generations });
   const auth = findLostAuth({ snapshot, clusterId, newest, hosts });
   const ofCurrent = auth === undefined ? loss : { ...loss, auth };

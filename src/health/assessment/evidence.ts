@@ -27,6 +27,7 @@ export type HostEvidence = Pick<
   | 'peerMembers'
   | 'problems'
   | 'generations'
+  | 'histories'
   | 'snapshots'
   | 'snapshotAuth'
 > & {

@@ -47,6 +47,8 @@ export interface DoctorContext {
 export interface RunningAgent {
   /** When the agent read the settings that it uses. */
   readonly configReadAtMs: number;
+  /** Returns the snapshots, except those of histories that the operator has given up. */
+  readonly wantedSnapshots: () => Promise<SnapshotManifest[]>;
   readonly links: () => readonly LinkState[];
   /** The last known member of each peer, by the name of its agent. */
   readonly peerMembers: Readonly<Record<string, MemberIdentity>>;

@@ -100,13 +100,13 @@ async function settingsCheck(
 }
 
 async function memberCheck(
-  { config, etcd, snapshots }: DoctorContext,
+  { config, etcd, snapshots, agent }: DoctorContext,
   { member, users, pid }: EtcdFacts,
   signal: AbortSignal,
 ): Promise<Check> {
   const isDown = pid === undefined && !(users instanceof AgentError);
   if (isDown && member.problem !== undefined) return memberIsDown(await identityFromWal(config.etcd, signal));
-  const snapshotAhead = await readSnapshotAhead(etcd, snapshots, signal);
+  const snapshotAhead = await readSnapshotAhead(etcd, agent?.wantedSnapshots ?? snapshots, signal);
   return checkMember({ ...member, snapshotAhead }, config.etcd.memberName, config.etcd.endpoint);
 }
 

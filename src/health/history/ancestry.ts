@@ -1,12 +1,18 @@
 import type { Lineage } from '../../backup/catalog/ranking.ts';
 import type { Generation } from '../../formats/generation.ts';
+import {
+  awaitsDecision,
+  namesOtherHistory,
+  withoutEnded,
+  type EndedHistory,
+  type SnapshotClaim,
+} from '../../formats/history.ts';
 import type { LogEnd } from '../../formats/snapshot-manifest.ts';
 
 /** The cluster of a snapshot and its revision there. The manifest of an imported file has no cluster. */
-export interface SnapshotPosition {
+export interface SnapshotPosition extends SnapshotClaim {
   readonly id?: string | undefined;
   readonly authEnabled?: boolean | undefined;
-  readonly clusterId?: string | undefined;
   readonly revision: number;
   /** Present if the snapshot has all entries of a member's log. */
   readonly logEnd?: LogEnd | undefined;
@@ -21,16 +27,34 @@ export function snapshotRelation(
   manifest: SnapshotPosition,
   clusterId: string | undefined,
   generations: readonly Generation[],
+  ended: readonly EndedHistory[] = [],
 ): Lineage {
   if (clusterId === undefined || manifest.clusterId === undefined) return 'unknown';
+  if (manifest.clusterId === clusterId) return isEnded(manifest, ended) ? 'ended' : 'own';
   const shared = ancestorsOf(clusterId, generations).get(manifest.clusterId);
-  if (shared !== undefined && manifest.revision <= shared.upTo) return shared.isGuess ? 'unknown' : 'own';
+  if (isShared(manifest, shared)) return shared.isGuess ? 'unknown' : 'own';
   const replaced = replacedBy(clusterId, generations);
   const isKnown = replaced.has(manifest.clusterId) || wasUndone(manifest.clusterId, replaced, generations);
   return isKnown ? 'discarded' : 'foreign';
 }
 
+/** An empty snapshot counts as ended too, so that it never comes before the data that was lost. */
+function isEnded(manifest: SnapshotPosition, ended: readonly EndedHistory[]): boolean {
+  const hasLost = ended.some((each) => each.clusterId === manifest.clusterId && awaitsDecision(each));
+  return (hasLost && manifest.revision <= 1) || withoutEnded([manifest], ended).length === 0;
+}
+
+function isShared(manifest: SnapshotPosition, shared: SharedData | undefined): shared is SharedData {
+  return (
+    shared !== undefined &&
+    manifest.revision <= shared.upTo &&
+    !namesOtherHistory(manifest, { history: shared })
+  );
+}
+
 interface SharedData {
+  /** The history of the earlier cluster from which the data came. */
+  readonly origin?: string | undefined;
   /** The last revision that two clusters have in common. */
   readonly upTo: number;
   /** True behind the restore of an imported file, which can be from any cluster. */
@@ -58,7 +82,7 @@ export function ancestorsOf(clusterId: string, generations: readonly Generation[
  * revision of a cluster is from an earlier one.
  */
 function sourceOf(
-  { source, parentClusterId, restoredRevision, revisionBump = 0 }: Generation,
+  { source, sourceOrigin: origin, parentClusterId, restoredRevision, revisionBump = 0 }: Generation,
   shared: SharedData,
 ): { readonly clusterId: string | undefined; readonly shared: SharedData; readonly isPassedOver: boolean } {
   if (revisionBump > 0 && shared.upTo < restoredRevision + revisionBump)
@@ -66,7 +90,7 @@ function sourceOf(
   const isImported = source === 'unknown';
   return {
     clusterId: isImported ? parentClusterId : (source ?? parentClusterId),
-    shared: { upTo: Math.min(shared.upTo, restoredRevision), isGuess: shared.isGuess || isImported },
+    shared: { origin, upTo: Math.min(shared.upTo, restoredRevision), isGuess: shared.isGuess || isImported },
     isPassedOver: false,
   };
 }

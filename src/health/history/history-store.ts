@@ -9,6 +9,7 @@ import {
   type LineageRecord,
   type MemberIdentity,
 } from '../../formats/generation.ts';
+import { openHistories, type EndedHistory, type KnownHistories } from '../../formats/history.ts';
 import type { UndoDecision } from '../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { snapshotRelation } from './ancestry.ts';
@@ -47,7 +48,23 @@ export class HistoryStore {
 
   /** Returns the relation of a snapshot to this host's cluster. */
   relationOf(manifest: SnapshotManifest): Lineage {
-    return snapshotRelation(manifest, this.#record.clusterId, this.#record.generations);
+    const { clusterId, generations, histories } = this.#record;
+    return snapshotRelation(manifest, clusterId, generations, histories?.ended);
+  }
+
+  /** The ended histories about which the operator must decide. A restore is such a decision. */
+  get openHistories(): EndedHistory[] {
+    const { clusterId, generations, histories } = this.#record;
+    const isRestored = generations.some(
+      (each) => each.clusterId === clusterId && each.parentClusterId === histories?.present.clusterId,
+    );
+    return isRestored ? [] : openHistories(histories);
+  }
+
+  async recordHistories(histories: KnownHistories): Promise<void> {
+    await this.#change((record) =>
+      JSON.stringify(record.histories) === JSON.stringify(histories) ? record : { ...record, histories },
+    );
   }
 
   /** Stores the cluster of the running member, for use when etcd is stopped. */

@@ -32,3 +32,10 @@ export function parseRelease(version: string): Release | undefined {
 export function isAtLeast(release: Release, major: number, minor: number): boolean {
   return release.major > major || (release.major === major && release.minor >= minor);
 }
+
+/** Returns the later of two versions. An unknown one never is. */
+export function newerVersion(one: string | undefined, other: string | undefined): string | undefined {
+  const [a, b] = [one, other].map((version) => parseRelease(version ?? ''));
+  if (a === undefined || b === undefined) return a === undefined ? other : one;
+  return (a.major - b.major || a.minor - b.minor || a.patch - b.patch) >= 0 ? one : other;
+}

@@ -4,34 +4,36 @@ import { systemCodeOf } from '../../base/agent-error.ts';
 import { systemClock } from '../../base/clock.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { lastKey } from '../../etcd/bbolt/cursor.ts';
+import { openPageFile } from '../../etcd/bbolt/page-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
 import { databaseOf, snapDirOf } from '../../etcd/data-directory/paths.ts';
 import { readCompactionState, requireRevision } from '../../etcd/mvcc/compaction-state.ts';
 import { etcdBucket } from '../../etcd/mvcc/etcd-bucket.ts';
-import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
-import { openPageFile } from '../../etcd/bbolt/page-file.ts';
+import { readKeyspaceFacts, readPosition } from '../../etcd/mvcc/keyspace-facts.ts';
+import { readAuthState } from '../../etcd/mvcc/read-auth-state.ts';
 import { numberField } from '../../etcd/wal/encode-protobuf.ts';
 import { shortId } from '../../etcd/wal/new-log.ts';
 import { saveRequests } from '../../etcd/wal/request-file.ts';
-import { nextStop } from './replay-round.ts';
+import type { Checkpoint } from '../../formats/log-piece.ts';
+import { differenceFrom, type Revisions } from './checkpoints.ts';
+import { nextStop, type Course } from './replay-round.ts';
 
 /** A temporary etcd without a leader, whose log is committed up to the entry after `firstStop`. */
-export interface EtcdToDrive {
+export interface EtcdToDrive extends Course {
   readonly dataDir: string;
   readonly peerSocket: string;
   readonly ids: { readonly cluster: string; readonly member: string; readonly absent: string };
   /** The raft indices of the stops. */
   readonly stops: readonly number[];
   readonly firstStop: number;
-  /** Without it, etcd stays at the first stop. */
+  /** Without it, etcd goes on to the last stop. */
   readonly revision: number | undefined;
   readonly finishesCompaction: boolean;
 }
 
-export interface Driven {
+export interface Driven extends Revisions {
   /** The number of the last stop that the database file has. */
   readonly stop: number;
-  readonly revision: number;
 }
 
 const POLL_MS = 5;
@@ -41,22 +43,26 @@ const NEVER = new AbortController().signal;
 /**
  * Lets etcd apply its log, stop by stop, until its database file has the revision or the last stop.
  * Each step commits as many entries that can write as revisions are missing, so it never goes too far.
+ * It ends early at a checkpoint that the database does not meet.
  *
  * Blocks. Use it only in worker threads.
  */
 async function driveEtcd(etcd: EtcdToDrive): Promise<Driven> {
-  const { dataDir, stops, revision: wanted = 0 } = etcd;
+  const { dataDir, stops, revision: wanted = Infinity } = etcd;
   for (let stop = etcd.firstStop; ;) {
     const index = stops[stop] ?? 0;
     if (stop !== etcd.firstStop) await commit(etcd, index + 1);
     await until(() => storedIndex(dataDir) >= index);
-    const { revision } = readState(dataDir);
+    const checkpoint = etcd.checkpoints[stop];
+    const { revision, authRevision } = readState(databaseOf(dataDir), checkpoint?.authRevision !== undefined);
+    const driven = { stop, revision, authRevision };
+    if (differenceFrom(checkpoint, driven) !== undefined) return driven;
     if (revision < wanted && stop < stops.length - 1) {
-      stop = nextStop(stop, wanted - revision, stops.length);
+      stop = nextStop(etcd, stop, wanted - revision);
       continue;
     }
-    if (etcd.finishesCompaction) await until(() => !readState(dataDir).isCompacting);
-    return { stop, revision };
+    if (etcd.finishesCompaction) await until(() => !readState(databaseOf(dataDir), false).isCompacting);
+    return driven;
   }
 }
 
@@ -74,13 +80,20 @@ function storedIndex(dataDir: string): number {
   return indices.reduce((highest, hex = '0') => Math.max(highest, Number.parseInt(hex, 16)), 0);
 }
 
-function readState(dataDir: string): { readonly revision: number; readonly isCompacting: boolean } {
-  return readLiveFile(databaseOf(dataDir), (file) => {
+function readState(path: string, withAuth: boolean): Checkpoint & { readonly isCompacting: boolean } {
+  return readLiveFile(path, (file) => {
     const last = lastKey(etcdBucket(file, 'key'));
     const { compactRevision, finishedRevision } = readCompactionState(etcdBucket(file, 'meta'));
     const newest = last === undefined ? 1 : requireRevision(last, 'the last key of the bucket "key"');
+    const { consistentIndex: index = 0 } = readPosition(etcdBucket(file, 'meta'));
+    const authRevision = withAuth ? Math.max(1, readAuthState(file).revision) : undefined;
     file.requireUnchanged();
-    return { revision: Math.max(newest, compactRevision), isCompacting: finishedRevision < compactRevision };
+    return {
+      index,
+      authRevision,
+      revision: Math.max(newest, compactRevision),
+      isCompacting: finishedRevision < compactRevision,
+    };
   });
 }
 
@@ -135,6 +148,10 @@ function post(socketPath: string, clusterId: string, message: Buffer): Promise<v
 export const REPLAY_JOBS = {
   'drive-etcd': driveEtcd,
   'save-requests': saveRequests,
+  'read-checkpoint': ({ path }: { readonly path: string }): Checkpoint => {
+    const { index, revision, authRevision } = readState(path, true);
+    return { index, revision, authRevision };
+  },
   'read-base': ({ path }: { readonly path: string }) => {
     using file = openPageFile(path);
     return { ...readKeyspaceFacts(file), sizeBytes: file.sizeBytes };

@@ -1,15 +1,28 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
-import { runInThread } from '../../base/threads/run-in-thread.ts';
+import { limitGarbageAndBuffers } from '../../base/limit-garbage.ts';
+import { runInThread, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
 import { membershipKeeper } from '../../etcd/data-directory/member-builder.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import { compactionRequest } from '../../etcd/wal/encode-request.ts';
+import { isKnownTo } from '../../etcd/wal/replay-risks.ts';
 import { encodeRequests } from '../../etcd/wal/request-file.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
-import type { REPLAY_JOBS } from './drive-etcd.ts';
+import type { Checkpoint } from '../../formats/log-piece.ts';
+import { newerVersion, parseRelease } from '../discovery/etcd-release.ts';
+import { differenceFrom, replayDiffers } from './checkpoints.ts';
+import type { REPLAY_JOBS, Driven } from './drive-etcd.ts';
 import { findPrograms, type EtcdPrograms } from './find-programs.ts';
-import { nextStop, targetRevision, Round, type Stop } from './replay-round.ts';
-import type { ReplayContext, Replayed, ReplayOptions, ReplayTarget } from './replay-types.ts';
+import { nextStop, Round, targetRevision, type Stop } from './replay-round.ts';
+import type {
+  ReplayContext,
+  Replayed,
+  ReplayOptions,
+  ReplayTarget,
+  CountedCheckpoint,
+  ReplayRun,
+} from './replay-types.ts';
 import { RunReader } from './run-reader.ts';
 import { runRound } from './run-round.ts';
 import { openScratch } from './scratch.ts';
@@ -50,8 +63,8 @@ export async function replayEntries(
   const { database, target } = replay;
   const job = { job: 'read-base', params: { path: database }, isUrgent: true };
   const base = (await runInThread(context.threadProgram, job, { signal })) as Base;
-  let state: Replayed = { index: base.consistentIndex ?? 0, term: base.term ?? 0, revision: base.revision };
-  await using runs = new RunReader(replay.runs, state.index, target);
+  let state = stateOfBase(base, replay);
+  await using runs = new RunReader(replay.runs, state.checked, target);
   await using scratch = await openScratch(replay.scratchRoot, WAL_BYTES);
   const { min, max, shareOfDatabase } = ROUND_BYTES;
   const maxBytes = replay.roundBytes ?? Math.min(max, Math.max(min, base.sizeBytes * shareOfDatabase));
@@ -81,6 +94,13 @@ export async function replayEntries(
 
 type Base = ReturnType<(typeof REPLAY_JOBS)['read-base']>;
 
+function stateOfBase(
+  { consistentIndex = 0, term = 0, revision }: Base,
+  { afterIndex: index = consistentIndex }: Replay,
+): Replayed {
+  return { index, term, revision, checked: { index, revision, count: 0 } };
+}
+
 /**
  * Skips the next entries if they are from the end of a member's log and have no request, as after
  * an election. etcd would load the whole database for nothing.
@@ -99,7 +119,7 @@ async function skipEmptyRun(
   if (last === undefined || entries.some(({ request }) => request !== undefined)) return undefined;
   runs.take();
   const { revision, committedRevision = revision } = before;
-  return { index: last.index, term: last.term, revision, atMs, committedRevision };
+  return { ...before, index: last.index, term: last.term, atMs, committedRevision };
 }
 
 interface Replaying {
@@ -124,8 +144,9 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
   const wanted = targetRevision(target);
   if (runs.failure !== undefined && wanted === undefined) throw runs.failure.error;
   await replay.requireSpace?.(WAL_BYTES + SPACE_PER_BYTE * round.sizeBytes);
-  const { stops } = round;
-  const { stop, revision } = await runRound(
+  const { stops, jumps } = round;
+  const course = { jumps, checkpoints: stops.map(({ checkpoint }) => checkpoint) };
+  const driven = await runRound(
     context,
     {
       programs,
@@ -134,16 +155,28 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
       requestFile,
       revision: wanted,
       positions: stops.map(({ position }) => position),
-      firstStop: round.beginsWithJump ? 0 : nextStop(-1, distanceTo(target, before), stops.length),
+      ...course,
+      firstStop: nextStop(course, -1, distanceTo(target, before)),
       // etcd finishes its compaction, or its next start would load all that is left. The round at
       // the end of the log skips this, because a cluster waits for its restore.
       finishesCompaction: round.isFull || target !== 'end',
     },
     signal,
   );
-  const { index, term, atMs = before.atMs } = requireMark(stops[stop], revision);
+  const { index, term, atMs = before.atMs, ...stop } = requireEqual(stops, driven, before.checked);
+  const logged = newerVersion(before.etcdVersion, stop.etcdVersion);
+  const { version } = programs.etcd;
+  const etcdVersion = newerVersion(version, logged) === version ? logged : version;
   const { committedRevision = mayBeUncommitted ? before.revision : undefined } = before;
-  return { index, term, revision, atMs, committedRevision };
+  return {
+    index,
+    term,
+    revision: driven.revision,
+    atMs,
+    committedRevision,
+    checked: stop.checked,
+    etcdVersion,
+  };
 }
 
 interface RoundToCollect {
@@ -159,7 +192,7 @@ interface RoundToCollect {
 
 /** Writes the requests of the next round to a file. */
 async function collect(
-  { replay: { target, onRound }, runs, maxBytes }: Replaying,
+  { replay: { target, onRound }, runs, maxBytes, programs }: Replaying,
   { requestFile, mayBeUncommitted, revision }: RoundToCollect,
   signal: AbortSignal,
 ): Promise<Round> {
@@ -173,7 +206,9 @@ async function collect(
       const run = await runs.peek();
       if (run === undefined || (run.mayBeUncommitted === true) !== mayBeUncommitted) break;
       runs.take();
+      requireKnownRequests(run, programs.etcd.version);
       await file.appendFile(encodeRequests(round.add(run)));
+      limitGarbageAndBuffers();
     }
     await file.appendFile(encodeRequests(round.addStop()));
     return round;
@@ -188,12 +223,34 @@ function distanceTo(target: ReplayTarget, { index, revision }: Replayed): number
   return 'index' in target ? target.index - index : target.revision - revision;
 }
 
-function requireMark(stop: Stop | undefined, revision: number): Stop {
+/** Returns the stop that etcd reached, with the last checkpoint that it met. */
+function requireEqual(
+  stops: readonly Stop[],
+  driven: Driven,
+  before: CountedCheckpoint,
+): Stop & Pick<Replayed, 'checked'> {
+  const stop = stops[driven.stop];
   if (stop === undefined) throw new Error('a round has no stop');
-  if (revision <= (stop.revisionAtMost ?? revision)) return stop;
+  const equal = stops.slice(0, driven.stop).findLast(({ checkpoint }) => checkpoint)?.checkpoint ?? before;
+  const { index, checkpoint, revisionAtMost = Infinity } = stop;
+  const tooHigh = `the replay is at revision ${driven.revision}, but the cluster was at ${revisionAtMost} or below`;
+  const found =
+    differenceFrom(checkpoint, driven) ?? (driven.revision > revisionAtMost ? tooHigh : undefined);
+  if (found !== undefined) throw replayDiffers(index, found, equal);
+  return { ...stop, checked: checkpoint ?? equal };
+}
+
+function requireKnownRequests({ entries, note }: ReplayRun, version: string): void {
+  const logged = note?.etcdVersion ?? version;
+  const [replaying, member] = [version, logged].map(parseRelease);
+  if (replaying === undefined || member === undefined) return;
+  const unknown = entries.find(
+    ({ request }) => request !== undefined && !isKnownTo(request, replaying, member),
+  );
+  if (unknown === undefined) return;
   throw new AgentError(
-    'REPLAY_MISMATCH',
-    `after entry ${stop.index} of the log, the replay is at revision ${revision}, but the cluster was at ${stop.revisionAtMost ?? 0} or below`,
+    'POINT_UNAVAILABLE',
+    `etcd ${logged} logged entry ${unknown.index}, and etcd ${version} on this host can ignore parts of it. Use a host with the newer etcd`,
   );
 }
 
@@ -207,4 +264,14 @@ function requireTarget(target: ReplayTarget, state: Replayed, { failure }: RunRe
     'POINT_UNAVAILABLE',
     `cannot reach ${wanted}: ${found} at entry ${state.index}, revision ${state.revision}`,
   );
+}
+
+/** Reads the state of a member's database, as a replay reads that of its own. */
+export async function readCheckpoint(
+  program: ThreadProgram,
+  dataDir: string,
+  signal: AbortSignal,
+): Promise<Checkpoint> {
+  const job = { job: 'read-checkpoint', params: { path: databaseOf(dataDir) }, isUrgent: true };
+  return (await runInThread(program, job, { signal })) as Checkpoint;
 }

@@ -1,5 +1,9 @@
 import { COMPACTION } from '../../etcd/wal/encode-request.ts';
-import { requestTypeOf, writeKindOf } from '../../etcd/wal/write-kind.ts';
+import { canRaiseRevision } from '../../etcd/wal/replay-risks.ts';
+import { requestTypeOf } from '../../etcd/wal/write-kind.ts';
+import type { Checkpoint } from '../../formats/log-piece.ts';
+import { newerVersion } from '../discovery/etcd-release.ts';
+import type { DueCheckpoint, CheckedRun } from './checkpoints.ts';
 import type { ReplayEntry, ReplayRun, ReplayTarget } from './replay-types.ts';
 
 // Decides which entries one start of the temporary etcd gets, and where it can stop. Pure.
@@ -8,6 +12,9 @@ import type { ReplayEntry, ReplayRun, ReplayTarget } from './replay-types.ts';
 export interface Stop extends Pick<ReplayRun, 'atMs' | 'revisionAtMost'>, Omit<ReplayEntry, 'request'> {
   /** The position of the entry among the requests of the round, from 1 on. */
   readonly position: number;
+  readonly checkpoint?: DueCheckpoint | undefined;
+  /** The newest release that logged an entry of the round up to here. */
+  readonly etcdVersion?: string | undefined;
 }
 
 export interface RoundRules {
@@ -22,13 +29,14 @@ const ENTRY_BYTES = 128;
 const MAX_RUNS_PAST_TARGET = 16;
 
 export class Round {
-  /** Where etcd can stop. From one stop to the next, the revision rises by at most 1. */
+  /** Where etcd can stop. After the jumps, from one stop to the next, the revision rises by at most 1. */
   stops: Stop[] = [];
-  /** Whether the first stop is known to be no further than the target. */
-  beginsWithJump = false;
+  /** How many of the first stops are known to be no further than the target. */
+  jumps = 0;
   sizeBytes = 0;
   readonly #rules: RoundRules;
   #position = 0;
+  #etcdVersion: string | undefined;
   #runsPastTarget = 0;
   /** The last added entry, unless it is already a stop. */
   #open: Stop | undefined;
@@ -48,20 +56,47 @@ export class Round {
   }
 
   /** Adds entries to the round. Returns the requests to write for them. */
-  add({ entries, atMs, revisionAtMost }: ReplayRun): (Buffer | undefined)[] {
+  add(run: CheckedRun): (Buffer | undefined)[] {
+    const { revisionAtMost, checkpoint, note } = run;
     const isBelow = isBelowTarget(revisionAtMost, this.#rules.target);
-    if (!isBelow && revisionAtMost !== undefined) this.#runsPastTarget += 1;
+    this.#etcdVersion = newerVersion(this.#etcdVersion, note?.etcdVersion);
+    const requests = this.#addEntries(run, isBelow);
+    if (isBelow) {
+      while (this.stops.length > 0 && this.#canPassLastStop(checkpoint)) this.stops.pop();
+      this.jumps = this.stops.length + 1;
+    } else if (checkpoint !== undefined) this.#runsPastTarget = MAX_RUNS_PAST_TARGET;
+    else if (revisionAtMost !== undefined) this.#runsPastTarget += 1;
+    return [...requests, ...this.addStop()];
+  }
+
+  #addEntries(
+    { entries, atMs, revisionAtMost, checkpoint }: CheckedRun,
+    isBelow: boolean,
+  ): (Buffer | undefined)[] {
     const requests: (Buffer | undefined)[] = [];
+    const etcdVersion = this.#etcdVersion;
     for (const { index, term, request } of entries) {
       requests.push(this.#isSkipped(request) ? undefined : request);
       this.sizeBytes += ENTRY_BYTES + (request?.length ?? 0);
       this.#position += 1;
-      this.#open = { position: this.#position, index, term, atMs, revisionAtMost };
-      if (!isBelow && canWrite(request)) requests.push(...this.addStop());
+      const due = index === checkpoint?.index ? checkpoint : undefined;
+      this.#open = {
+        position: this.#position,
+        index,
+        term,
+        atMs,
+        revisionAtMost,
+        etcdVersion,
+        checkpoint: due,
+      };
+      if (!isBelow && canRaiseRevision(request)) requests.push(...this.addStop());
     }
-    if (!isBelow) return requests;
-    [this.stops, this.beginsWithJump] = [[], true];
-    return [...requests, ...this.addStop()];
+    return requests;
+  }
+
+  #canPassLastStop(next: DueCheckpoint | undefined): boolean {
+    const last = this.stops.at(-1)?.checkpoint;
+    return last === undefined || (last.allWrote && next?.allWrote === true);
   }
 
   /** Makes the last entry a stop. Returns the requests to write for that. */
@@ -70,6 +105,7 @@ export class Round {
     this.stops.push(this.#open);
     this.#open = undefined;
     this.#position += 1;
+    this.sizeBytes += ENTRY_BYTES;
     return [undefined];
   }
 
@@ -83,20 +119,25 @@ export function targetRevision(target: ReplayTarget): number | undefined {
   return target !== 'end' && 'revision' in target ? target.revision : undefined;
 }
 
+/** The stops of a round. `checkpoints` has one item for each. */
+export interface Course extends Pick<Round, 'jumps'> {
+  readonly checkpoints: readonly (Checkpoint | undefined)[];
+}
+
 /**
- * Returns the furthest stop that cannot be after the write of the target.
+ * Returns the furthest stop that is not after a checkpoint, or after the write of the target.
  *
  * @param reached - The number of the last stop that was applied, from 0 on. -1 before the first.
  */
-export function nextStop(reached: number, missingRevisions: number, stopCount: number): number {
-  return Math.min(reached + missingRevisions, stopCount - 1);
+export function nextStop({ jumps, checkpoints }: Course, reached: number, missingRevisions: number): number {
+  const furthest =
+    reached < jumps - 1 ? jumps - 1 : Math.min(reached + missingRevisions, checkpoints.length - 1);
+  let stop = reached + 1;
+  while (stop < furthest && checkpoints[stop] === undefined) stop += 1;
+  return stop;
 }
 
 function isBelowTarget(revisionAtMost: number | undefined, target: ReplayTarget): boolean {
   const revision = targetRevision(target);
   return revision === undefined || (revisionAtMost ?? Infinity) < revision;
-}
-
-function canWrite(bytes: Buffer | undefined): boolean {
-  return bytes !== undefined && ['put', 'maybe'].includes(writeKindOf({ bytes, sizeBytes: bytes.length }));
 }

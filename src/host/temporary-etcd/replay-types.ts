@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { BlockNote, Checkpoint } from '../../formats/log-piece.ts';
 import type { ProgramSources } from '../discovery/etcd-to-run.ts';
 
 export interface ReplayContext {
@@ -26,6 +27,8 @@ export interface ReplayRun {
   readonly atMs?: number | undefined;
   /** An upper bound of etcd's revision after the last of these entries. */
   readonly revisionAtMost?: number | undefined;
+  /** What the agent recorded of the live member. It can also be about other entries. */
+  readonly note?: Pick<BlockNote, 'checkpoints' | 'etcdVersion'> | undefined;
   /** The entries are from the end of a member's own log. A later leader can have replaced them. */
   readonly mayBeUncommitted?: boolean | undefined;
 }
@@ -51,6 +54,8 @@ export interface ReplayOptions {
   /** The entries to apply. The replay skips those in the base, and reads only what it needs. */
   readonly runs: AsyncIterable<ReplayRun>;
   readonly target: ReplayTarget;
+  /** The last entry in the database. Default: the one that it names, which can lag on etcd 3.4. */
+  readonly afterIndex?: number | undefined;
   /** Called after each round with the last entry that was applied. */
   readonly onIndex?: ((index: number) => void) | undefined;
   /**
@@ -62,7 +67,16 @@ export interface ReplayOptions {
   readonly roundBytes?: number | undefined;
 }
 
+/** A checkpoint with its number among those after the base. The base has the number 0. */
+export interface CountedCheckpoint extends Checkpoint {
+  readonly count: number;
+}
+
 export interface Replayed {
+  /** The last checkpoint that the replay met. */
+  readonly checked: CountedCheckpoint;
+  /** The newest release that logged an entry of the replay, but at most that which applied it. */
+  readonly etcdVersion?: string | undefined;
   /** The last entry in the database. */
   readonly index: number;
   /** The term of the last entry. 0 if no entry was applied and the base has no term. */

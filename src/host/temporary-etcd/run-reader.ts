@@ -1,21 +1,22 @@
 import { AgentError } from '../../base/agent-error.ts';
-import type { ReplayRun, ReplayTarget } from './replay-types.ts';
+import { CheckpointSplitter, type CheckedRun } from './checkpoints.ts';
+import type { ReplayRun, ReplayTarget, CountedCheckpoint } from './replay-types.ts';
 
 /** Gives a replay its runs: without entries that the base has, and without those after the target. */
 export class RunReader implements AsyncDisposable {
   /** Why the runs ended early. It matters only if the target was not reached before. */
   failure: { readonly error: unknown } | undefined;
-  readonly #runs: AsyncGenerator<ReplayRun>;
-  #next: ReplayRun | undefined;
+  readonly #runs: AsyncGenerator<CheckedRun>;
+  #next: CheckedRun | undefined;
 
-  constructor(runs: AsyncIterable<ReplayRun>, afterIndex: number, target: ReplayTarget) {
-    this.#runs = between(runs, afterIndex, target !== 'end' && 'index' in target ? target.index : Infinity);
+  constructor(runs: AsyncIterable<ReplayRun>, base: CountedCheckpoint, target: ReplayTarget) {
+    this.#runs = between(runs, base, target !== 'end' && 'index' in target ? target.index : Infinity);
   }
 
   /** Returns the same run until `take` is called. It has at least one entry. */
-  async peek(): Promise<ReplayRun | undefined> {
+  async peek(): Promise<CheckedRun | undefined> {
     try {
-      this.#next ??= (await this.#runs.next()).value as ReplayRun | undefined;
+      this.#next ??= (await this.#runs.next()).value as CheckedRun | undefined;
     } catch (error) {
       this.failure = { error };
     }
@@ -33,9 +34,10 @@ export class RunReader implements AsyncDisposable {
 
 async function* between(
   runs: AsyncIterable<ReplayRun>,
-  afterIndex: number,
+  base: CountedCheckpoint,
   lastIndex: number,
-): AsyncGenerator<ReplayRun> {
+): AsyncGenerator<CheckedRun> {
+  const [afterIndex, splitter] = [base.index, new CheckpointSplitter(base)];
   if (afterIndex >= lastIndex) return;
   let reached = afterIndex;
   for await (const run of runs) {
@@ -45,7 +47,7 @@ async function* between(
         throw new AgentError('LOG_GAP', `entry ${index} of the log follows entry ${reached}`);
       reached = index;
     }
-    if (entries.length > 0) yield { ...run, entries };
+    yield* splitter.split({ ...run, entries });
     if (reached === lastIndex) return;
   }
 }

@@ -10,10 +10,11 @@ import type { Driven, EtcdToDrive } from './drive-etcd.ts';
 import { EtcdEnded } from './etcd-ended.ts';
 import { ABSENT_MEMBER, PEER_SOCKET, replayFlags, TEMPORARY_MEMBER } from './etcd-flags.ts';
 import type { EtcdPrograms } from './find-programs.ts';
+import type { Course } from './replay-round.ts';
 import type { ReplayContext } from './replay-types.ts';
 import { whileEtcdWorks } from './while-etcd-works.ts';
 
-interface RoundToRun extends Pick<EtcdToDrive, 'firstStop' | 'revision' | 'finishesCompaction'> {
+interface RoundToRun extends Course, Pick<EtcdToDrive, 'firstStop' | 'revision' | 'finishesCompaction'> {
   readonly programs: EtcdPrograms;
   /** A scratch directory on the file system of `database`. */
   readonly scratch: string;

@@ -107,6 +107,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     knownMembers: [...(history.record.members ?? [])],
     peerMembers: Object.entries(history.record.peers ?? {}).map(([agent, member]) => ({ agent, ...member })),
     generations: [...history.record.generations],
+    histories: history.record.histories,
     ...(startedRevision === undefined ? {} : { startedRevision }),
   };
 }

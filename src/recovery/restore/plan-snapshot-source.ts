@@ -194,7 +194,10 @@ async function fetchFromHolders(
   const { snapshot, holders } = plan.decided;
   const problem = await problemOf(catalog);
   const isStored = isTestedHere(options) && problem === undefined;
-  const toPath = isStored ? catalog.incomingPath(snapshot.id) : protectedPath(options.stagingPath);
+  // The download has its own name, because the agent can be fetching the same snapshot as a copy.
+  const toPath = isStored
+    ? `${catalog.incomingPath(snapshot.id)}.restore`
+    : protectedPath(options.stagingPath);
   await requireFreeSpace(dirname(toPath), snapshot.sizeBytes);
   let left = holdersInTurn(options);
   let last: AgentError | undefined;

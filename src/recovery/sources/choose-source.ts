@@ -1,3 +1,4 @@
+import { chainOfLog } from '../../backup/archive/choose-start.ts';
 import { rankCandidates } from '../../backup/catalog/ranking.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import {
@@ -9,6 +10,7 @@ import {
 } from '../../backup/points/choose-point.ts';
 import type { PointBase, Route } from '../../backup/points/point-bases.ts';
 import { AgentError } from '../../base/agent-error.ts';
+import { namesOtherHistory, withoutEnded } from '../../formats/history.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -89,7 +91,16 @@ export function chooseReplay(survey: PointSurvey, snapshot: SnapshotManifest): L
   if (reach === undefined) throw new AgentError('POINT_UNAVAILABLE', noBase);
   const log = survey.hosts.assessment.newest?.logEnd;
   const goesOn = log !== undefined && log.clusterId === snapshot.clusterId && log.lastIndex > reach.lastIndex;
-  return { reach, log: goesOn ? log : undefined };
+  return { reach, log: goesOn && !isInOtherHistory(survey, log, reach.base.manifest) ? log : undefined };
+}
+
+function isInOtherHistory({ hosts }: PointSurvey, log: MemberLog, base: SnapshotManifest): boolean {
+  const { histories } = hosts.assessment.hosts.find(({ agent }) => agent === log.agent) ?? {};
+  if (histories === undefined) return false;
+  return (
+    namesOtherHistory({ history: chainOfLog(log, histories) }, base) ||
+    withoutEnded([base], histories.ended).length === 0
+  );
 }
 
 /** Returns an upper bound of the revision to which the log continues a snapshot. */

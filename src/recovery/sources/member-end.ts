@@ -1,3 +1,4 @@
+import { logStartOf } from '../../backup/catalog/base-index.ts';
 import { digestOf } from '../../backup/pieces/log-block.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
@@ -80,12 +81,17 @@ async function* runsToEnd(
 ): AsyncGenerator<ReplayRun> {
   let reached = base.index;
   try {
-    for await (const run of readChain(route?.pieces ?? [], { afterIndex: reached, lastIndex }, signal)) {
+    for await (const run of readChain(
+      route?.pieces ?? [],
+      { ...logStartOf(base.manifest), lastIndex },
+      signal,
+    )) {
       reached += run.entries.length;
       yield run;
     }
   } catch (error) {
-    if (asAgentError(error).code !== 'LOG_GAP') throw error;
+    const { code, details } = asAgentError(error);
+    if (code !== 'LOG_GAP' || 'isOtherStart' in details) throw error;
   }
   // The last entry of the pieces is also read from the member's log, to check that it is equal.
   const afterIndex = joints.some(({ index }) => index === reached) ? reached - 1 : reached;

@@ -1,14 +1,18 @@
+import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { namesChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import type { Reach } from '../../backup/points/choose-point.ts';
 import { highestRevisionOf } from '../../backup/points/log-chains.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
-import { asAgentError } from '../../base/agent-error.ts';
+import type { TimeReading } from '../../backup/points/read-marks.ts';
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import { chooseReplay, type LongestReplay, type Source } from './choose-source.ts';
 import { lastEntryOf, reachMemberEnd } from './member-end.ts';
 import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
@@ -20,12 +24,14 @@ export interface Found {
   readonly manifest: SnapshotManifest;
   readonly holders: readonly string[];
   readonly warnings: readonly string[];
+  /** For a time: what the marks say about it. */
+  readonly reading?: TimeReading | undefined;
 }
 
 /**
  * Makes the newest point that can be proved. If the log cannot be used, returns the newest snapshot, and says why.
  *
- * @throws {AgentError} `IDENTITY_REJECTED`.
+ * @throws {AgentError} `IDENTITY_REJECTED`; `REPLAY_MISMATCH` if the replay differs from the member.
  */
 export async function reachNewest(
   task: SourceTask,
@@ -36,7 +42,10 @@ export async function reachNewest(
   const replaying = hasAllWrites ? undefined : replayAll(task, survey, newest, warnings);
   const made = await replaying?.catch((error: unknown) => {
     task.signal.throwIfAborted();
-    const { code, message } = asAgentError(error);
+    const { code, message, details } = asAgentError(error);
+    // The error names no base, so that the caller does not take an earlier point for the newest.
+    const { base: _, ...difference } = details;
+    if (differenceIn(error) !== undefined) throw new AgentError(code, message, { details: difference });
     if (code === 'IDENTITY_REJECTED' && task.identities.length > 0) throw error;
     warnings.push(`The log cannot be used, so this is the newest snapshot: ${message}.`);
     return undefined;
@@ -58,11 +67,20 @@ async function replayAll(
   newest: SnapshotManifest,
   warnings: string[],
 ): Promise<Made> {
+  let differing: number | undefined;
   return await withOtherSources(task, survey, async (left, problems) => {
     const { reach, log } = chooseReplay(left, newest);
+    // After a difference, another base helps only if it leads as far.
+    if (reach.lastIndex < (differing ?? 0))
+      throw new AgentError('POINT_UNAVAILABLE', 'no other base leads to the end');
     const ofMember = await fromMember(task, left, { reach, log });
     if ('manifest' in ofMember) return ofMember;
-    const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach));
+    const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach)).catch(
+      (error: unknown) => {
+        if (differenceIn(error) !== undefined) differing = reach.lastIndex;
+        throw error;
+      },
+    );
     warnings.push(...ofMember.warnings, ...gapWarnings(survey, reach, { problems, newest }));
     return made;
   });
@@ -104,7 +122,7 @@ async function fromPieces(task: SourceTask, survey: PointSurvey, reach: Reach<Pi
   if (route === undefined || lastIndex === base.index) return { manifest: base.manifest, holders };
   const point = {
     base: await bringHere(task, base.manifest, holders),
-    runs: readChain(route.pieces, { afterIndex: base.index, lastIndex }, signal),
+    runs: readChain(route.pieces, { ...logStartOf(base.manifest), lastIndex }, signal),
     target: { index: lastIndex },
     atMs: lastTimeOf(route),
     onProgress,
@@ -119,7 +137,9 @@ function gapWarnings(
   { base, route, lastIndex }: Reach<Piece>,
   { problems, newest }: { readonly problems: readonly string[]; readonly newest: SnapshotManifest },
 ): string[] {
-  const chain = chains.find(({ clusterId }) => clusterId === base.manifest.clusterId);
+  const chain = chains.find(
+    ({ clusterId, pieces }) => clusterId === base.manifest.clusterId && namesChain(base, pieces) !== false,
+  );
   const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
   if (untilMs === undefined)
     return route === undefined && isOnlySource(hosts, newest)

@@ -1,15 +1,24 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { commandText } from '../../formats/next-command.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
+import { memberOptions, planWith } from '../../health/advice/commands.ts';
 import { recommendCopy, type NewestCopy } from '../../health/advice/recommend-copy.ts';
+import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import { findNewestMember } from '../restore/find-newest-member.ts';
 import { planCommandFor } from '../restore/plan-command.ts';
-import { planOperation, surveyBeforePlan, type PlanInput } from '../restore/plan-operation.ts';
+import {
+  planOperation,
+  surveyBeforePlan,
+  type HostsBeforePlan,
+  type PlanInput,
+} from '../restore/plan-operation.ts';
 import { pointOfRequest } from './choose-source.ts';
+import { describePoint } from './describe-point.ts';
 import { newestCopyIn, withFetchAdvice } from './propose-copy.ts';
-import { describePoint, reachPoint, type PointRequest, type Reached } from './reach-point.ts';
+import { reachPoint, type PointRequest, type Reached } from './reach-point.ts';
 import { lacksKey, type SourceTask } from './source-task.ts';
 import { viewStore, type StoreView } from './view-store.ts';
 
@@ -32,7 +41,7 @@ export async function planFromRequest(
   const { source, ...options } = request;
   const named = source.from === 'point' ? source.point : undefined;
   const input = { ...options, point: named, snapshot: await snapshotOf(task, request) };
-  const goesBack = named !== undefined && named.by !== 'now';
+  const goesBack = named !== undefined && (named.by !== 'now' || named.history !== undefined);
   // Without the key, a plan lists older pieces of the store only to explain a refusal.
   const viewing = viewStore(task, goesBack && !lacksKey(task) ? named : { by: 'now' });
   const view = (): Promise<StoreView> => (goesBack && lacksKey(task) ? viewStore(task, named) : viewing);
@@ -64,19 +73,38 @@ async function reachForPlan(
   input: PlanInput,
   { wanted, view }: Pick<PointRequest, 'wanted' | 'view'>,
 ): Promise<Reached | undefined> {
+  await task.histories.observe(task.signal).catch(() => false);
   const { hosts, latest } = await surveyBeforePlan(task.planner, input, task.signal);
   const isDefault = input.point === undefined;
   const wish = { wanted, mayBeForeign: !isDefault || input.allowForeign, mayCut: task.archive === undefined };
   const commandFor = planCommandFor.bind(undefined, input);
   try {
-    const reached = await reachPoint(task, { ...wish, hosts, view, commandFor });
+    const reached = await reachPoint(task, { ...wish, isDefault, hosts, view, commandFor });
     return isDefault ? { ...reached, point: { ...reached.point, isDefault } } : reached;
   } catch (error) {
     task.signal.throwIfAborted();
     if (!isDefault) throw error;
-    const warnings = [`The log cannot be used, so this is the newest snapshot: ${messageOf(error)}.`];
+    const warnings = [
+      `The log cannot be used, so this is the newest snapshot: ${messageOf(error)}.`,
+      ...memberAdvice(error, input, hosts),
+    ];
     return latest && { ...latest, point: { ...describePoint(latest.manifest, wanted), isDefault, warnings } };
   }
+}
+
+/** After a difference, only the database of a member has what etcd really did. */
+function memberAdvice(error: unknown, input: PlanInput, { assessment }: HostsBeforePlan): string[] {
+  const agent = assessment.newest?.logEnd?.agent;
+  if (agent === undefined || differenceIn(error) === undefined) return [];
+  const { options } = planCommandFor(input, 'latest');
+  const command = planWith({
+    ...options,
+    '--snapshot': false,
+    ...memberOptions(agent, 'the replay differs'),
+  });
+  return [
+    `The member on ${agent} has the later writes. To restore its data, run \`${commandText(command)}\``,
+  ];
 }
 
 function withSnapshot(input: PlanInput, reached: Reached | undefined): PlanInput {
@@ -86,7 +114,11 @@ function withSnapshot(input: PlanInput, reached: Reached | undefined): PlanInput
 function withPoint(plan: RestorePlan, { point }: Partial<Reached> = {}): ControlResult<'restore.plan'> {
   if (point === undefined) return plan;
   const own = point.warnings.map((text) => text.slice(0, MAX_WARNING_LENGTH));
-  return { ...plan, measured: { ...plan.measured, warnings: [...own, ...plan.measured.warnings] }, point };
+  return {
+    ...plan,
+    measured: { ...plan.measured, warnings: [...new Set([...own, ...plan.measured.warnings])] },
+    point,
+  };
 }
 
 /** Imports a file, or copies the database of a member, so that the agent on that host has a stored snapshot. */

@@ -9,6 +9,12 @@ import {
   type PointSources,
 } from '../../backup/points/choose-point.ts';
 import { orTimeout } from '../../base/time-limit.ts';
+import {
+  claimOfSnapshot,
+  historyIdOf,
+  namesOtherHistory,
+  replacedHistoriesIn,
+} from '../../formats/history.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { snapshotRelation } from '../../health/history/ancestry.ts';
@@ -36,7 +42,12 @@ export async function surveyPoints(
   const store = await viewing;
   await task.archive?.lookNow(orTimeout(signal, LOOK_TIMEOUT_MS)).catch(() => undefined);
   const { clusterId, generations } = hosts.assessment;
-  const copies = store.copies.filter(({ id }) => !hosts.knownIds.has(id));
+  // A snapshot from before a fork is part of both histories, and has the old name in the store.
+  const isRenamed = (copy: SnapshotManifest): boolean =>
+    hosts.sound.some(
+      ({ manifest }) => manifest.id === copy.id && manifest.history?.origin !== copy.history?.origin,
+    );
+  const copies = store.copies.filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy));
   const surveyWith = async (part: 'near' | 'all'): Promise<PointSurvey> => ({
     ...(await gatherLog(task, { store: storedPart(store, part), without }, signal)),
     hosts,
@@ -62,15 +73,27 @@ function storedPart({ log }: StoreView, part: 'near' | 'all'): LogSource | undef
  * snapshot of etcd 3.4 can be that of a much earlier write, and a refusal names the ends of the log.
  */
 function leadsTo(survey: PointSurvey, wanted: WantedPoint): boolean {
+  if (needsOtherHistory(survey.store, wanted)) return false;
   if (wanted.by === 'now') return chooseNewest(survey, survey.store.newest?.clusterId)?.route !== undefined;
   try {
-    return (
-      'route' in
-      (wanted.by === 'time' ? chooseTime(survey, wanted.atMs) : chooseRevision(survey, wanted.revision))
-    );
+    return wanted.by === 'time'
+      ? !('refusal' in chooseTime(survey, wanted.atMs))
+      : 'route' in chooseRevision(survey, wanted.revision);
   } catch {
     return false;
   }
+}
+
+/** The part of the log near the newest copies can lack the end of another history. */
+function needsOtherHistory({ copies, newest }: StoreView, wanted: WantedPoint): boolean {
+  if (wanted.by === 'time' || newest === undefined) return false;
+  const replaced = replacedHistoriesIn(copies);
+  const others = copies.filter(
+    (copy) => copy.clusterId === newest.clusterId && namesOtherHistory(copy, newest),
+  );
+  return (
+    wanted.history !== undefined || others.some((copy) => !replaced.has(historyIdOf(claimOfSnapshot(copy))))
+  );
 }
 
 /** Returns the hosts that have a snapshot. None if only the store has it. */
@@ -88,7 +111,7 @@ export function withoutStore(survey: PointSurvey): PointSurvey {
   return {
     ...survey,
     chains,
-    snapshots: survey.hosts.sound.map(({ manifest }) => manifest),
+    snapshots: survey.snapshots.filter((manifest) => holdersOf(survey, manifest).length > 0),
     store: NO_STORE,
   };
 }
@@ -101,7 +124,7 @@ export async function bringHere(
 ): Promise<SnapshotManifest> {
   const { id, sha256, sizeBytes } = manifest;
   const here = (await catalog.list()).find((each) => each.id === id && each.sha256 === sha256);
-  if (here !== undefined && here.grade !== 'failed') return here;
+  if (here !== undefined && here.grade !== 'failed') return withHistoryOf(manifest, here);
   const peers = holders.filter((holder) => holder !== planner.coordinator);
   if (peers.length === 0 && store !== undefined)
     return (await fetchCopy(store, { which: id, identities }, { signal, onProgress })).manifest;
@@ -110,5 +133,13 @@ export async function bringHere(
   const peer = await fetchFromHolders({ catalog, mesh }, { manifest, holders: peers }, signal);
   // A failed fetch of the included files is ignored, because the data is of use without them.
   await fetchIncludedFiles({ catalog, call: planner.call }, { id, peer }, signal).catch(() => false);
-  return await catalog.get(id);
+  return withHistoryOf(manifest, await catalog.get(id));
+}
+
+/** The replay must begin where the choice did. An older agent can have dropped the fields here. */
+function withHistoryOf(
+  { history }: SnapshotManifest,
+  { history: _, ...here }: SnapshotManifest,
+): SnapshotManifest {
+  return history === undefined ? here : { ...here, history };
 }

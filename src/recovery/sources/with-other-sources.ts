@@ -1,5 +1,9 @@
+import { hasExactIndex } from '../../backup/catalog/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { claimOfSnapshot, type HistoryClaim } from '../../formats/history.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import type { PointSurvey } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 
@@ -10,7 +14,8 @@ const MAX_ATTEMPTS = 4;
  * Runs an attempt again without what it found to be unusable: a list does not show a damaged piece or snapshot.
  *
  * @param attempt - `problems` are the failures so far.
- * @throws {AgentError} The error of the last attempt, or the refusal of the store.
+ * @throws {AgentError} The first difference of a replay, the error of the last attempt, or
+ *   the refusal of the store.
  */
 export async function withOtherSources<T>(
   { signal }: Pick<SourceTask, 'signal'>,
@@ -18,6 +23,7 @@ export async function withOtherSources<T>(
   attempt: (left: PointSurvey, problems: readonly string[]) => Promise<T>,
 ): Promise<T> {
   const problems: string[] = [];
+  let difference: AgentError | undefined;
   for (let left = survey; ;) {
     try {
       return await attempt(left, problems);
@@ -26,7 +32,8 @@ export async function withOtherSources<T>(
       const error = asAgentError(thrown);
       requireFittingKey(survey);
       const next = problems.length < MAX_ATTEMPTS - 1 ? without(left, error) : undefined;
-      if (next === undefined) throw problems.length === 0 ? error : withNotes(error, problems);
+      if (differenceIn(error) !== undefined) difference ??= error;
+      if (next === undefined) throw difference ?? withNotes(error, problems);
       problems.push(error.message);
       left = next;
     }
@@ -34,18 +41,41 @@ export async function withOtherSources<T>(
 }
 
 /** Runs a replay from a base. An error names its cause, so that the next attempt can avoid it. */
-export async function usingBase<T>(
-  { id, clusterId = '' }: { readonly id: string; readonly clusterId?: string | undefined },
+export async function usingBase<T>(base: SnapshotManifest, work: () => Promise<T>): Promise<T> {
+  try {
+    return await inCluster(claimOfSnapshot(base), work);
+  } catch (cause) {
+    const { code, message, details } = asAgentError(cause);
+    throw new AgentError(code, message, {
+      cause,
+      details: { ...details, ...(canBeCause(base, cause) ? { base: base.id } : {}) },
+    });
+  }
+}
+
+function canBeCause(base: SnapshotManifest, error: unknown): boolean {
+  const { code, details } = asAgentError(error);
+  // An earlier base would only run into the same difference.
+  if (differenceIn(error) !== undefined)
+    return !hasExactIndex(base) && details['equalRevision'] === base.revision;
+  return (
+    details['isOtherStart'] === true ||
+    /^(SNAPSHOT_|STORAGE_|TRANSFER_|PEER_|REMOTE_FILE_|REPLAY_)/.test(code)
+  );
+}
+
+/** Reads the log of a history. An error names that history. */
+export async function inCluster<T>(
+  { clusterId = '', origin }: HistoryClaim,
   work: () => Promise<T>,
 ): Promise<T> {
   try {
     return await work();
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
-    const isOfBase = /^(SNAPSHOT_|STORAGE_|TRANSFER_|PEER_|REMOTE_FILE_|REPLAY_)/.test(code);
     throw new AgentError(code, message, {
       cause,
-      details: { ...details, clusterId, ...(isOfBase ? { base: id } : {}) },
+      details: { ...details, clusterId, ...(origin === undefined ? {} : { origin }) },
     });
   }
 }

@@ -27,7 +27,7 @@ export interface TestRestoreRequest {
   /** Default: the limits of the member on this host, and no alarms. */
   readonly conditions?: Conditions;
   /** With it, the test also proves the log that leads to the snapshot. */
-  readonly archive?: Pick<LogArchive, 'source' | 'lookNow'> | undefined;
+  readonly archive?: Pick<LogArchive, 'doubt' | 'state' | 'source' | 'lookNow'> | undefined;
 }
 
 export interface TestRestoreReport {
@@ -122,7 +122,9 @@ async function checkLog(
   if (archive === undefined) return {};
   // The snapshot can be newer than the last look.
   await archive.lookNow(signal);
-  return { logProof: await proveLog(points, { tested, source: archive.source, onProgress }, signal) };
+  const logProof = await proveLog(points, { tested, source: archive.source, onProgress }, signal);
+  if (logProof.outcome === 'failed') archive.doubt(archive.state.lastIndex ?? 0);
+  return { logProof };
 }
 
 /** Finds a damaged file before the restore, because etcd reports it less clearly. */

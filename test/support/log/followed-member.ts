@@ -7,7 +7,9 @@ import { readChain } from '../../../src/backup/pieces/read-chain.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import { passNothing } from '../../../src/base/crash-point.ts';
 import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
+import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import type { PieceSummary } from '../../../src/formats/log-piece.ts';
+import { REPLAY_JOBS } from '../../../src/host/temporary-etcd/drive-etcd.ts';
 import { silentLog } from '../silent-log.ts';
 import { until } from '../until.ts';
 
@@ -37,6 +39,8 @@ export function followMember(
     log: silentLog,
     windowMs: 86_400_000,
     maxSizeBytes: 1 << 30,
+    lineage: () => ({ generations: [] }),
+    readDatabase: () => Promise.resolve(REPLAY_JOBS['read-checkpoint']({ path: databaseOf(dataDir) })),
     isStray: () => Promise.resolve(false),
     bases: () => Promise.resolve([]),
     reservedBytes: () => Promise.resolve(0),

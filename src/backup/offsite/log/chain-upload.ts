@@ -3,7 +3,7 @@ import type { ChainId } from '../../../formats/log-piece.ts';
 import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
 import type { LogArchive } from '../../archive/log-archive.ts';
 import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
-import { isWrite } from './entry-kinds.ts';
+import { isWrite } from '../../pieces/entry-kinds.ts';
 import type { Withheld } from '../log-upload-state.ts';
 import { endOf, gapsOf, mergeFacts, type Lack } from './stored-facts.ts';
 
@@ -13,8 +13,8 @@ export class ChainUpload {
   /** The index of the last entry in the pieces of this host. */
   lastIndex = 0;
   facts: StoredFacts = { ranges: [] };
-  /** Whether this host has looked for pieces in the store, and for a base. */
-  readonly hasLooked = { forPieces: false, forBase: false };
+  /** Whether this host has looked for pieces in the store, for a base, and for a fork. */
+  readonly hasLooked = { forPieces: false, forBase: false, forFork: false };
   /** Since when this host has had something that the store lacks, while the store got nothing. */
   waitingSinceMs: number | undefined;
   completeAtMs: number | undefined;

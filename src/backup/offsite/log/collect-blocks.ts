@@ -1,6 +1,6 @@
 import { MAX_LOOK_DISTANCE_MS } from '../../pieces/coverage.ts';
 import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
-import { hasPassword } from './entry-kinds.ts';
+import { hasPassword } from '../../pieces/entry-kinds.ts';
 
 /** Limits an uploaded piece, and so the memory to write or read it. One block can be larger. */
 export const MAX_PIECE_BYTES = 4 << 20;

@@ -8,6 +8,8 @@ import type { StoredPiece } from './list-pieces.ts';
 export interface StoredBase extends Base {
   readonly id: string;
   readonly clusterId: string;
+  /** Its history has ended, so the pieces after the last such base have its last writes. */
+  readonly isOfEnded?: boolean;
 }
 
 export interface PieceExpiry {
@@ -34,9 +36,12 @@ export function expirePieces(
   for (const chain of chains.values()) {
     const ofCluster = bases.filter(({ clusterId }) => clusterId === chain.clusterId);
     for (const stretch of stretchesOf(pieces.filter((piece) => isSameChain(piece, chain)))) {
-      if (stretch.pieces.every(({ storedAtMs }) => storedAtMs < Math.min(windowStartMs, lastStoredMs)))
-        continue;
-      const needed = neededBases(stretch, ofCluster, windowStartMs);
+      const isOver = stretch.pieces.every(
+        ({ storedAtMs }) => storedAtMs < Math.min(windowStartMs, lastStoredMs),
+      );
+      const needed = neededBases(stretch, ofCluster, windowStartMs).filter(
+        ({ isOfEnded }) => !isOver || isOfEnded,
+      );
       for (const { id } of needed) baseIds.add(id);
       for (const piece of stretch.pieces) if (needed.some((base) => follows(piece, base))) kept.add(piece);
     }

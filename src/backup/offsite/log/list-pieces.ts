@@ -18,7 +18,7 @@ export interface StoredPiece extends NamedPiece, PieceSummary {
 export interface PieceList {
   readonly pieces: readonly StoredPiece[];
   /** The seals of the checked pieces, by name. These include both ends of each stretch. */
-  readonly seals: ReadonlyMap<string, Pick<PieceSeal, 'by' | 'sinceIndex'>>;
+  readonly seals: ReadonlyMap<string, Pick<PieceSeal, 'by' | 'sinceIndex' | 'link'>>;
   /** Why each refused object is not listed as a piece, by its name. */
   readonly refused: ReadonlyMap<string, string>;
 }
@@ -44,14 +44,15 @@ export async function listPieces(
   store: { readonly session: StoreSession; readonly trust: CopyTrust },
   selection: Selection,
 ): Promise<PieceList> {
-  const seals = new Map<string, Pick<PieceSeal, 'by' | 'sinceIndex'>>();
+  const seals = new Map<string, Pick<PieceSeal, 'by' | 'sinceIndex' | 'link'>>();
   const refused = new Map<string, string>();
   const scanned = await scanNames(store.session, selection, refused);
   let { pieces } = scanned;
   const check = async (piece: StoredPiece): Promise<boolean> => {
     const found = await downloadPiece(store, piece);
     if ('problem' in found) refused.set(piece.name, found.problem);
-    else seals.set(piece.name, { by: found.seal.by, sinceIndex: found.seal.sinceIndex });
+    else
+      seals.set(piece.name, { by: found.seal.by, sinceIndex: found.seal.sinceIndex, link: found.seal.link });
     return !('problem' in found);
   };
   // Each pass checks more neighbours, so that many false pieces in a row need few passes.

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { AgentError } from '../../../base/agent-error.ts';
-import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
+import type { StoredFacts, PieceSeal } from '../../../formats/offsite/log-upload.ts';
+import { chainName } from '../../archive/piece-names.ts';
 import { isSameChain, stretchesOf } from '../../pieces/coverage.ts';
-import type { LogBlock } from '../../pieces/log-block.ts';
+import { linkIn, type LogBlock } from '../../pieces/log-block.ts';
 import { encodeHeader, extendedBy, type PieceExtent } from '../../pieces/piece-file.ts';
 import type { AgeHeader } from '../../sealing/age-header.ts';
 import { makeSharedHeader } from '../../sealing/shared-header.ts';
@@ -41,23 +42,53 @@ export class PieceStore {
    * @throws {AgentError} The errors of `listPieces`.
    */
   async look(upload: ChainUpload, signal: AbortSignal): Promise<StoredFacts> {
-    const { chain, facts, lastIndex } = upload;
+    const { chain, lastIndex } = upload;
     // Pieces that end outside the log of this host are ignored: they can be of another history.
+    const list = await this.#listNewest(
+      upload,
+      (piece) => isSameChain(piece, chain) && piece.lastIndex <= lastIndex,
+      signal,
+    );
+    return list === undefined ? { ranges: [] } : factsOf(list);
+  }
+
+  async #listNewest(
+    upload: ChainUpload,
+    isWanted: (piece: StoredPiece) => boolean,
+    signal: AbortSignal,
+  ): Promise<PieceList | undefined> {
     const first = await upload.firstBlockAfter(0, signal);
     const beganAtMs = first?.afterMs ?? first?.atMs ?? 0;
-    const isWanted = (piece: StoredPiece): boolean =>
-      isSameChain(piece, chain) && piece.lastIndex <= lastIndex;
-    const earliestMs = Math.max(beganAtMs, facts.lastMs ?? 0);
+    const earliestMs = Math.max(beganAtMs, upload.facts.lastMs ?? 0);
     return await this.#session.use(signal, async (session) => {
       const store = { session, trust: await readTrustInStore(this.#context, session) };
       for (const backMs of LOOK_BACK_MS) {
         const sinceMs = Math.max(earliestMs, this.#context.clock.now() - backMs);
         const list = await listPieces(store, { sinceMs, isWanted });
-        if (list.pieces.length > 0) return factsOf(list);
+        if (list.pieces.length > 0) return list;
         if (sinceMs === earliestMs) break;
       }
-      return { ranges: [] };
+      return undefined;
     });
+  }
+
+  /**
+   * Returns the last signed piece with the name of a chain, also beyond the log of this host.
+   *
+   * @throws {AgentError} The errors of `listPieces`.
+   */
+  async lastPieceOf(
+    upload: ChainUpload,
+    signal: AbortSignal,
+  ): Promise<(StoredPiece & Pick<PieceSeal, 'link'>) | undefined> {
+    const list = await this.#listNewest(
+      upload,
+      (piece) => chainName(piece) === chainName(upload.chain),
+      signal,
+    );
+    const last = list?.pieces.reduce((a, b) => (b.lastIndex > a.lastIndex ? b : a));
+    const seal = last && list?.seals.get(last.name);
+    return seal && { ...last, link: seal.link };
   }
 
   /**
@@ -86,6 +117,7 @@ export class PieceStore {
       name,
       parts: [encodeHeader({ version: 1, ...chain, agent: by }), ...blocks.map((block) => block.bytes)],
       sinceIndex: Math.min(firstIndex, before?.firstIndex ?? firstIndex),
+      link: blocks.slice(-1).map((block) => linkIn(block))[0],
       ageHeader: await this.#ageHeader(signal),
     });
     if (!(await this.#session.use(signal, (session) => session.putNew(name, bytes))))

@@ -19,6 +19,7 @@ interface PieceToSeal {
   /** The content of the piece: its header, and then its blocks. */
   readonly parts: readonly Buffer[];
   readonly sinceIndex: number;
+  readonly link?: string | undefined;
   /** The header of age with its file key. Without it, the piece is not encrypted. */
   readonly ageHeader: AgeHeader | undefined;
 }
@@ -26,7 +27,7 @@ interface PieceToSeal {
 /** Returns the object for the store. @throws {AgentError} The errors of `signText`. */
 export async function sealPiece(
   { identity, clock }: Pick<OffsiteContext, 'identity' | 'clock'>,
-  { name, parts, sinceIndex, ageHeader }: PieceToSeal,
+  { name, parts, sinceIndex, link, ageHeader }: PieceToSeal,
 ): Promise<Buffer> {
   const body = ageHeader ? [ageHeader.bytes, ...encryptPayload(ageHeader.fileKey, parts)] : parts;
   const document = {
@@ -36,6 +37,7 @@ export async function sealPiece(
     sha256: sha256Of(body),
     ...(ageHeader && { ageHeaderBytes: ageHeader.bytes.length }),
     sinceIndex,
+    ...(link === undefined ? {} : { link }),
     by: identity.self,
     at: new Date(clock.now()).toISOString(),
   };

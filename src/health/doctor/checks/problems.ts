@@ -14,6 +14,7 @@ const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
   'members-disagree': 'etcd.agreement',
   fork: 'restore.history',
   'two-clusters': 'restore.history',
+  'history-ended': 'restore.history',
   'quota-nearly-full': 'etcd.quota',
   'quota-unknown': 'etcd.quota',
   'audit-unwritable': 'agent.audit',

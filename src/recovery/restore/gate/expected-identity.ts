@@ -59,6 +59,7 @@ export function generationOf({ decided }: Pick<RestorePlan, 'decided'>, finished
       peerUrls,
     })),
     source: snapshot.clusterId ?? 'unknown',
+    ...(snapshot.history && { sourceOrigin: snapshot.history.origin }),
     restoredRevision: snapshot.revision,
     ...(revisions?.action === 'bump' ? { revisionBump: revisions.by } : {}),
     snapshotId: snapshot.id,

@@ -2,13 +2,16 @@ import { onlyDisputed } from '../../../backup/catalog/find-latest.ts';
 import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
 import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
 import { AgentError } from '../../../base/agent-error.ts';
+import { claimOfSnapshot, historyIdOf, isOfEnded, awaitsDecision } from '../../../formats/history.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import { commandText } from '../../../formats/next-command.ts';
 import { isPointSnapshot } from '../../../formats/point-snapshot.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
 import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { endedText, fromEndedText } from '../../../health/advice/history-problems.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
+import { endedHistoriesOf } from '../../../health/assessment/displaced-histories.ts';
 import { isNamedCorrupt } from '../../../health/assessment/member-logs.ts';
 import { snapshotRelation } from '../../../health/history/ancestry.ts';
 import { planCommandFor } from '../plan-command.ts';
@@ -20,13 +23,17 @@ export interface Candidate {
   readonly holders: readonly string[];
 }
 
+type Ancestry = Pick<ClusterAssessment, 'clusterId' | 'generations'> &
+  Partial<Pick<ClusterAssessment, 'displaced'>>;
+
 /** @throws {AgentError} `SNAPSHOT_UNKNOWN`, `NO_SNAPSHOT`, `GUARD_FOREIGN_SNAPSHOT`. */
 export function chooseSnapshot(
   input: PlanInput,
   facts: readonly HostFacts[],
-  { clusterId, generations }: Pick<ClusterAssessment, 'clusterId' | 'generations'>,
+  { clusterId, generations, displaced }: Ancestry,
 ): Candidate {
-  const lineage = (manifest: SnapshotManifest): Lineage => snapshotRelation(manifest, clusterId, generations);
+  const lineage = (manifest: SnapshotManifest): Lineage =>
+    snapshotRelation(manifest, clusterId, generations, displaced);
   const candidates = candidatesOf(facts);
   if (input.snapshot === 'latest') {
     // Each plan can leave a point in time. It must not change what `latest` means, until a restore has used it.
@@ -95,10 +102,12 @@ export function newerPointWarnings(
   input: PlanInput,
   facts: readonly HostFacts[],
   { manifest: { clusterId, revision } }: Candidate,
-  assessment: Pick<ClusterAssessment, 'clusterId' | 'generations'>,
+  assessment: Ancestry,
 ): string[] {
   const isKept = (manifest: SnapshotManifest): boolean =>
-    snapshotRelation(manifest, assessment.clusterId, assessment.generations) !== 'discarded';
+    !['ended', 'discarded'].includes(
+      snapshotRelation(manifest, assessment.clusterId, assessment.generations, assessment.displaced),
+    );
   const [newer] = soundCandidates(facts)
     .map(({ manifest }) => manifest)
     .filter((other) => isPointSnapshot(other) && other.clusterId === clusterId && isKept(other))
@@ -107,6 +116,22 @@ export function newerPointWarnings(
   return [
     `A point in time has newer data (revision ${newer.revision}). To restore it, run \`${commandText(planCommandFor(input, newer.id))}\``,
   ];
+}
+
+/** Says if the snapshot is from an ended history, or lacks one about which nobody has decided. */
+export function historyWarnings(
+  input: PlanInput,
+  { manifest }: Candidate,
+  { hosts, clusterId }: ClusterAssessment,
+): string[] {
+  const ended = endedHistoriesOf(hosts, clusterId);
+  const own = ended.find((each) => isOfEnded(claimOfSnapshot(manifest), each));
+  if (own !== undefined) return [fromEndedText(own)];
+  return ended.filter(awaitsDecision).map((each) => {
+    const allowForeign = input.allowForeign || each.clusterId !== clusterId;
+    const command = planCommandFor({ ...input, allowForeign }, { by: 'now', history: historyIdOf(each) });
+    return `The snapshot lacks the data of ${endedText(each)}. To restore that, run \`${commandText(command)}\``;
+  });
 }
 
 /** Returns why a snapshot can have wrong keys, as a clause. */
@@ -145,12 +170,20 @@ function candidatesOf(facts: readonly HostFacts[]): Candidate[] {
       const order =
         isContradicted(known.manifest) - isContradicted(manifest) ||
         compareGrade(manifest.grade, known.manifest.grade);
-      if (order < 0) known.manifest = manifest;
+      known.manifest = withBestHistory(order < 0 ? manifest : known.manifest, [known.manifest, manifest]);
     }
   }
   return [...found.values()].sort(
     (a, b) => Number(a.manifest.grade === 'failed') - Number(b.manifest.grade === 'failed'),
   );
+}
+
+/** An older agent drops the history, and only the host that took a snapshot renames it at a fork. */
+function withBestHistory(best: SnapshotManifest, copies: readonly SnapshotManifest[]): SnapshotManifest {
+  const [history] = copies
+    .flatMap((each) => each.history ?? [])
+    .sort((a, b) => (b.origin ?? '').localeCompare(a.origin ?? ''));
+  return history === undefined ? best : { ...best, history };
 }
 
 function isContradicted(manifest: SnapshotManifest): number {

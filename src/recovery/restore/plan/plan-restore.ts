@@ -1,5 +1,6 @@
 import { undatedKind } from '../../../backup/catalog/dates.ts';
 import { canonicalSha256 } from '../../../formats/canonical-json.ts';
+import { claimOfSnapshot } from '../../../formats/history.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanTestRestore, RestorePlan } from '../../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
@@ -9,6 +10,7 @@ import { refuseNewerSnapshot, refuseUntestedEtcd, versionOfSnapshot } from '../p
 import { corruptionWarnings, decideAlarms } from './alarms.ts';
 import {
   chooseSnapshot,
+  historyWarnings,
   newerPointWarnings,
   refuseUnverifiedSnapshot,
   type Candidate,
@@ -16,10 +18,10 @@ import {
 import {
   neededBytes,
   participantsOf,
+  refuseBlockedHosts,
+  refuseLowSpace,
   refuseUnknownQuorum,
   refuseWorkingCluster,
-  refuseLowSpace,
-  refuseBlockedHosts,
 } from './guards.ts';
 import { planHost } from './hosts.ts';
 import { measure } from './measurement.ts';
@@ -46,6 +48,7 @@ export function decidePlan(input: PlanInput, seen: PlanCircumstances): RestorePl
   const measured = measure({ seen, facts, chosen, needs, assessment, decided });
   const warnings = [
     ...corruptionWarnings(decided),
+    ...historyWarnings(input, chosen, assessment),
     ...newerPointWarnings(input, facts, chosen, assessment),
     ...measured.warnings,
   ];
@@ -128,6 +131,7 @@ export function supersededBy(
 function planSnapshot(manifest: SnapshotManifest): PlanDecision['snapshot'] {
   const etcdVersion = versionOfSnapshot(manifest);
   const kind = undatedKind(manifest);
+  const { origin } = claimOfSnapshot(manifest);
   return {
     id: manifest.id,
     sha256: manifest.sha256,
@@ -143,5 +147,6 @@ function planSnapshot(manifest: SnapshotManifest): PlanDecision['snapshot'] {
     ...(etcdVersion === undefined ? {} : { etcdVersion }),
     ...(manifest.authEnabled === undefined ? {} : { authEnabled: manifest.authEnabled }),
     ...(manifest.logEnd === undefined ? {} : { logEnd: manifest.logEnd }),
+    ...(origin === undefined ? {} : { history: { origin } }),
   };
 }

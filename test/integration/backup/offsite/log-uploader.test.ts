@@ -40,6 +40,7 @@ function startUploader(host: OffsiteContext, member: FollowedMember, isStray = f
     pass: passNothing,
     log: silentLog,
     call: () => Promise.reject(new Error('this host has no peers')),
+    onFork: () => Promise.reject(new Error('the log has not forked')),
     isStray: () => Promise.resolve(isStray),
   });
   const stopping = new AbortController();

@@ -51,7 +51,12 @@ test('a log with other keys, leases and users fails the proof, but not the snaps
       request: text === undefined || type === 8 || type === 1100 ? undefined : Buffer.from(text, 'latin1'),
     };
   };
-  const archive = { source: (await its.piece(alter)).source, lookNow: () => Promise.resolve() };
+  const archive = {
+    source: (await its.piece(alter)).source,
+    state: {},
+    doubt: () => undefined,
+    lookNow: () => Promise.resolve(),
+  };
   const { catalog } = its.context;
 
   const { report } = await testRestore(testRestoreContext(catalog), { id: tested.id, archive });

@@ -73,5 +73,7 @@ test('snapshots of another cluster, or from before a loss of data, are no part o
     snapshotAt(4, { grade: 'raw' }),
   ];
   const foreign = snapshotAt(5, { clusterId: '1'.repeat(16) });
-  expect(snapshotsOfHistory([...all, foreign], CLUSTER_ID).map(({ revision }) => revision)).toEqual([3]);
+  expect(
+    snapshotsOfHistory([...all, foreign], { clusterId: CLUSTER_ID }).map(({ revision }) => revision),
+  ).toEqual([3]);
 });

@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest';
+import { windowFor } from '../../../../src/backup/offsite/stored-window.ts';
 import {
+  chooseBase,
   chooseNewest,
   chooseRevision,
   chooseTime,
   type PointSources,
 } from '../../../../src/backup/points/choose-point.ts';
 import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
-import { windowFor } from '../../../../src/backup/offsite/stored-window.ts';
 import { asAgentError, type AgentError } from '../../../../src/base/agent-error.ts';
 import type { Generation } from '../../../../src/formats/generation.ts';
 import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
@@ -62,12 +63,28 @@ const GAP = sources(
   [snapshot(10), snapshot(30), snapshot(70)],
 );
 
-test('a time begins at the last snapshot that had ended by then', () => {
-  expect(chooseTime(GAP, 29_999)).toMatchObject({ base: { index: 10 }, piece: { name: '21-40' } });
-  expect(chooseTime(GAP, 30_000).base.index).toBe(30);
-  const slow = sources([piece(1, 40)], [snapshot(10), snapshot(30, { durationMs: 2000 })]);
-  expect(chooseTime(slow, 31_000).base.index).toBe(10);
+function baseAt(all: PointSources, atMs: number, index = Math.floor(atMs / 1000)) {
+  return chooseBase(chooseTime(all, atMs).route, { index, quietIndex: index, lastIndex: index }, atMs);
+}
+
+test('a time begins at the last snapshot up to its entry, whatever the date of that says', () => {
+  expect([29_999, 30_000].map((atMs) => baseAt(GAP, atMs)?.index)).toEqual([10, 30]);
+  const dated = (atMs: number) =>
+    sources(
+      [piece(1, 40)],
+      [snapshot(10), snapshot(30, { takenAt: new Date(atMs).toISOString(), history: { index: 30 } })],
+    );
+  expect(baseAt(dated(12_000), 29_000)?.index).toBe(10);
+  expect(baseAt(dated(50_000), 31_000)?.index).toBe(30);
 });
+
+test.each([{ durationMs: 2000 }, { history: { index: 30, lastIndex: 32 } }])(
+  'a snapshot of etcd 3.4 with %o is no base until all that it can have is committed',
+  (changes) => {
+    const slow = sources([piece(1, 40)], [snapshot(10), snapshot(30, { etcdVersion: '3.4.23', ...changes })]);
+    expect([31_000, 32_000].map((atMs) => baseAt(slow, atMs)?.index)).toEqual([10, 30]);
+  },
+);
 
 test.each([
   [50_000, 'LOG_GAP', [40_000, 70_000]],
@@ -79,7 +96,7 @@ test.each([
   expect(error.code).toBe(code);
   expect(Object.values(error.details).map((end) => Date.parse(String(end)))).toEqual(ends);
   for (const end of Object.values(error.details)) expect(error.message).toContain(end);
-  for (const end of ends) expect(chooseTime(GAP, end).base.takenAtMs).toBeLessThanOrEqual(end);
+  for (const end of ends) expect(baseAt(GAP, end)?.takenAtMs).toBeLessThanOrEqual(end);
 });
 
 test('entries that were read after a pause have revisions, but no time', () => {
@@ -160,7 +177,7 @@ test('a snapshot from after a wipe is no base for the earlier log with the same 
   const all = sources([wiped, piece(1, 40, { origin: 'a'.repeat(64) })], [snapshot(10), ofWiped]);
   expect(chooseRevision(all, 30)).toMatchObject({ base: { index: 10 } });
   expect(chooseNewest(all, OLD)).toMatchObject({ base: { index: 10 }, lastIndex: 40 });
-  expect(chooseTime(all, 55_000).base.manifest.id).toBe('wiped');
+  expect(baseAt(all, 55_000, 18)?.manifest.id).toBe('wiped');
 });
 
 test('the cluster of new hosts does not stand for the one in the store', () => {
@@ -178,7 +195,7 @@ test('the cluster of new hosts does not stand for the one in the store', () => {
   expect(refusal(() => chooseTime(besideOwn(1), 50_000)).code).toBe('LOG_GAP');
   expect(refusal(() => chooseTime(besideOwn(1), 150_000)).message).toContain('is after the log');
   const alone = sources([piece(1, 40, { revisionAtMost: 1 })], [snapshot(5, { revision: 1 })]);
-  expect(chooseTime(alone, 30_000).base.index).toBe(5);
+  expect(baseAt(alone, 30_000)?.index).toBe(5);
 });
 
 test('only the stored log around a point is listed', () => {

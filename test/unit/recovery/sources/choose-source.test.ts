@@ -67,7 +67,7 @@ test('only the plain restore with the log means the newest point', () => {
 test.each([
   [
     { by: 'time', atMs: 35_000 },
-    { from: 'log to time', base: { index: 30 } },
+    { from: 'log to time', route: { lastIndex: 40 } },
   ],
   [
     { by: 'revision', revision: 20 },
@@ -113,7 +113,7 @@ test('a replay begins on a host, if that leads as far as a base in the store', (
 test('the choice is made again without a base that turns out to be damaged', async () => {
   const reached = await withOtherSources({ signal }, GAP, async (left, problems) => {
     const source = choose(left, { by: 'revision', revision: 35 });
-    const base = 'base' in source ? source.base.manifest : source.snapshot;
+    const base = 'base' in source ? source.base.manifest : snapshot(0);
     const damaged = new AgentError('SNAPSHOT_DAMAGED', 's30 is damaged');
     await usingBase(base, () => (base.id === 's30' ? Promise.reject(damaged) : Promise.resolve()));
     return { id: base.id, problems };

@@ -1,0 +1,90 @@
+import { fieldAt, numberIn, parseProtobuf } from '../../base/protobuf-message.ts';
+import { changesAuth, requestTypeOf, writeKindOf } from './write-kind.ts';
+
+// The requests whose effect can depend on more than the log and the database. Pure.
+// The numbers are fields of etcd's api/etcdserverpb/raft_internal.proto and rpc.proto.
+
+const [RANGE, TRANSACTION, ALARM, LEASE_CHECKPOINT, HEADER] = [3, 6, 10, 11, 100];
+const USER = 2;
+const ALARM_ACTION = 1;
+const OF_TRANSACTION = { compare: 1, success: 2, failure: 3 } as const;
+const OF_OPERATION = { range: 1 } as const;
+const OF_RANGE = { key: 1, end: 2, revision: 4 } as const;
+const OF_COMPARE = { key: 3, end: 64 } as const;
+
+/**
+ * Whether a transaction has a read for which the member can have refused it. Before 3.7, etcd drops
+ * the reads if no client waits, as in a replay (etcd: server.go, removeNeedlessRangeReqs).
+ */
+export function hasRefusableRead(request: Buffer): boolean {
+  if (typeOf(request) !== TRANSACTION) return false;
+  const inTransaction = (field: number): Buffer[] =>
+    partsOf(request, TRANSACTION).flatMap((part) => partsOf(part, field));
+  const reads = [OF_TRANSACTION.success, OF_TRANSACTION.failure]
+    .flatMap(inTransaction)
+    .flatMap((operation) => partsOf(operation, OF_OPERATION.range));
+  if (reads.some((read) => hasNumber(read, OF_RANGE.revision))) return true;
+  if (reads.length === 0 || !hasUser(request)) return false;
+  // A comparison needs the same permission, and stays. Kubernetes reads only what it compares.
+  const compared = inTransaction(OF_TRANSACTION.compare).map((part) => keysOf(part, OF_COMPARE));
+  return reads.some((read) => !compared.includes(keysOf(read, OF_RANGE)));
+}
+
+/**
+ * Whether a user changes an alarm. On 3.4 and 3.5, NOSPACE turns the permission checks off until
+ * then, or until a restart (etcd: apply.go, Alarm).
+ */
+export function isAlarmChangeOfUser(request: Buffer): boolean {
+  if (typeOf(request) !== ALARM) return false;
+  return hasUser(request) && partsOf(request, ALARM).some((alarm) => hasNumber(alarm, ALARM_ACTION));
+}
+
+/**
+ * Whether an etcd knows all fields of a request that a member logged. It would ignore other ones.
+ * The requests about keys, leases and alarms have the same fields from 3.4 to 3.7.
+ */
+export function isKnownTo(request: Buffer, replaying: MinorRelease, member: MinorRelease): boolean {
+  if (replaying.major !== member.major) return replaying.major > member.major;
+  if (replaying.minor >= member.minor) return true;
+  return member.minor <= 7 && typeOf(request) >= RANGE && typeOf(request) <= LEASE_CHECKPOINT;
+}
+
+interface MinorRelease {
+  readonly major: number;
+  readonly minor: number;
+}
+
+/** Whether a request can raise the revision. It then raises it by 1. */
+export function canRaiseRevision(bytes: Buffer | undefined): boolean {
+  return bytes !== undefined && ['put', 'maybe'].includes(writeKindOf({ bytes, sizeBytes: bytes.length }));
+}
+
+export function canChangeAuth(bytes: Buffer | undefined): boolean {
+  return bytes !== undefined && changesAuth({ bytes, sizeBytes: bytes.length });
+}
+
+function typeOf(bytes: Buffer): number {
+  return requestTypeOf({ bytes, sizeBytes: bytes.length }) ?? 0;
+}
+
+function hasUser(request: Buffer): boolean {
+  return partsOf(request, HEADER).some((header) => partsOf(header, USER).length > 0);
+}
+
+function hasNumber(bytes: Buffer, field: number): boolean {
+  const message = parseProtobuf(bytes);
+  return message !== undefined && numberIn(message, field) !== 0;
+}
+
+function keysOf(bytes: Buffer, { key, end }: { readonly key: number; readonly end: number }): string {
+  return [key, end].map((field) => partsOf(bytes, field)[0]?.toString('hex')).join('-');
+}
+
+/** Returns all values of a field with bytes or messages. */
+function partsOf(bytes: Buffer, number: number): Buffer[] {
+  const parts: Buffer[] = [];
+  for (let field = fieldAt(bytes, 0); field !== undefined; field = fieldAt(bytes, field.value.end))
+    if (field.number === number && 'start' in field.value)
+      parts.push(bytes.subarray(field.value.start, field.value.end));
+  return parts;
+}
