@@ -1,7 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { RUNS_ALL } from '../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { documentedSteps } from './documented-commands.ts';
@@ -29,7 +29,7 @@ describe.skipIf(reason !== undefined)(`an operator with the page${inBrackets(rea
     await scene[Symbol.asyncDispose]();
   });
 
-  // The next test also sets up agents for Debian's directory.
+  // The stories of the runbook also set up agents for Debian's directory.
   test.each(RUNS_ALL ? [DATA_DIR, '/data/etcd'] : ['/data/etcd'])(
     'has a verified snapshot of each member after three commands per host, with data in %s',
     async (dataDir) => {
@@ -49,7 +49,7 @@ describe.skipIf(reason !== undefined)(`an operator with the page${inBrackets(rea
     LIMIT_MS,
   );
 
-  test(
+  variant(
     'brings a cluster back on bare hosts from one snapshot file',
     async () => {
       await newHosts();

@@ -1,6 +1,7 @@
 import { copyFile, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { variant, withVariants } from '../support/all-cases.ts';
 import { builtPackage, quickPackage } from './agent-on-host.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
@@ -54,7 +55,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGoesBack(onlyMemberOf(host));
   });
 
-  test('lets the agent write to data in another directory', async () => {
+  variant('lets the agent write to data in another directory', async () => {
     await host.shell(`
       install -d -o etcd -g etcd -m 700 /data/etcd
       echo ETCD_DATA_DIR=/data/etcd > /etc/default/etcd
@@ -64,21 +65,21 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGoesBack({ ...onlyMemberOf(host), name: 'default', dataDir: '/data/etcd' });
   });
 
-  test.each([
-    ['root', 'etcd.service'],
-    ['keeper', 'kv-store.service'],
-  ])('runs the agent as %s beside %s of the same user', async (user, unit) => {
-    if (user !== 'root') await host.run('useradd', '--system', '--shell', '/usr/sbin/nologin', user);
-    await host.write('/etc/etcd.env', 'ETCD_DATA_DIR=/data/etcd\nETCD_NAME=etcd1\n');
-    await host.write(`/etc/systemd/system/${unit}`, unitText(user));
-    await host.shell(`
+  test.each(withVariants<[string, string]>([['keeper', 'kv-store.service']], [['root', 'etcd.service']]))(
+    'runs the agent as %s beside %s of the same user',
+    async (user, unit) => {
+      if (user !== 'root') await host.run('useradd', '--system', '--shell', '/usr/sbin/nologin', user);
+      await host.write('/etc/etcd.env', 'ETCD_DATA_DIR=/data/etcd\nETCD_NAME=etcd1\n');
+      await host.write(`/etc/systemd/system/${unit}`, unitText(user));
+      await host.shell(`
       install -d -o ${user} -m 700 /data/etcd
       systemctl daemon-reload
       systemctl enable --now ${unit}`);
-    await init('--yes');
-    await expectGreen();
-    await expectGoesBack({ ...onlyMemberOf(host), name: 'etcd1', dataDir: '/data/etcd' }, user);
-  });
+      await init('--yes');
+      await expectGreen();
+      await expectGoesBack({ ...onlyMemberOf(host), name: 'etcd1', dataDir: '/data/etcd' }, user);
+    },
+  );
 
   test('gives a new host the settings and the known keys of a lost one', async () => {
     await host.run('systemctl', 'enable', '--now', 'etcd');

@@ -3,6 +3,7 @@ import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { askHelper, type UnitRequest } from '../../src/host/supervisor/control-helper.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import { variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { builtPackage } from './agent-on-host.ts';
 import { problemsIn } from './doctor-problems.ts';
@@ -99,16 +100,19 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
     for (const host of members) await expectRejoins(host);
   });
 
-  test('an agent that the operator runs as root stays root after init, and its member rejoins', async () => {
-    await debian.write(ROOT_DROP_IN, '[Service]\nUser=root\n');
-    await debian.shell('systemctl daemon-reload; lifeboat init --yes');
-    expect(await debian.run('lifeboat', 'init')).toContain('Nothing to change');
-    expect(await debian.unit('lifeboat', 'User')).toBe('root');
-    await expectRejoins(debian);
-    expect(await debian.run('find', `${DEBIAN.dataDir}/member`, '!', '-user', 'etcd')).toBe('');
-  });
+  variant(
+    'an agent that the operator runs as root stays root after init, and its member rejoins',
+    async () => {
+      await debian.write(ROOT_DROP_IN, '[Service]\nUser=root\n');
+      await debian.shell('systemctl daemon-reload; lifeboat init --yes');
+      expect(await debian.run('lifeboat', 'init')).toContain('Nothing to change');
+      expect(await debian.unit('lifeboat', 'User')).toBe('root');
+      await expectRejoins(debian);
+      expect(await debian.run('find', `${DEBIAN.dataDir}/member`, '!', '-user', 'etcd')).toBe('');
+    },
+  );
 
-  test("without the operator's drop-in, init returns the agent to the user of etcd", async () => {
+  variant("without the operator's drop-in, init returns the agent to the user of etcd", async () => {
     await debian.shell(`rm ${ROOT_DROP_IN}; systemctl daemon-reload; lifeboat init --yes`);
     expect(await debian.unit('lifeboat', 'User')).toBe('etcd');
     expect(await debian.unit('lifeboat', 'CapabilityBoundingSet')).toBe('');

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
 import { CHECKOUT, VERSION } from '../package/package-files.ts';
+import { variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
@@ -85,7 +86,7 @@ describe.skipIf(reason !== undefined)(`an installation with npm${inBrackets(reas
     expect(await host.run('ls', '/var/lib/etcd-lifeboat/snapshots')).not.toBe('');
   });
 
-  test('the installation from a git URL restores, with the Node of the system', async () => {
+  variant('the installation from a git URL restores, with the Node of the system', async () => {
     const prefix = join(scratch.path, 'prefix');
     await npm(
       ['install', '-g', '--install-links', '--prefix', prefix, `git+file://${repository}`],

@@ -1,6 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import { variant } from '../support/all-cases.ts';
 import { installAgents, killAgent, mainPids, offerPackages, removeSetAside } from './agent-on-host.ts';
 import { planBackInTime } from './back-in-time.ts';
 import {
@@ -135,7 +136,7 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     await host1.run('systemctl', 'daemon-reload');
   });
 
-  test('an agent that is killed while its etcd stops leaves the operation whole or undone', async () => {
+  variant('an agent that is killed while its etcd stops leaves the operation whole or undone', async () => {
     const [host1, host2] = scene.hosts;
     const { plan, before, after } = await planBackInTime(scene);
     await host2.run('touch', STOP_WAITS);
@@ -146,16 +147,19 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     await expectEnded(scene, plan, { finished: before, aborted: after });
   });
 
-  test('a coordinator that is killed before the decision aborts, and every etcd is as it was found', async () => {
-    const [host1, host2] = scene.hosts;
-    const { plan, after } = await planBackInTime(scene);
-    await host2.run('touch', STOP_WAITS);
-    runUnwatched(host1, plan);
-    await untilUnit(host2, 'etcd', 'ActiveState', 'deactivating');
-    await killAgent(host1);
-    await host2.run('rm', STOP_WAITS);
-    await expectEnded(scene, plan, { aborted: after });
-  });
+  variant(
+    'a coordinator that is killed before the decision aborts, and every etcd is as it was found',
+    async () => {
+      const [host1, host2] = scene.hosts;
+      const { plan, after } = await planBackInTime(scene);
+      await host2.run('touch', STOP_WAITS);
+      runUnwatched(host1, plan);
+      await untilUnit(host2, 'etcd', 'ActiveState', 'deactivating');
+      await killAgent(host1);
+      await host2.run('rm', STOP_WAITS);
+      await expectEnded(scene, plan, { aborted: after });
+    },
+  );
 
   test('agents that are killed after the decision are started again, and the restore ends whole', async () => {
     const [host1, host2] = scene.hosts;
@@ -168,19 +172,22 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     await expectEnded(scene, plan, { finished: before });
   });
 
-  test('a host that boots while the hold is in force does not start etcd before the agent says so', async () => {
-    const [host1, host2, host3] = scene.hosts;
-    const { plan, before, after } = await planBackInTime(scene);
-    await host2.run('touch', STOP_WAITS);
-    runUnwatched(host1, plan);
-    await untilUnit(host2, 'etcd', 'ActiveState', 'deactivating');
-    await untilUnit(host3, 'etcd', 'ActiveState', 'inactive');
-    await host3.reboot();
-    expect(await host3.unit('etcd', 'ConditionResult')).toBe('no');
-    expect(await host3.unit('etcd', 'ActiveState')).toBe('inactive');
-    await host2.run('rm', STOP_WAITS);
-    await expectEnded(scene, plan, { finished: before, aborted: after });
-  });
+  variant(
+    'a host that boots while the hold is in force does not start etcd before the agent says so',
+    async () => {
+      const [host1, host2, host3] = scene.hosts;
+      const { plan, before, after } = await planBackInTime(scene);
+      await host2.run('touch', STOP_WAITS);
+      runUnwatched(host1, plan);
+      await untilUnit(host2, 'etcd', 'ActiveState', 'deactivating');
+      await untilUnit(host3, 'etcd', 'ActiveState', 'inactive');
+      await host3.reboot();
+      expect(await host3.unit('etcd', 'ConditionResult')).toBe('no');
+      expect(await host3.unit('etcd', 'ActiveState')).toBe('inactive');
+      await host2.run('rm', STOP_WAITS);
+      await expectEnded(scene, plan, { finished: before, aborted: after });
+    },
+  );
 
   test('an upgrade of the package restarts the agent and not etcd', async () => {
     const pids = await onAll(scene, (host) => mainPids(host));
@@ -219,37 +226,40 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     expect(await host1.unit('etcd', 'MainPID')).toBe(etcdPid);
   });
 
-  test('a host that was off during a restore is fenced when it boots, and one command brings it back', async () => {
-    const [host1, , host3] = scene.hosts;
-    const { manifest } = await planBackInTime(scene);
-    await host3.powerCut();
-    const flags = ['--discard-current', '--snapshot', manifest.id, '--without', host3.fqdn];
-    const { hash, decided } = await planOn(host1, ...flags);
-    await host1.run('lifeboat', 'restore', 'run', '--confirm', hash);
-    await etcdctl(host1, 'put', 'while', 'host3 was off');
+  variant(
+    'a host that was off during a restore is fenced when it boots, and one command brings it back',
+    async () => {
+      const [host1, , host3] = scene.hosts;
+      const { manifest } = await planBackInTime(scene);
+      await host3.powerCut();
+      const flags = ['--discard-current', '--snapshot', manifest.id, '--without', host3.fqdn];
+      const { hash, decided } = await planOn(host1, ...flags);
+      await host1.run('lifeboat', 'restore', 'run', '--confirm', hash);
+      await etcdctl(host1, 'put', 'while', 'host3 was off');
 
-    await host3.boot();
-    const fenced = { operations: [decided.operation], next: ['lifeboat member rejoin'] };
-    await expect
-      .poll(async () => (await statusOf(host3).catch(() => undefined))?.fence, PATIENT)
-      .toMatchObject(fenced);
-    await untilUnit(host3, 'etcd', 'ActiveState', 'inactive');
-    await host3.run('systemctl', 'start', 'etcd');
-    expect(await host3.unit('etcd', 'ActiveState')).toBe('inactive');
+      await host3.boot();
+      const fenced = { operations: [decided.operation], next: ['lifeboat member rejoin'] };
+      await expect
+        .poll(async () => (await statusOf(host3).catch(() => undefined))?.fence, PATIENT)
+        .toMatchObject(fenced);
+      await untilUnit(host3, 'etcd', 'ActiveState', 'inactive');
+      await host3.run('systemctl', 'start', 'etcd');
+      expect(await host3.unit('etcd', 'ActiveState')).toBe('inactive');
 
-    await host3.run('lifeboat', 'member', 'rejoin', '--yes');
-    await expectClusterComplete(scene);
-    expect((await statusOf(host3)).fence).toBeUndefined();
-    expect(await clusterIdAt(host3)).toBe(await clusterIdAt(host1));
-    expect(await contentsOf(host3)).toEqual(await contentsOf(host1));
-    expect(await host3.run('find', DATA_DIR, '!', '-user', 'etcd')).toBe('');
+      await host3.run('lifeboat', 'member', 'rejoin', '--yes');
+      await expectClusterComplete(scene);
+      expect((await statusOf(host3)).fence).toBeUndefined();
+      expect(await clusterIdAt(host3)).toBe(await clusterIdAt(host1));
+      expect(await contentsOf(host3)).toEqual(await contentsOf(host1));
+      expect(await host3.run('find', DATA_DIR, '!', '-user', 'etcd')).toBe('');
 
-    // As any member from here on: etcd comes back with the host.
-    await host3.powerCut();
-    await host3.boot();
-    await expectClusterComplete(scene);
-    await removeSetAside(scene);
-  });
+      // As any member from here on: etcd comes back with the host.
+      await host3.powerCut();
+      await host3.boot();
+      await expectClusterComplete(scene);
+      await removeSetAside(scene);
+    },
+  );
 
   test('an export writes with the rights of the operator, also where the agent may not write', async () => {
     const [host1] = scene.hosts;

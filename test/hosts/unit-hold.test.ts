@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import { variant, withVariants } from '../support/all-cases.ts';
 import { PATIENT, type Host } from './host.ts';
 import {
   etcdctl,
@@ -154,18 +155,25 @@ describe.skipIf(reason !== undefined)(
       expect(await host.unit('etcd', 'ActiveState')).toBe('active');
     });
 
-    test.each([
-      ['of Type=simple', '[Service]\nType=simple\n'],
-      ['of Type=exec', '[Service]\nType=exec\n'],
-      ['that is slow to stop and to start', '[Service]\nExecStartPre=/bin/sleep 1\nExecStop=/bin/sleep 1\n'],
-    ])('a unit %s is restored', async (_, dropIn) => {
+    test.each(
+      withVariants<[string, string]>(
+        [['of Type=simple', '[Service]\nType=simple\n']],
+        [
+          ['of Type=exec', '[Service]\nType=exec\n'],
+          [
+            'that is slow to stop and to start',
+            '[Service]\nExecStartPre=/bin/sleep 1\nExecStop=/bin/sleep 1\n',
+          ],
+        ],
+      ),
+    )('a unit %s is restored', async (_, dropIn) => {
       await host.write(DROP_IN, dropIn);
       await host.run('systemctl', 'daemon-reload');
       await host.run('systemctl', 'restart', 'etcd');
       await expectGoesBack(member);
     });
 
-    test('a unit of the administrator, in /etc, is restored under the same drop-in', async () => {
+    variant('a unit of the administrator, in /etc, is restored under the same drop-in', async () => {
       const own = '/etc/systemd/system/etcd.service';
       await host.shell(`sed 's/^Description=.*/Description=ours/' /lib/systemd/system/etcd.service > ${own}`);
       await host.run('systemctl', 'daemon-reload');

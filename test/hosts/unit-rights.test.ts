@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { variant } from '../support/all-cases.ts';
 import { mainPids } from './agent-on-host.ts';
 import { PATIENT, type Host } from './host.ts';
 import {
@@ -167,23 +168,26 @@ describe.skipIf(reason !== undefined)(
       await host.shell('systemctl stop etcd lifeboat; chown -R etcd: /var/lib/etcd');
     });
 
-    test('an etcd of another user is restored by an agent of that user, set up as documented', async () => {
-      const commands = (await documented('the rule and the configuration for NAME')).replaceAll(
-        'NAME',
-        'keeper',
-      );
-      await host.run('useradd', '--system', '--shell', '/usr/sbin/nologin', 'keeper');
-      await host.write(AGENT_DROP_IN, (await documented('10-user.conf')).replace('NAME', 'keeper'));
-      await host.write(ETCD_DROP_IN, '[Service]\nUser=keeper\n');
-      await host.shell(
-        'systemctl stop etcd lifeboat; chown -R keeper: /var/lib/etcd; systemctl daemon-reload',
-      );
-      await host.shell(commands);
-      await host.run('systemctl', 'start', 'etcd');
-      await expectGoesBack(member, 'keeper');
-      await host.shell('rm /etc/polkit-1/rules.d/*lifeboat.rules; chgrp -R etcd /etc/etcd-lifeboat');
-      await host.shell('systemctl stop etcd lifeboat; chown -R etcd: /var/lib/etcd');
-    });
+    variant(
+      'an etcd of another user is restored by an agent of that user, set up as documented',
+      async () => {
+        const commands = (await documented('the rule and the configuration for NAME')).replaceAll(
+          'NAME',
+          'keeper',
+        );
+        await host.run('useradd', '--system', '--shell', '/usr/sbin/nologin', 'keeper');
+        await host.write(AGENT_DROP_IN, (await documented('10-user.conf')).replace('NAME', 'keeper'));
+        await host.write(ETCD_DROP_IN, '[Service]\nUser=keeper\n');
+        await host.shell(
+          'systemctl stop etcd lifeboat; chown -R keeper: /var/lib/etcd; systemctl daemon-reload',
+        );
+        await host.shell(commands);
+        await host.run('systemctl', 'start', 'etcd');
+        await expectGoesBack(member, 'keeper');
+        await host.shell('rm /etc/polkit-1/rules.d/*lifeboat.rules; chgrp -R etcd /etc/etcd-lifeboat');
+        await host.shell('systemctl stop etcd lifeboat; chown -R etcd: /var/lib/etcd');
+      },
+    );
 
     test('with the documented drop-in an agent that is root restores the member of another user', async () => {
       await host.write(AGENT_DROP_IN, await documented('lifeboat-root.conf'));

@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { withVariants } from '../support/all-cases.ts';
 import { PATIENT, type Host } from './host.ts';
 import { etcdctl, openSingleHost, writeAgentConfig, type Member, type SingleHost } from './single-host.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
@@ -57,15 +58,21 @@ describe.skipIf(reason !== undefined)(`members of a cluster in systemd units${in
   const unitOfNext = ({ name }: Member): string =>
     `etcd@${members[(members.findIndex((member) => member.name === name) + 1) % members.length]?.name ?? ''}.service`;
 
-  test.each([
-    ['of another member', unitOfNext, 1],
-    ['of another member', unitOfNext, 3],
-    ['of a stopped etcd', () => 'etcd-old.service', 1],
-    ['of a stopped etcd', () => 'etcd-old.service', 3],
-    ['of another program', () => 'cron.service', 1],
-    ['that does not exist', () => 'missing.service', 1],
-    ['that does not exist', () => 'missing.service', 3],
-  ])('keep running when the unit %s is configured (%#)', async (_, unitFor, count) => {
+  test.each(
+    withVariants<[string, (member: Member) => string, number]>(
+      [
+        ['of another member', unitOfNext, 1],
+        ['of a stopped etcd', () => 'etcd-old.service', 1],
+      ],
+      [
+        ['of another member', unitOfNext, 3],
+        ['of a stopped etcd', () => 'etcd-old.service', 3],
+        ['of another program', () => 'cron.service', 1],
+        ['that does not exist', () => 'missing.service', 1],
+        ['that does not exist', () => 'missing.service', 3],
+      ],
+    ),
+  )('keep running when the unit %s is configured (%#)', async (_, unitFor, count) => {
     const before = await pids();
     const wrong = members.slice(0, count);
     await configure(wrong, unitFor);
@@ -74,12 +81,18 @@ describe.skipIf(reason !== undefined)(`members of a cluster in systemd units${in
     await configure(wrong);
   });
 
-  test.each([
-    ['starts etcd on other data', 'Environment=ETCD_DATA_DIR=/var/lib/etcd/new\nEnvironmentFile='],
-    ['forces a new cluster', 'ExecStart=\nExecStart=/usr/bin/etcd --force-new-cluster'],
-    ['has a flag that etcd does not know', 'ExecStart=\nExecStart=/usr/bin/etcd --removed-flag=1'],
-    ['names a missing program', 'ExecStart=\nExecStart=/opt/removed/etcd'],
-  ])('keep running when their unit was changed and now %s', async (_, settings) => {
+  test.each(
+    withVariants<[string, string]>(
+      [
+        ['starts etcd on other data', 'Environment=ETCD_DATA_DIR=/var/lib/etcd/new\nEnvironmentFile='],
+        ['has a flag that etcd does not know', 'ExecStart=\nExecStart=/usr/bin/etcd --removed-flag=1'],
+      ],
+      [
+        ['forces a new cluster', 'ExecStart=\nExecStart=/usr/bin/etcd --force-new-cluster'],
+        ['names a missing program', 'ExecStart=\nExecStart=/opt/removed/etcd'],
+      ],
+    ),
+  )('keep running when their unit was changed and now %s', async (_, settings) => {
     const before = await pids();
     await host.write(DROP_IN, `[Service]\n${settings}\n`);
     await host.run('systemctl', 'daemon-reload');

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { inBrackets } from '../hosts/why-no-hosts.ts';
-import { RUNS_ALL } from '../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../support/all-cases.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { expectShopWorks, restoreDeletedShop } from './deleted-namespace.ts';
 import { copyProgramAgain, filesOfFalseEtcd, startFalseEtcd } from './false-etcd.ts';
@@ -137,7 +137,7 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await expectShopWorks(site.nodes[1], objects);
   });
 
-  test('a wiped node ends fenced although the kubelet was first, and it can rejoin', async () => {
+  variant('a wiped node ends fenced although the kubelet was first, and it can rejoin', async () => {
     await site.once(setUp);
     const [, , last] = site.nodes;
     expect(await wipeUnseen(site, [last])).toEqual([last.name]);

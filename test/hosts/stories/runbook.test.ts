@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
 import { isBuilt, pinnedReleases, programsOf } from '../../../tools/programs/etcd-releases.ts';
 import { systemEtcd } from '../../../tools/programs/provide-etcd.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant, withVariants } from '../../support/all-cases.ts';
 import { whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { etcdctl, onAll, statusOf } from '../host-scene.ts';
 import { PATIENT, type Host } from '../host.ts';
@@ -44,29 +44,31 @@ describe.skipIf(reason !== undefined)(
     });
     afterAll(closeSite);
 
-    test.for([
-      ['the log', '/app/', 0],
-      ['a snapshot', '/shop/', 1],
-    ] as const)(
-      'deleted keys come back from %s, and one that was created again stays',
-      async ([, prefix, block]) => {
-        const { production } = site;
-        const [host1, host2] = production.hosts;
-        for (const name of ['a', 'b', 'c']) await production.put(`${prefix}${name}`);
-        await etcdctl(host1, 'del', '--prefix', prefix);
-        await production.put(`${prefix}b`, 'created again');
-        await production.put(`/after/deletion${prefix}`);
-        const story = new Story(site, 'Restore deleted keys', {
-          hosts: { any: [host2] },
-          known: { PREFIX: prefix },
-        });
-        const output = await story.typeBlock(block);
-        if (block === 0) await story.operator.type(host2, output.trim().split('\n').at(-1) ?? '');
-        await expectWhole(production);
-      },
-    );
+    test.for(
+      withVariants<[string, string, number]>(
+        [],
+        [
+          ['the log', '/app/', 0],
+          ['a snapshot', '/shop/', 1],
+        ],
+      ),
+    )('deleted keys come back from %s, and one that was created again stays', async ([, prefix, block]) => {
+      const { production } = site;
+      const [host1, host2] = production.hosts;
+      for (const name of ['a', 'b', 'c']) await production.put(`${prefix}${name}`);
+      await etcdctl(host1, 'del', '--prefix', prefix);
+      await production.put(`${prefix}b`, 'created again');
+      await production.put(`/after/deletion${prefix}`);
+      const story = new Story(site, 'Restore deleted keys', {
+        hosts: { any: [host2] },
+        known: { PREFIX: prefix },
+      });
+      const output = await story.typeBlock(block);
+      if (block === 0) await story.operator.type(host2, output.trim().split('\n').at(-1) ?? '');
+      await expectWhole(production);
+    });
 
-    test('a full database takes writes again', async () => {
+    variant('a full database takes writes again', async () => {
       const { production } = site;
       const [host1] = production.hosts;
       await expect(fillDatabase(host1)).rejects.toThrow('database space exceeded');
@@ -139,12 +141,12 @@ describe.skipIf(reason !== undefined)(
       },
     );
 
-    test('after each wrong first step with lost disks, the printed hints lead out', async () => {
+    variant('after each wrong first step with lost disks, the printed hints lead out', async () => {
       await leadOutOfWrongSteps(site, await loseTwoHosts('the way'));
       await expectWhole(site.production);
     });
 
-    test('a host with a new name replaces a dead one after three commands', async () => {
+    variant('a host with a new name replaces a dead one after three commands', async () => {
       const { production } = site;
       const [survivor, second, dead] = production.hosts;
       await dead.powerCut();
@@ -163,7 +165,7 @@ describe.skipIf(reason !== undefined)(
       await survivor.json('restore', 'plan', '--discard-current');
     });
 
-    test('staging gets the keys of production, and changes nothing in its bucket', async () => {
+    variant('staging gets the keys of production, and changes nothing in its bucket', async () => {
       const { production, bucket } = site;
       await storeCopy('/for/staging');
       const staging = await site.newCluster(production.keys);
