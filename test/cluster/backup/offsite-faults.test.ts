@@ -227,15 +227,16 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     });
   });
 
-  test.runIf(process.getuid?.() === 0)(
-    'a server with a full disk only delays the copy (only root can mount)',
-    async () => {
-      await removeCopies();
-      await using _disk = await mountSmallDisk(server.bucketDirectory, 4 * DATABASE_MIB);
-      await fill(server.bucketDirectory);
-      await expectCopyLater(/WAITS +REMOTE_UNAVAILABLE: s3:/, () => makeRoom(server.bucketDirectory));
-    },
-  );
+  if (RUNS_ALL)
+    test.runIf(process.getuid?.() === 0)(
+      'a server with a full disk only delays the copy (only root can mount)',
+      async () => {
+        await removeCopies();
+        await using _disk = await mountSmallDisk(server.bucketDirectory, 4 * DATABASE_MIB);
+        await fill(server.bucketDirectory);
+        await expectCopyLater(/WAITS +REMOTE_UNAVAILABLE: s3:/, () => makeRoom(server.bucketDirectory));
+      },
+    );
 });
 
 async function callAtFile(directory: string, name: RegExp, call: () => void): Promise<void> {

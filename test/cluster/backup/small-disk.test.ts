@@ -11,10 +11,8 @@ import { openHealthyScene, PATIENT, refused, save } from '../restore-scene.ts';
 const DISK_MIB = 420;
 const DATABASE_MIB = 20;
 const SNAPSHOTS = 8;
-/** Each disk has room for the segments of the log that etcd keeps, and for less than `KEPT` snapshots. */
-const UNDER_LOAD = RUNS_ALL
-  ? { rounds: 300, pauseMs: 2000, cron: '*/10 * * * * *', diskMib: 1024 }
-  : { rounds: 40, pauseMs: 500, cron: '*/2 * * * * *', diskMib: 640 };
+/** The disk has room for the segments of the log that etcd keeps, and for less than `KEPT` snapshots. */
+const UNDER_LOAD = { rounds: 300, pauseMs: 2000, cron: '*/10 * * * * *', diskMib: 1024 };
 const KEPT = 24;
 
 /** One file system for etcd and the snapshots, in a mount namespace of the agent. */
@@ -70,38 +68,39 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
-test.skipIf(process.getuid?.() !== 0)(
-  'etcd serves on a small disk while clients write and the schedule takes snapshots (only root can mount)',
-  async () => {
-    const schedule = { cron: UNDER_LOAD.cron, jitterSeconds: 0 };
-    await using scene = await openHealthyScene({
-      hosts: 1,
-      launcher: onSmallDisk(UNDER_LOAD.diskMib),
-      // By default, etcd removes no log within ten minutes, and fills any small disk alone.
-      etcdFlags: ['--snapshot-count', '100'],
-      overrides: ({ directory }) => ({
-        snapshots: { directory: `${directory}/disk/snapshots`, schedule, keep: KEPT },
-      }),
-    });
-    const { lab } = scene;
-    const host = lab.host(0);
-    const etcd = connectEtcd({ endpoint: host.clientUrl, requestTimeoutMs: 30_000 });
-    const { signal } = new AbortController();
-    for (let round = 1; round <= UNDER_LOAD.rounds; round += 1) {
-      await putInTransactions({ endpoint: host.clientUrl }, 300, 10_000);
-      const { revision } = await etcd.status(signal);
-      if (round % 10 === 0) await etcd.compact({ revision }, signal);
-      await sleep(UNDER_LOAD.pauseMs);
-    }
+if (RUNS_ALL)
+  test.skipIf(process.getuid?.() !== 0)(
+    'etcd serves on a small disk while clients write and the schedule takes snapshots (only root can mount)',
+    async () => {
+      const schedule = { cron: UNDER_LOAD.cron, jitterSeconds: 0 };
+      await using scene = await openHealthyScene({
+        hosts: 1,
+        launcher: onSmallDisk(UNDER_LOAD.diskMib),
+        // By default, etcd removes no log within ten minutes, and fills any small disk alone.
+        etcdFlags: ['--snapshot-count', '100'],
+        overrides: ({ directory }) => ({
+          snapshots: { directory: `${directory}/disk/snapshots`, schedule, keep: KEPT },
+        }),
+      });
+      const { lab } = scene;
+      const host = lab.host(0);
+      const etcd = connectEtcd({ endpoint: host.clientUrl, requestTimeoutMs: 30_000 });
+      const { signal } = new AbortController();
+      for (let round = 1; round <= UNDER_LOAD.rounds; round += 1) {
+        await putInTransactions({ endpoint: host.clientUrl }, 300, 10_000);
+        const { revision } = await etcd.status(signal);
+        if (round % 10 === 0) await etcd.compact({ revision }, signal);
+        await sleep(UNDER_LOAD.pauseMs);
+      }
 
-    etcd.close();
-    const { schedule: runs, snapshots } = await lab.ask(host, 'status', {});
-    const { done = 0, failed = 0 } = runs?.counts ?? {};
-    expect(done).toBeGreaterThan(failed);
-    const age = Date.now() - Date.parse(snapshots.newestVerified?.takenAt ?? '');
-    expect(age).toBeLessThan(60_000);
-    expect((await lab.ask(host, 'snapshot.list', {})).snapshots.length).toBeLessThanOrEqual(KEPT);
-    await lab.ctl(host, 'put', 'etcd', 'still serves');
-  },
-  UNDER_LOAD.rounds * 2 * UNDER_LOAD.pauseMs + 180_000,
-);
+      etcd.close();
+      const { schedule: runs, snapshots } = await lab.ask(host, 'status', {});
+      const { done = 0, failed = 0 } = runs?.counts ?? {};
+      expect(done).toBeGreaterThan(failed);
+      const age = Date.now() - Date.parse(snapshots.newestVerified?.takenAt ?? '');
+      expect(age).toBeLessThan(60_000);
+      expect((await lab.ask(host, 'snapshot.list', {})).snapshots.length).toBeLessThanOrEqual(KEPT);
+      await lab.ctl(host, 'put', 'etcd', 'still serves');
+    },
+    UNDER_LOAD.rounds * 2 * UNDER_LOAD.pauseMs + 180_000,
+  );

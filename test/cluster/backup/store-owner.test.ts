@@ -1,6 +1,7 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -121,7 +122,7 @@ test('a practice restore only reads, and after a take-over both clusters report 
   }
 });
 
-test('a cluster goes on after a restore, the loss of one state directory, and an upgrade', async () => {
+variant('a cluster goes on after a restore, the loss of one state directory, and an upgrade', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   await using scene = await openCluster(store.path, 2);
   const [h1, h2] = [scene.lab.host(0), scene.lab.host(1)];

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { fill, makeRoom, mountSmallDisk } from '../../support/host/small-disk.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -111,38 +112,41 @@ describe.skipIf(process.getuid?.() !== 0)('an agent with a full disk (only root 
     expect(await lab.agentLog(host)).not.toContain(UNEXPECTED);
   });
 
-  test('for its snapshots lives through a new member and its schedules, says so, and recovers', async () => {
-    await using scratch = await temporaryDirectory();
-    const disk = scratch.path;
-    await using _mounted = await mountSmallDisk(disk, DISK_MIB);
-    await using scene = await openOnDisk(disk, 'snapshots');
-    const { lab } = scene;
-    const host = lab.host(0);
-    await lab.untilHealthy();
-    await expectProtection(scene);
-    const statusAfterWrite = async (): Promise<string> => {
-      await putKeys(host, 1);
-      return await outputOf(scene, 'status');
-    };
+  variant(
+    'for its snapshots lives through a new member and its schedules, says so, and recovers',
+    async () => {
+      await using scratch = await temporaryDirectory();
+      const disk = scratch.path;
+      await using _mounted = await mountSmallDisk(disk, DISK_MIB);
+      await using scene = await openOnDisk(disk, 'snapshots');
+      const { lab } = scene;
+      const host = lab.host(0);
+      await lab.untilHealthy();
+      await expectProtection(scene);
+      const statusAfterWrite = async (): Promise<string> => {
+        await putKeys(host, 1);
+        return await outputOf(scene, 'status');
+      };
 
-    await fill(disk);
-    const peerUrl = await addLearner(scene);
-    await expect
-      .poll(() => whileFull(disk, statusAfterWrite), PATIENT)
-      .toMatch(/The log is not followed[^]*failed .*NO_SPACE/);
-    expect(await outputOf(scene, 'doctor')).toMatch(/fail +snapshots\.space/);
+      await fill(disk);
+      const peerUrl = await addLearner(scene);
+      await expect
+        .poll(() => whileFull(disk, statusAfterWrite), PATIENT)
+        .toMatch(/The log is not followed[^]*failed .*NO_SPACE/);
+      expect(await outputOf(scene, 'doctor')).toMatch(/fail +snapshots\.space/);
 
-    await restartOnFullDisk(scene, disk, () => truncate(join(disk, 'snapshots/lock')));
-    await expect
-      .poll(() => readFile(join(host.directory, 'state/lineage.json'), 'utf8'), PATIENT)
-      .toContain(peerUrl);
-    expect((await lab.ask(host, 'snapshot.list', {})).snapshots).not.toEqual([]);
+      await restartOnFullDisk(scene, disk, () => truncate(join(disk, 'snapshots/lock')));
+      await expect
+        .poll(() => readFile(join(host.directory, 'state/lineage.json'), 'utf8'), PATIENT)
+        .toContain(peerUrl);
+      expect((await lab.ask(host, 'snapshot.list', {})).snapshots).not.toEqual([]);
 
-    await makeRoom(disk);
-    await expectProtection(scene);
-    expect(await outputOf(scene, 'status')).not.toContain('The log is not followed');
-    expect(await lab.agentLog(host)).not.toContain(UNEXPECTED);
-  });
+      await makeRoom(disk);
+      await expectProtection(scene);
+      expect(await outputOf(scene, 'status')).not.toContain('The log is not followed');
+      expect(await lab.agentLog(host)).not.toContain(UNEXPECTED);
+    },
+  );
 });
 
 test('an agent that cannot write its own log serves, and stops when it is asked to', async () => {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import { variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
@@ -115,7 +116,7 @@ test('the printed commands replace the member that the alarm CORRUPT names', asy
   await untilRepaired(scene);
 });
 
-test('the printed commands give a member that disagrees the data of the others', async () => {
+variant('the printed commands give a member that disagrees the data of the others', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const { lab } = scene;
   const [h1, , h3] = threeOf(scene);
@@ -186,7 +187,7 @@ test('a broken audit log is seen without a new event, and its repair needs no re
   await untilRepaired(scene);
 });
 
-test('with two of three hosts off and a password, the first advice saves the survivor', async () => {
+variant('with two of three hosts off and a password, the first advice saves the survivor', async () => {
   await using secrets = await temporaryDirectory();
   const passwordFile = join(secrets.path, 'password');
   await writeFile(passwordFile, 's3cret', { mode: 0o600 });

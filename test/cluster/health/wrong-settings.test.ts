@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { withVariants } from '../../support/all-cases.ts';
 import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { openScene, putKeys, refused, save } from '../restore-scene.ts';
@@ -29,13 +30,19 @@ async function openWrongScene(wrong: (host: LabHost) => EtcdSection) {
   return scene;
 }
 
-test.each<[string, (host: LabHost) => EtcdSection, string]>([
-  ['data directory', ({ directory }) => ({ dataDir: join(directory, 'other') }), 'etcd.dataDir'],
-  ['WAL directory', ({ directory }) => ({ walDir: join(directory, 'wal') }), 'etcd.walDir'],
-  ['member name', () => ({ memberName: 'another' }), 'etcd.memberName'],
-  ['peer URL', () => ({ peerUrls: ['http://127.0.0.1:1'] }), 'etcd.peerUrls'],
-  ['endpoint where nothing answers', () => ({ endpoint: 'http://127.0.0.1:1' }), 'etcd.endpoint'],
-])('an etcd with another %s than configured is never stopped', async (_, wrong, setting) => {
+test.each<[string, (host: LabHost) => EtcdSection, string]>(
+  withVariants(
+    [
+      ['data directory', ({ directory }) => ({ dataDir: join(directory, 'other') }), 'etcd.dataDir'],
+      ['member name', () => ({ memberName: 'another' }), 'etcd.memberName'],
+    ],
+    [
+      ['WAL directory', ({ directory }) => ({ walDir: join(directory, 'wal') }), 'etcd.walDir'],
+      ['peer URL', () => ({ peerUrls: ['http://127.0.0.1:1'] }), 'etcd.peerUrls'],
+      ['endpoint where nothing answers', () => ({ endpoint: 'http://127.0.0.1:1' }), 'etcd.endpoint'],
+    ],
+  ),
+)('an etcd with another %s than configured is never stopped', async (_, wrong, setting) => {
   await using scene = await openWrongScene(wrong);
   const host = scene.lab.host(0);
   await putKeys(host, 10);

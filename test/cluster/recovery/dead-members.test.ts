@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readWal } from '../../../src/etcd/wal/read-wal.ts';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import { variant } from '../../support/all-cases.ts';
 import { etcdctl } from '../../support/etcd/etcd-process.ts';
 import { replayWholeLog } from '../../support/etcd/replay-whole-log.ts';
 import { writeUntilKilled } from '../../support/etcd/write-load.ts';
@@ -61,7 +62,7 @@ test.each(Array.from({ length: RUNS }, (_, round) => round))(
   TIMEOUT_MS,
 );
 
-test(
+variant(
   'two disks are lost: the restore has the whole log of the third member, and the plan says what is unknown',
   async () => {
     await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail });
@@ -80,7 +81,7 @@ test(
   TIMEOUT_MS,
 );
 
-test(
+variant(
   'a member without a leader keeps running: the restore has its whole log, also the end that it never applied',
   async () => {
     await using scene = await openHealthyScene({ hosts: 3 });

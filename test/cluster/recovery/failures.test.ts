@@ -2,6 +2,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import { variant } from '../../support/all-cases.ts';
 import { freeze } from '../../support/host/freeze-process.ts';
 import { processesNaming, type LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, etcdThatWaits, flags } from '../obstacles.ts';
@@ -95,7 +96,7 @@ test('one flipped byte in the stored snapshot aborts the restore before any etcd
   });
 });
 
-test('an agent that is killed while it prepares aborts the restore, and nothing was stopped', async () => {
+variant('an agent that is killed while it prepares aborts the restore, and nothing was stopped', async () => {
   await using scene = await openLivingScene();
   const [h1, h2] = threeOf(scene);
   await save(scene, h2);
@@ -140,26 +141,29 @@ test('a coordinator that is killed while hosts prepare ends its operation in an 
   await expectContentsEverywhere(scene, held);
 });
 
-test('a coordinator that is killed after the decision completes its operation when it is back', async () => {
-  await using scene = await openLivingScene();
-  const [h1, h2] = threeOf(scene);
-  await save(scene, h1);
-  const held = await contentsOf(scene, h1);
-  const oldId = (await clusterIdAt(scene, h1)) ?? '';
-  const made = await plan(scene, h1, '--discard-current');
-  await flags.waitsOnNewData(h2).set();
-  runUnwatched(scene, h1, made);
-  await untilPhase(scene, h1, made, 'verifying');
+variant(
+  'a coordinator that is killed after the decision completes its operation when it is back',
+  async () => {
+    await using scene = await openLivingScene();
+    const [h1, h2] = threeOf(scene);
+    await save(scene, h1);
+    const held = await contentsOf(scene, h1);
+    const oldId = (await clusterIdAt(scene, h1)) ?? '';
+    const made = await plan(scene, h1, '--discard-current');
+    await flags.waitsOnNewData(h2).set();
+    runUnwatched(scene, h1, made);
+    await untilPhase(scene, h1, made, 'verifying');
 
-  await scene.lab.stopAgent(h1, 'SIGKILL');
-  await scene.lab.startAgent(h1);
-  await flags.waitsOnNewData(h2).clear();
+    await scene.lab.stopAgent(h1, 'SIGKILL');
+    await scene.lab.startAgent(h1);
+    await flags.waitsOnNewData(h2).clear();
 
-  await expectPhaseEverywhere(scene, made, 'finished');
-  await expectContentsEverywhere(scene, held);
-  await expectNewCluster(scene, made, oldId);
-  await expectTidy(scene);
-});
+    await expectPhaseEverywhere(scene, made, 'finished');
+    await expectContentsEverywhere(scene, held);
+    await expectNewCluster(scene, made, oldId);
+    await expectTidy(scene);
+  },
+);
 
 test('an abort waits for an etcd that is still being stopped, and starts it again', async () => {
   await using scene = await openLivingScene();

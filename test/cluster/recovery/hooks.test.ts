@@ -2,6 +2,7 @@ import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ControlResult } from '../../../src/formats/control.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
   clusterIdAt,
@@ -131,7 +132,7 @@ test('the command runs on every host when the restore is accepted, and one that 
   expect(await ran(h1)).toHaveLength(2);
 });
 
-test('a command that the crash of its agent cut off runs again at the next start', async () => {
+variant('a command that the crash of its agent cut off runs again at the next start', async () => {
   await using scene = await openSceneWithHooks(1);
   const h1 = scene.lab.host(0);
   const wait = join(h1.directory, 'wait');

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import type { KillLane } from '../../kill/kill-lane.ts';
 import { laneOf } from '../../kill/paths.ts';
@@ -33,12 +34,18 @@ test('a coordinator that is killed when it alone knows that the commit is decide
   });
 });
 
-test('a coordinator that is killed before it proposed the commit, and is taken over, finds the restore aborted', async () => {
-  const point = 'before proposed/commit=commit';
-  expect(await runCell(lane, { path: 'commit', role: 'gone', point })).toMatchObject({ end: 'aborted' });
-});
+variant(
+  'a coordinator that is killed before it proposed the commit, and is taken over, finds the restore aborted',
+  async () => {
+    const point = 'before proposed/commit=commit';
+    expect(await runCell(lane, { path: 'commit', role: 'gone', point })).toMatchObject({ end: 'aborted' });
+  },
+);
 
-test('a coordinator that is killed after the commit, and is taken over, comes into the new cluster', async () => {
-  const point = 'after decided/commit=commit+operation/committing';
-  expect(await runCell(lane, { path: 'commit', role: 'gone', point })).toMatchObject({ end: 'finished' });
-});
+variant(
+  'a coordinator that is killed after the commit, and is taken over, comes into the new cluster',
+  async () => {
+    const point = 'after decided/commit=commit+operation/committing';
+    expect(await runCell(lane, { path: 'commit', role: 'gone', point })).toMatchObject({ end: 'finished' });
+  },
+);

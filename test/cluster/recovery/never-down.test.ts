@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../../support/all-cases.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { startEtcd, type RunningEtcd } from '../../support/etcd/etcd-process.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
@@ -177,7 +177,7 @@ describe('three running members never end up stopped', () => {
   });
 });
 
-test('members with a WAL directory that the agents do not know keep running', async () => {
+variant('members with a WAL directory that the agents do not know keep running', async () => {
   await using scene = await openScriptedScene({ separateWalDir: true });
   const [h1] = threeOf(scene);
   for (const key of KEYS) await scene.lab.ctl(h1, 'put', key, 'value');
@@ -193,42 +193,49 @@ test('members with a WAL directory that the agents do not know keep running', as
 
 const LOGINS = [['--user', 'root:spring'], ['--user', 'root:summer'], []];
 
-test('three running members never end up stopped with a wrong password, now or in the snapshot', async () => {
-  const writePassword = (directory: string, password: string): string => {
-    const path = join(directory, 'password');
-    writeFileSync(path, password);
-    return path;
-  };
-  await using scene = await openScriptedScene({
-    overrides: ({ directory }) => {
-      const passwordFile = writePassword(directory, 'spring');
-      return { etcd: { auth: { user: 'root', passwordFile } } };
-    },
-  });
-  const [h1] = threeOf(scene);
-  /** The outcomes if the agents of these hosts have this password, and all others `right`. */
-  const outcomesWith = async (wrong: string, hosts: readonly LabHost[], right: string): Promise<string[]> => {
-    for (const host of scene.hosts) writePassword(host.directory, hosts.includes(host) ? wrong : right);
-    const outcomes = await goBackAndForth(scene, h1);
-    await expectAllServe(scene, KEYS, LOGINS);
-    return outcomes;
-  };
-  for (const key of KEYS) await scene.lab.ctl(h1, 'put', key, 'value');
-  await scene.lab.ctl(h1, 'user', 'add', 'root:spring');
-  await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
-  await scene.lab.ctl(h1, 'auth', 'enable');
-  await save(scene, h1);
+variant(
+  'three running members never end up stopped with a wrong password, now or in the snapshot',
+  async () => {
+    const writePassword = (directory: string, password: string): string => {
+      const path = join(directory, 'password');
+      writeFileSync(path, password);
+      return path;
+    };
+    await using scene = await openScriptedScene({
+      overrides: ({ directory }) => {
+        const passwordFile = writePassword(directory, 'spring');
+        return { etcd: { auth: { user: 'root', passwordFile } } };
+      },
+    });
+    const [h1] = threeOf(scene);
+    /** The outcomes if the agents of these hosts have this password, and all others `right`. */
+    const outcomesWith = async (
+      wrong: string,
+      hosts: readonly LabHost[],
+      right: string,
+    ): Promise<string[]> => {
+      for (const host of scene.hosts) writePassword(host.directory, hosts.includes(host) ? wrong : right);
+      const outcomes = await goBackAndForth(scene, h1);
+      await expectAllServe(scene, KEYS, LOGINS);
+      return outcomes;
+    };
+    for (const key of KEYS) await scene.lab.ctl(h1, 'put', key, 'value');
+    await scene.lab.ctl(h1, 'user', 'add', 'root:spring');
+    await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
+    await scene.lab.ctl(h1, 'auth', 'enable');
+    await save(scene, h1);
 
-  for (const hosts of RUNS_ALL ? [[h1], scene.hosts] : [[h1]])
-    expect((await outcomesWith('wrong', hosts, 'spring'))[0]).toBe('aborted');
+    for (const hosts of RUNS_ALL ? [[h1], scene.hosts] : [[h1]])
+      expect((await outcomesWith('wrong', hosts, 'spring'))[0]).toBe('aborted');
 
-  const change = ['--interactive=false', 'user', 'passwd', 'root'];
-  await execa(etcdBinary('etcdctl'), ['--endpoints', h1.clientUrl, '--user', 'root:spring', ...change], {
-    env: { ETCDCTL_API: '3' },
-    input: 'summer\n',
-  });
-  for (const hosts of RUNS_ALL ? [[h1], scene.hosts] : [scene.hosts])
-    expect((await outcomesWith('summer', hosts, 'spring'))[0]).toBe('aborted');
-  // The password of the snapshot. The data from before the restore has the other one.
-  expect(await outcomesWith('spring', scene.hosts, 'spring')).toEqual(['finished', 'aborted']);
-});
+    const change = ['--interactive=false', 'user', 'passwd', 'root'];
+    await execa(etcdBinary('etcdctl'), ['--endpoints', h1.clientUrl, '--user', 'root:spring', ...change], {
+      env: { ETCDCTL_API: '3' },
+      input: 'summer\n',
+    });
+    for (const hosts of RUNS_ALL ? [[h1], scene.hosts] : [scene.hosts])
+      expect((await outcomesWith('summer', hosts, 'spring'))[0]).toBe('aborted');
+    // The password of the snapshot. The data from before the restore has the other one.
+    expect(await outcomesWith('spring', scene.hosts, 'spring')).toEqual(['finished', 'aborted']);
+  },
+);

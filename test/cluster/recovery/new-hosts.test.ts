@@ -6,6 +6,7 @@ import { walDirOf } from '../../../src/etcd/data-directory/paths.ts';
 import { hasLog } from '../../../src/etcd/wal/wal-entries.ts';
 import { readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
@@ -105,36 +106,39 @@ test('a new host whose etcd waits for peers replaces the dead one by its agent n
   expect(former).toEqual({ name: 'h3', version: 2, certificates: [expect.any(String)] });
 });
 
-test('a new host that founded its own empty cluster replaces a member, also if its agent is killed meanwhile', async () => {
-  await using scene = await openKeyedScene({
-    hosts: 4,
-    initialCluster: ({ name }) => (name === 'h4' ? [4] : undefined),
-  });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  const h4 = lab.host(3);
-  await startCluster(scene);
-  await loseDisk(scene, h3);
-  await joinThrough(scene, h1, h4);
-  await untilRecommended(scene, h4, ['lifeboat member replace m3']);
-  await type(scene, h4, 'lifeboat member start --new-cluster --yes');
-  await untilRecommended(scene, h4, ['lifeboat member replace m3 --stop-etcd']);
-  expect((await refused(scene, h4, 'member', 'replace', 'm3', '--yes')).message).toContain('--stop-etcd');
+variant(
+  'a new host that founded its own empty cluster replaces a member, also if its agent is killed meanwhile',
+  async () => {
+    await using scene = await openKeyedScene({
+      hosts: 4,
+      initialCluster: ({ name }) => (name === 'h4' ? [4] : undefined),
+    });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    const h4 = lab.host(3);
+    await startCluster(scene);
+    await loseDisk(scene, h3);
+    await joinThrough(scene, h1, h4);
+    await untilRecommended(scene, h4, ['lifeboat member replace m3']);
+    await type(scene, h4, 'lifeboat member start --new-cluster --yes');
+    await untilRecommended(scene, h4, ['lifeboat member replace m3 --stop-etcd']);
+    expect((await refused(scene, h4, 'member', 'replace', 'm3', '--yes')).message).toContain('--stop-etcd');
 
-  const { plan: made } = await lab.ask(h4, 'member.plan', { replace: 'm3', stopEtcd: true });
-  lab.ask(h4, 'member.join', { planHash: made.hash, requestedBy: 'test' }).catch(() => undefined);
-  // From here on, the cluster no longer lists the dead member.
-  const record = join(identityOf(h4).stateDir, 'join.json');
-  await expect.poll(() => readFile(record, 'utf8'), PATIENT).toContain('add-member');
-  await lab.stopAgent(h4, 'SIGKILL');
-  await lab.startAgent(h4);
-  const peersOf = async (host: LabHost): Promise<string[]> =>
-    (await lab.ask(host, 'status', {})).peers.map(({ name }) => name);
-  await expect.poll(() => peersOf(h2), PATIENT).toEqual(['h1', 'h4']);
-  expect(await contentsOf(scene, h4)).toEqual(await contentsOf(scene, h1));
-});
+    const { plan: made } = await lab.ask(h4, 'member.plan', { replace: 'm3', stopEtcd: true });
+    lab.ask(h4, 'member.join', { planHash: made.hash, requestedBy: 'test' }).catch(() => undefined);
+    // From here on, the cluster no longer lists the dead member.
+    const record = join(identityOf(h4).stateDir, 'join.json');
+    await expect.poll(() => readFile(record, 'utf8'), PATIENT).toContain('add-member');
+    await lab.stopAgent(h4, 'SIGKILL');
+    await lab.startAgent(h4);
+    const peersOf = async (host: LabHost): Promise<string[]> =>
+      (await lab.ask(host, 'status', {})).peers.map(({ name }) => name);
+    await expect.poll(() => peersOf(h2), PATIENT).toEqual(['h1', 'h4']);
+    expect(await contentsOf(scene, h4)).toEqual(await contentsOf(scene, h1));
+  },
+);
 
-test('if the configuration names the peers, a replacement says what to edit', async () => {
+variant('if the configuration names the peers, a replacement says what to edit', async () => {
   await using scene = await openHealthyScene({
     hosts: 4,
     started: 3,
@@ -199,7 +203,7 @@ test('both sides report a reinstalled host, and the hints lead to a restore and 
   expect(await contentsOf(scene, h3)).toEqual(held);
 });
 
-test('a host on which etcd failed without data is called wiped, and rejoins', async () => {
+variant('a host on which etcd failed without data is called wiped, and rejoins', async () => {
   await using scene = await openKeyedScene({ hosts: 3 });
   const { lab } = scene;
   const [h1, , h3] = threeOf(scene);
@@ -217,7 +221,7 @@ test('a host on which etcd failed without data is called wiped, and rejoins', as
   expect(await type(scene, h3, 'lifeboat member rejoin --yes')).toContain('none: this host is wiped');
 });
 
-test('an empty cluster of two new hosts does not outvote the last host with data', async () => {
+variant('an empty cluster of two new hosts does not outvote the last host with data', async () => {
   await using scene = await openKeyedScene({
     hosts: 5,
     initialCluster: ({ name }) => (['h4', 'h5'].includes(name) ? [1, 4, 5] : undefined),

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { LIFEBOAT, startLab, type LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { etcdThatWaits, flags } from '../obstacles.ts';
@@ -178,29 +179,32 @@ test('a snapshot of another cluster is refused, and restored when that is what t
   await expectContentsEverywhere(scene, held);
 });
 
-test('without a dead host the others form a new cluster, and the plan says what it tolerates', async () => {
-  await using fewer = await openHealthyScene({ hosts: 3 });
-  const [first, second, dead] = [fewer.lab.host(0), fewer.lab.host(1), fewer.lab.host(2)];
-  await putKeys(first, KEYS);
-  await save(fewer, first);
-  const held = await contentsOf(fewer, first);
-  const oldId = (await clusterIdAt(fewer, first)) ?? '';
-  await loseMembers(fewer, [second, dead]);
-  await fewer.lab.stopAgent(dead, 'SIGKILL');
-  await untilQuorumIsLost(fewer, [first]);
+variant(
+  'without a dead host the others form a new cluster, and the plan says what it tolerates',
+  async () => {
+    await using fewer = await openHealthyScene({ hosts: 3 });
+    const [first, second, dead] = [fewer.lab.host(0), fewer.lab.host(1), fewer.lab.host(2)];
+    await putKeys(first, KEYS);
+    await save(fewer, first);
+    const held = await contentsOf(fewer, first);
+    const oldId = (await clusterIdAt(fewer, first)) ?? '';
+    await loseMembers(fewer, [second, dead]);
+    await fewer.lab.stopAgent(dead, 'SIGKILL');
+    await untilQuorumIsLost(fewer, [first]);
 
-  const made = await plan(fewer, first, '--without', 'h3');
-  const { exitCode, view } = await run(fewer, first, made);
+    const made = await plan(fewer, first, '--without', 'h3');
+    const { exitCode, view } = await run(fewer, first, made);
 
-  expect(view).toMatchObject({ phase: 'finished' });
-  expect(exitCode).toBe(0);
-  expect(made.measured.faultTolerance).toBe(0);
-  expect(made.decided.without).toMatchObject([{ agent: 'h3' }]);
-  expect(made.decided.without[0]?.urls).toContain(dead.peerUrl);
-  const survivors: Scene = { ...fewer, hosts: [first, second] };
-  await expectContentsEverywhere(survivors, held);
-  await expectNewCluster(survivors, made, oldId);
-});
+    expect(view).toMatchObject({ phase: 'finished' });
+    expect(exitCode).toBe(0);
+    expect(made.measured.faultTolerance).toBe(0);
+    expect(made.decided.without).toMatchObject([{ agent: 'h3' }]);
+    expect(made.decided.without[0]?.urls).toContain(dead.peerUrl);
+    const survivors: Scene = { ...fewer, hosts: [first, second] };
+    await expectContentsEverywhere(survivors, held);
+    await expectNewCluster(survivors, made, oldId);
+  },
+);
 
 const canMount =
   process.getuid?.() === 0 && execaSync('unshare', ['--mount', 'true'], { reject: false }).exitCode === 0;

@@ -3,6 +3,7 @@ import { open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
   advised,
@@ -147,7 +148,7 @@ test('a member that lost its data while quorum lives is replaced, though its age
   expect(told.at(-1)).toMatchObject({ action: 'join', stage: 'done', clusterId });
 });
 
-test('a member whose data etcd refuses comes back, though its agent is killed at every step', async () => {
+variant('a member whose data etcd refuses comes back, though its agent is killed at every step', async () => {
   await using scene = await openHealthyScene({ hosts: 3, separateWalDir: true });
   const [h1, h2, h3] = threeOf(scene);
   await putKeys(h1, 300);
@@ -234,7 +235,7 @@ test('a member that fails because of a setting keeps its data and its entry', as
     .toMatchObject({ memberId, hasQuorum: true });
 });
 
-test('a member without data keeps its entry if etcd cannot start', async () => {
+variant('a member without data keeps its entry if etcd cannot start', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const { lab } = scene;
   const [h1, , h3] = threeOf(scene);
@@ -345,7 +346,7 @@ test('a rejoin is refused while etcd would not add the member, and the advice le
   expect(await members()).toHaveLength(3);
 });
 
-test('a host rejoins while a voter is down if etcd runs without its strict check', async () => {
+variant('a host rejoins while a voter is down if etcd runs without its strict check', async () => {
   await using scene = await openHealthyScene({ hosts: 4, etcdFlags: ['--strict-reconfig-check=false'] });
   const { lab } = scene;
   const [h1, , h3] = threeOf(scene);
@@ -360,21 +361,24 @@ test('a host rejoins while a voter is down if etcd runs without its strict check
   expect(await members()).toHaveLength(4);
 });
 
-test('a host without data takes the place of its entry, also if the entry spells the URL differently', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const [h1, , h3] = threeOf(scene);
-  const members = async (): Promise<string[]> => (await scene.lab.ctl(h1, 'member', 'list')).split('\n');
-  const id = (await members()).find((line) => line.includes(', h3, '))?.split(',')[0] ?? '';
-  await scene.lab.ctl(
-    h1,
-    'member',
-    'update',
-    id,
-    `--peer-urls=${h3.peerUrl.replace('127.0.0.1', 'localhost')}`,
-  );
-  await loseMembers(scene, [h3]);
+variant(
+  'a host without data takes the place of its entry, also if the entry spells the URL differently',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const [h1, , h3] = threeOf(scene);
+    const members = async (): Promise<string[]> => (await scene.lab.ctl(h1, 'member', 'list')).split('\n');
+    const id = (await members()).find((line) => line.includes(', h3, '))?.split(',')[0] ?? '';
+    await scene.lab.ctl(
+      h1,
+      'member',
+      'update',
+      id,
+      `--peer-urls=${h3.peerUrl.replace('127.0.0.1', 'localhost')}`,
+    );
+    await loseMembers(scene, [h3]);
 
-  expect(await scene.lab.cli(h3, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
-  expect(await members()).toHaveLength(3);
-  expect((await members()).join()).not.toContain(id);
-});
+    expect(await scene.lab.cli(h3, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+    expect(await members()).toHaveLength(3);
+    expect((await members()).join()).not.toContain(id);
+  },
+);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ControlResult } from '../../../src/formats/control.ts';
 import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import {
@@ -115,7 +116,7 @@ test('the last host of a cluster is released without its peers, and a returning 
   expect(await clusterIdAt(scene, h2)).toBe(await clusterIdAt(scene, h1));
 });
 
-test('a host with an unreadable journal is released, also after a restart of the agent', async () => {
+variant('a host with an unreadable journal is released, also after a restart of the agent', async () => {
   await using scene = await openScene(1);
   const host = scene.lab.host(0);
   const made = await plan(scene, host, '--discard-current');
@@ -201,7 +202,7 @@ test('etcd stays stopped on half swapped data, and starts after the old data was
   expect(await contentsOf(scene, host)).toEqual(held);
 });
 
-test('a host on which a rename always fails is released, and keeps all data', async () => {
+variant('a host on which a rename always fails is released, and keeps all data', async () => {
   await using scene = await openScene(1);
   const host = scene.lab.host(0);
   const held = await contentsOf(scene, host);

@@ -2,6 +2,7 @@ import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { expectedRevision } from '../../../src/recovery/restore/expected-cluster.ts';
+import { variant } from '../../support/all-cases.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import {
   clusterIdAt,
@@ -23,36 +24,39 @@ import {
 
 const KEYS = 10_000;
 
-test('a cluster that lost quorum comes back from a streamed snapshot with every key as it was', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, KEYS);
-  const snapshot = await save(scene, h1);
-  const held = await contentsOf(scene, h1);
-  await putKeys(h1, 500, 'lost-');
-  const oldId = snapshot.clusterId ?? '';
-  await loseMembers(scene, [h2, h3]);
-  await untilQuorumIsLost(scene, [h1]);
+variant(
+  'a cluster that lost quorum comes back from a streamed snapshot with every key as it was',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, KEYS);
+    const snapshot = await save(scene, h1);
+    const held = await contentsOf(scene, h1);
+    await putKeys(h1, 500, 'lost-');
+    const oldId = snapshot.clusterId ?? '';
+    await loseMembers(scene, [h2, h3]);
+    await untilQuorumIsLost(scene, [h1]);
 
-  const made = await plan(scene, h1);
-  const { exitCode, view, phases } = await run(scene, h1, made);
+    const made = await plan(scene, h1);
+    const { exitCode, view, phases } = await run(scene, h1, made);
 
-  expect(view).toMatchObject({ phase: 'finished', commit: 'commit', acceptance: 'accepted' });
-  expect(exitCode).toBe(0);
-  expect(phases).toContain('verifying');
-  expect(snapshot).toMatchObject({ grade: 'hashed', keyCount: KEYS });
-  // Only h1 holds it. It was booted there before anything was stopped.
-  expect(made.decided.testRestore).toEqual({ action: 'run', agent: 'h1' });
-  const { snapshots } = await scene.lab.ask(h1, 'snapshot.list', {});
-  expect(snapshots.find(({ id }) => id === snapshot.id)?.grade).toBe('booted');
-  expect(made.measured).toMatchObject({ quorum: 'lost', lostRevisions: 5, faultTolerance: 1 });
-  expect(view.result).toMatchObject({ keyCount: KEYS, revision: expectedRevision(made.decided) });
-  expect(held).toHaveLength(KEYS);
-  await expectContentsEverywhere(scene, held);
-  await expectNewCluster(scene, made, oldId);
-  await expectTidy(scene);
-  await access(join(h1.dataDir, `member.before-${view.operation}`, 'snap', 'db'));
-});
+    expect(view).toMatchObject({ phase: 'finished', commit: 'commit', acceptance: 'accepted' });
+    expect(exitCode).toBe(0);
+    expect(phases).toContain('verifying');
+    expect(snapshot).toMatchObject({ grade: 'hashed', keyCount: KEYS });
+    // Only h1 holds it. It was booted there before anything was stopped.
+    expect(made.decided.testRestore).toEqual({ action: 'run', agent: 'h1' });
+    const { snapshots } = await scene.lab.ask(h1, 'snapshot.list', {});
+    expect(snapshots.find(({ id }) => id === snapshot.id)?.grade).toBe('booted');
+    expect(made.measured).toMatchObject({ quorum: 'lost', lostRevisions: 5, faultTolerance: 1 });
+    expect(view.result).toMatchObject({ keyCount: KEYS, revision: expectedRevision(made.decided) });
+    expect(held).toHaveLength(KEYS);
+    await expectContentsEverywhere(scene, held);
+    await expectNewCluster(scene, made, oldId);
+    await expectTidy(scene);
+    await access(join(h1.dataDir, `member.before-${view.operation}`, 'snap', 'db'));
+  },
+);
 
 const ANYWAY = ['--skip-hash-check', '--reason', 'nothing better is left'];
 

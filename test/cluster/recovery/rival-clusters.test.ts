@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { freeze } from '../../support/host/freeze-process.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
@@ -56,31 +57,34 @@ test('a replaced cluster that still has quorum is not stopped: the operator deci
   for (const host of [h2, h3]) expect(await clusterIdAt(scene, host)).toBe(newId);
 });
 
-test('a replaced member that does not answer its agent is not stopped while its cluster can have quorum', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 3,
-    overrides: () => ({ etcd: { requestTimeoutSeconds: 1 } }),
-  });
-  const [h1, h2, h3] = threeOf(scene);
-  await save(scene, h1);
-  for (const host of [h2, h3]) await scene.lab.stopAgent(host, 'SIGTERM');
-  await run(
-    scene,
-    h1,
-    await plan(scene, h1, '--discard-current', '--no-test-restore', '--without', 'h2', 'h3'),
-  );
-  await scene.lab.stopAgent(h1, 'SIGTERM');
-  for (const host of [h2, h3]) await scene.lab.startAgent(host);
-  await untilServing(scene, h2);
-  const pids = [await scene.lab.etcdPid(h2), await scene.lab.etcdPid(h3)];
-  for (const pid of pids) await freeze(pid);
+variant(
+  'a replaced member that does not answer its agent is not stopped while its cluster can have quorum',
+  async () => {
+    await using scene = await openHealthyScene({
+      hosts: 3,
+      overrides: () => ({ etcd: { requestTimeoutSeconds: 1 } }),
+    });
+    const [h1, h2, h3] = threeOf(scene);
+    await save(scene, h1);
+    for (const host of [h2, h3]) await scene.lab.stopAgent(host, 'SIGTERM');
+    await run(
+      scene,
+      h1,
+      await plan(scene, h1, '--discard-current', '--no-test-restore', '--without', 'h2', 'h3'),
+    );
+    await scene.lab.stopAgent(h1, 'SIGTERM');
+    for (const host of [h2, h3]) await scene.lab.startAgent(host);
+    await untilServing(scene, h2);
+    const pids = [await scene.lab.etcdPid(h2), await scene.lab.etcdPid(h3)];
+    for (const pid of pids) await freeze(pid);
 
-  await scene.lab.startAgent(h1);
+    await scene.lab.startAgent(h1);
 
-  await expect
-    .poll(async () => (await scene.lab.ask(h2, 'status', {})).fence, PATIENT)
-    .toMatchObject({ state: 'rival', problem: expect.stringContaining('unknown') as string });
-  for (const pid of pids) process.kill(pid, 'SIGCONT');
-  await untilServing(scene, h2);
-  expect(await scene.lab.etcdPid(h2)).toBe(pids[0]);
-});
+    await expect
+      .poll(async () => (await scene.lab.ask(h2, 'status', {})).fence, PATIENT)
+      .toMatchObject({ state: 'rival', problem: expect.stringContaining('unknown') as string });
+    for (const pid of pids) process.kill(pid, 'SIGCONT');
+    await untilServing(scene, h2);
+    expect(await scene.lab.etcdPid(h2)).toBe(pids[0]);
+  },
+);

@@ -2,6 +2,7 @@ import { access, mkdir, readdir } from 'node:fs/promises';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant, withVariants } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import type { LabHost, LabOptions } from '../../support/lab-cluster.ts';
@@ -30,10 +31,9 @@ import {
 const KEYS = 300;
 const ANYWAY = ['--skip-hash-check', '--reason', 'nothing better is left'];
 
-test.each([
-  { hosts: 1, lost: [0], tolerates: 0 },
-  { hosts: 5, lost: [1, 2, 4], tolerates: 2 },
-])('a cluster of $hosts comes back', async ({ hosts, lost, tolerates }) => {
+test.each(
+  withVariants([{ hosts: 1, lost: [0], tolerates: 0 }], [{ hosts: 5, lost: [1, 2, 4], tolerates: 2 }]),
+)('a cluster of $hosts comes back', async ({ hosts, lost, tolerates }) => {
   await using scene = await openHealthyScene({ hosts });
   const h1 = scene.lab.host(0);
   await putKeys(h1, KEYS);
@@ -166,7 +166,7 @@ async function fillUntilAlarm(host: LabHost, ctl: (...args: string[]) => Promise
   await ctl('defrag');
 }
 
-test('agents that know one another by certificate restore too', async () => {
+variant('agents that know one another by certificate restore too', async () => {
   await using keys = await temporaryDirectory();
   const { caFile, certs } = await makeCertificates(keys.path, ['h1', 'h2', 'h3']);
   await using scene = await openHealthyScene({
@@ -192,52 +192,55 @@ test('agents that know one another by certificate restore too', async () => {
   await expectNewCluster(scene, made, oldId);
 });
 
-test('a cluster with TLS, client certificates and passwords comes back from the file of a member', async () => {
-  await using keys = await temporaryDirectory();
-  const { caFile, certs } = await makeCertificates(keys.path, ['member']);
-  const passwordFile = join(keys.path, 'password');
-  writeFileSync(passwordFile, 'secret\n', { mode: 0o600 });
-  await using scene = await openHealthyScene({
-    hosts: 3,
-    etcdProgram: etcdThatMayFail,
-    clientTls: { caFile, certFile: '', keyFile: '', ...certs['member'] },
-    overrides: () => ({ etcd: { auth: { user: 'root', passwordFile } } }),
-  });
-  const [h1, h2, h3] = threeOf(scene);
-  const asRoot = (...args: string[]) => scene.lab.ctl(h1, '--user', 'root:secret', ...args);
-  await scene.lab.ctl(h1, 'user', 'add', 'root:secret');
-  await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
-  await scene.lab.ctl(h1, 'put', 'kept', 'by passwords');
-  await scene.lab.ctl(h1, 'auth', 'enable');
-  const oldId = (await clusterIdAt(scene, h1)) ?? '';
-  // Without quorum nobody gets a token, so a stream cannot be had; the third member is not even there.
-  for (const host of [h2, h3]) await flags.refusesOldData(host).set();
-  for (const host of [h2, h3]) process.kill(await scene.lab.etcdPid(host), 'SIGTERM');
-  for (const host of [h2, h3]) await untilStopped(scene, host);
-  await untilQuorumIsLost(scene, [h1]);
-  // A token that was given before would still be good.
-  await scene.lab.stopAgent(h1, 'SIGKILL');
-  await scene.lab.startAgent(h1);
-  expect(await refused(scene, h1, 'snapshot', 'save')).toMatchObject({
-    code: 'ETCD_TIMEOUT',
-    hint: expect.stringContaining('Without quorum, use `lifeboat snapshot copy`') as string,
-  });
-  const copied = await copy(scene, h1);
-  expect(copied).toMatchObject({ grade: 'raw', method: 'plain-copy' });
-  expect((await plan(scene, h1, '--from-member', 'h2', ...ANYWAY)).decided.holders).toEqual(['h2']);
+variant(
+  'a cluster with TLS, client certificates and passwords comes back from the file of a member',
+  async () => {
+    await using keys = await temporaryDirectory();
+    const { caFile, certs } = await makeCertificates(keys.path, ['member']);
+    const passwordFile = join(keys.path, 'password');
+    writeFileSync(passwordFile, 'secret\n', { mode: 0o600 });
+    await using scene = await openHealthyScene({
+      hosts: 3,
+      etcdProgram: etcdThatMayFail,
+      clientTls: { caFile, certFile: '', keyFile: '', ...certs['member'] },
+      overrides: () => ({ etcd: { auth: { user: 'root', passwordFile } } }),
+    });
+    const [h1, h2, h3] = threeOf(scene);
+    const asRoot = (...args: string[]) => scene.lab.ctl(h1, '--user', 'root:secret', ...args);
+    await scene.lab.ctl(h1, 'user', 'add', 'root:secret');
+    await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
+    await scene.lab.ctl(h1, 'put', 'kept', 'by passwords');
+    await scene.lab.ctl(h1, 'auth', 'enable');
+    const oldId = (await clusterIdAt(scene, h1)) ?? '';
+    // Without quorum nobody gets a token, so a stream cannot be had; the third member is not even there.
+    for (const host of [h2, h3]) await flags.refusesOldData(host).set();
+    for (const host of [h2, h3]) process.kill(await scene.lab.etcdPid(host), 'SIGTERM');
+    for (const host of [h2, h3]) await untilStopped(scene, host);
+    await untilQuorumIsLost(scene, [h1]);
+    // A token that was given before would still be good.
+    await scene.lab.stopAgent(h1, 'SIGKILL');
+    await scene.lab.startAgent(h1);
+    expect(await refused(scene, h1, 'snapshot', 'save')).toMatchObject({
+      code: 'ETCD_TIMEOUT',
+      hint: expect.stringContaining('Without quorum, use `lifeboat snapshot copy`') as string,
+    });
+    const copied = await copy(scene, h1);
+    expect(copied).toMatchObject({ grade: 'raw', method: 'plain-copy' });
+    expect((await plan(scene, h1, '--from-member', 'h2', ...ANYWAY)).decided.holders).toEqual(['h2']);
 
-  const made = await plan(scene, h1, '--snapshot', copied.id, ...ANYWAY);
-  const { exitCode, view } = await run(scene, h1, made);
+    const made = await plan(scene, h1, '--snapshot', copied.id, ...ANYWAY);
+    const { exitCode, view } = await run(scene, h1, made);
 
-  expect(view).toMatchObject({ phase: 'finished' });
-  expect(exitCode).toBe(0);
-  expect(await asRoot('get', 'kept', '--print-value-only')).toBe('by passwords');
-  await expect(scene.lab.ctl(h1, '--user', 'root:wrong', 'get', 'kept')).rejects.toThrow(
-    'authentication failed',
-  );
-  for (const host of scene.hosts) {
-    expect((await scene.lab.ask(host, 'status', {})).etcd).toMatchObject({ hasQuorum: true });
-    expect(await clusterIdAt(scene, host)).not.toBe(oldId);
-  }
-  await expectTidy(scene);
-});
+    expect(view).toMatchObject({ phase: 'finished' });
+    expect(exitCode).toBe(0);
+    expect(await asRoot('get', 'kept', '--print-value-only')).toBe('by passwords');
+    await expect(scene.lab.ctl(h1, '--user', 'root:wrong', 'get', 'kept')).rejects.toThrow(
+      'authentication failed',
+    );
+    for (const host of scene.hosts) {
+      expect((await scene.lab.ask(host, 'status', {})).etcd).toMatchObject({ hasQuorum: true });
+      expect(await clusterIdAt(scene, host)).not.toBe(oldId);
+    }
+    await expectTidy(scene);
+  },
+);

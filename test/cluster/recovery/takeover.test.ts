@@ -2,6 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { OperationView } from '../../../src/formats/operation-view.ts';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, etcdThatWaits, flags } from '../obstacles.ts';
 import {
@@ -125,26 +126,29 @@ test('a restore whose coordinator vanishes at the gate is taken over and accepte
   await expectTidy(scene);
 });
 
-test('a restore whose coordinator vanishes at the gate is taken over and rolled back without it, and the host follows when it is back', async () => {
-  await using scene = await openScene(0);
-  const [h1, , h3] = threeOf(scene);
-  await putKeys(h1, 50, 'later-');
-  const held = await contentsOf(scene, h1);
-  const oldId = await clusterIdAt(scene, h1);
-  const made = await leaveAtTheGate(scene);
+variant(
+  'a restore whose coordinator vanishes at the gate is taken over and rolled back without it, and the host follows when it is back',
+  async () => {
+    await using scene = await openScene(0);
+    const [h1, , h3] = threeOf(scene);
+    await putKeys(h1, 50, 'later-');
+    const held = await contentsOf(scene, h1);
+    const oldId = await clusterIdAt(scene, h1);
+    const made = await leaveAtTheGate(scene);
 
-  const takeover = steer(scene, h3, await offered(scene, h3, made, 'takeover'));
-  const back = await steer(scene, h3, await offered(scene, h3, made, 'rollback'));
+    const takeover = steer(scene, h3, await offered(scene, h3, made, 'takeover'));
+    const back = await steer(scene, h3, await offered(scene, h3, made, 'rollback'));
 
-  expect(back).toMatchObject({ exitCode: 0, view: { phase: 'rolled-back', without: ['h1'] } });
-  expect((await takeover).exitCode).toBe(4);
-  await scene.lab.startAgent(h1);
-  await expectPhaseEverywhere(scene, made, 'rolled-back');
-  await scene.lab.untilHealthy();
-  await expectContentsEverywhere(scene, held);
-  for (const host of scene.hosts) {
-    expect(await clusterIdAt(scene, host)).toBe(oldId);
-    expect(await readdir(host.dataDir)).toContain(`member.restored-${made.decided.operation}`);
-  }
-  await expectTidy(scene);
-});
+    expect(back).toMatchObject({ exitCode: 0, view: { phase: 'rolled-back', without: ['h1'] } });
+    expect((await takeover).exitCode).toBe(4);
+    await scene.lab.startAgent(h1);
+    await expectPhaseEverywhere(scene, made, 'rolled-back');
+    await scene.lab.untilHealthy();
+    await expectContentsEverywhere(scene, held);
+    for (const host of scene.hosts) {
+      expect(await clusterIdAt(scene, host)).toBe(oldId);
+      expect(await readdir(host.dataDir)).toContain(`member.restored-${made.decided.operation}`);
+    }
+    await expectTidy(scene);
+  },
+);

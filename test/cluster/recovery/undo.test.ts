@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/error-codes.ts';
 import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, refuseNothing, refuseWithout } from '../obstacles.ts';
 import {
@@ -169,81 +170,87 @@ async function expectSetAsideIsUsable(scene: Scene, host: LabHost, operation: st
   expect(await scene.lab.cli(host, ...words)).toMatchObject({ exitCode: 0 });
 }
 
-test('a host that missed the undo is fenced when it comes back, and rejoins the old cluster when it is told to', async () => {
-  await using scene = await openHealthyScene({ hosts: 3, launcher });
-  const [h1, h2, h3] = threeOf(scene);
-  const { operation, oldId, old, newId } = await restoreOverMore(scene);
-  await scene.lab.stopAgent(h3, 'SIGTERM');
-  expect(await refused(scene, h1, 'restore', 'plan', '--undo', operation)).toMatchObject({
-    code: 'GUARD_HOSTS_MISSING',
-  });
-  const { view } = await undoWithKill(scene, 'finishing/record-generation/started', () =>
-    planUndo(scene, h1, operation, '--without', 'h3'),
-  );
-  expect(view.phase).toBe('finished');
+variant(
+  'a host that missed the undo is fenced when it comes back, and rejoins the old cluster when it is told to',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3, launcher });
+    const [h1, h2, h3] = threeOf(scene);
+    const { operation, oldId, old, newId } = await restoreOverMore(scene);
+    await scene.lab.stopAgent(h3, 'SIGTERM');
+    expect(await refused(scene, h1, 'restore', 'plan', '--undo', operation)).toMatchObject({
+      code: 'GUARD_HOSTS_MISSING',
+    });
+    const { view } = await undoWithKill(scene, 'finishing/record-generation/started', () =>
+      planUndo(scene, h1, operation, '--without', 'h3'),
+    );
+    expect(view.phase).toBe('finished');
 
-  await scene.lab.startAgent(h3);
+    await scene.lab.startAgent(h3);
 
-  const fenceAt = async () => {
-    const { fence, etcd } = await scene.lab.ask(h3, 'status', {});
-    return {
-      state: fence?.state,
-      by: fence?.operations,
-      from: fence?.clusterId,
-      to: fence?.newClusterId,
-      process: etcd.process,
+    const fenceAt = async () => {
+      const { fence, etcd } = await scene.lab.ask(h3, 'status', {});
+      return {
+        state: fence?.state,
+        by: fence?.operations,
+        from: fence?.clusterId,
+        to: fence?.newClusterId,
+        process: etcd.process,
+      };
     };
-  };
-  await expect
-    .poll(fenceAt, PATIENT)
-    .toEqual({ state: 'superseded', by: [view.operation], from: newId, to: oldId, process: 'stopped' });
-  expect((await scene.lab.cli(h3, 'member', 'rejoin', '--yes')).exitCode).toBe(0);
-  await expect.poll(() => contentsOf(scene, h3), PATIENT).toEqual(old);
-  await expectClusterEverywhere(scene, oldId);
-  for (const host of [h1, h2]) expect(await contentsOf(scene, host)).toEqual(old);
-});
+    await expect
+      .poll(fenceAt, PATIENT)
+      .toEqual({ state: 'superseded', by: [view.operation], from: newId, to: oldId, process: 'stopped' });
+    expect((await scene.lab.cli(h3, 'member', 'rejoin', '--yes')).exitCode).toBe(0);
+    await expect.poll(() => contentsOf(scene, h3), PATIENT).toEqual(old);
+    await expectClusterEverywhere(scene, oldId);
+    for (const host of [h1, h2]) expect(await contentsOf(scene, host)).toEqual(old);
+  },
+);
 
-test('a host with nothing to go back to has no member after the undo, and rejoins; one that missed the restore just goes on', async () => {
-  await using scene = await openHealthyScene({ hosts: 5 });
-  const [h1, h2, h3] = threeOf(scene);
-  const [h4, h5] = [scene.lab.host(3), scene.lab.host(4)];
-  await putKeys(h1, 300);
-  await save(scene, h1);
-  await putKeys(h2, 200, 'more-');
-  const old = await contentsOf(scene, h1);
-  const oldId = (await clusterIdAt(scene, h1)) ?? '';
-  await loseMembers(scene, [h4]);
-  await scene.lab.stopAgent(h5, 'SIGTERM');
-  const restored = await run(scene, h1, await plan(scene, h1, '--discard-current', '--without', 'h5'));
-  const { operation } = restored.view;
-  await scene.lab.startAgent(h5);
-  await expect
-    .poll(async () => (await scene.lab.ask(h5, 'status', {})).fence?.state, PATIENT)
-    .toBe('superseded');
+variant(
+  'a host with nothing to go back to has no member after the undo, and rejoins; one that missed the restore just goes on',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 5 });
+    const [h1, h2, h3] = threeOf(scene);
+    const [h4, h5] = [scene.lab.host(3), scene.lab.host(4)];
+    await putKeys(h1, 300);
+    await save(scene, h1);
+    await putKeys(h2, 200, 'more-');
+    const old = await contentsOf(scene, h1);
+    const oldId = (await clusterIdAt(scene, h1)) ?? '';
+    await loseMembers(scene, [h4]);
+    await scene.lab.stopAgent(h5, 'SIGTERM');
+    const restored = await run(scene, h1, await plan(scene, h1, '--discard-current', '--without', 'h5'));
+    const { operation } = restored.view;
+    await scene.lab.startAgent(h5);
+    await expect
+      .poll(async () => (await scene.lab.ask(h5, 'status', {})).fence?.state, PATIENT)
+      .toBe('superseded');
 
-  const made = await planUndo(scene, h1, operation);
-  expect(made.decided.hosts.map(({ agent, action }) => [agent, action])).toEqual([
-    ...['h1', 'h2', 'h3'].map((agent) => [agent, 'swap']),
-    ...[
-      ['h4', 'vacate'],
-      ['h5', 'keep'],
-    ],
-  ]);
-  const { view } = await run(scene, h1, made);
+    const made = await planUndo(scene, h1, operation);
+    expect(made.decided.hosts.map(({ agent, action }) => [agent, action])).toEqual([
+      ...['h1', 'h2', 'h3'].map((agent) => [agent, 'swap']),
+      ...[
+        ['h4', 'vacate'],
+        ['h5', 'keep'],
+      ],
+    ]);
+    const { view } = await run(scene, h1, made);
 
-  expect(view.phase).toBe('finished');
-  expect(view.next[0]).toBe('lifeboat member rejoin  # on h4, which has no etcd member now');
-  for (const host of [h1, h2, h3]) expect(await contentsOf(scene, host)).toEqual(old);
-  await expect.poll(() => contentsOf(scene, h5).catch(() => []), PATIENT).toEqual(old);
-  await expect.poll(async () => (await scene.lab.ask(h5, 'status', {})).fence, PATIENT).toBeUndefined();
-  expect(await membersIn(h4)).toEqual([`member.before-${view.operation}`]);
-  expect(await scene.lab.cli(h4, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
-  await expect.poll(() => contentsOf(scene, h4), PATIENT).toEqual(old);
-  await expectClusterEverywhere(scene, oldId);
-  await expectTidy(scene);
-});
+    expect(view.phase).toBe('finished');
+    expect(view.next[0]).toBe('lifeboat member rejoin  # on h4, which has no etcd member now');
+    for (const host of [h1, h2, h3]) expect(await contentsOf(scene, host)).toEqual(old);
+    await expect.poll(() => contentsOf(scene, h5).catch(() => []), PATIENT).toEqual(old);
+    await expect.poll(async () => (await scene.lab.ask(h5, 'status', {})).fence, PATIENT).toBeUndefined();
+    expect(await membersIn(h4)).toEqual([`member.before-${view.operation}`]);
+    expect(await scene.lab.cli(h4, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+    await expect.poll(() => contentsOf(scene, h4), PATIENT).toEqual(old);
+    await expectClusterEverywhere(scene, oldId);
+    await expectTidy(scene);
+  },
+);
 
-test('the second restore of a cluster can be undone, and then the first one', async () => {
+variant('the second restore of a cluster can be undone, and then the first one', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const [h1, h2] = threeOf(scene);
   const first = await restoreOverMore(scene);

@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { scrape } from '../../support/scrape.ts';
 import { killForGood } from '../kill-for-good.ts';
@@ -106,26 +107,29 @@ test('a new cluster starts by itself only when all agents answer, or on request 
   expect(await lab.cli(h3, 'snapshot', 'delete', id)).toMatchObject({ exitCode: 3 });
 });
 
-test('a host that kept its data, but whose agent lost its state, keeps two wiped hosts waiting', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 100);
-  await lab.stopAgent(h3, 'SIGTERM');
-  await rm(join(h3.directory, 'state'), { recursive: true });
-  await wipe(scene, h1);
-  await wipe(scene, h2);
+variant(
+  'a host that kept its data, but whose agent lost its state, keeps two wiped hosts waiting',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, 100);
+    await lab.stopAgent(h3, 'SIGTERM');
+    await rm(join(h3.directory, 'state'), { recursive: true });
+    await wipe(scene, h1);
+    await wipe(scene, h2);
 
-  await Promise.all([h1, h2, h3].map((host) => lab.startAgent(host)));
-  for (const host of [h1, h2]) {
-    // h3 learns its members from its etcd, or cannot know them without a leader.
-    await expect
-      .poll(() => problemAt(scene, host), PATIENT)
-      .toMatch(/h3 (knows member|\(it has data of cluster)/);
-    expect(await lab.etcdPid(host)).toBe(0);
-  }
-  expect(await lab.etcdPid(h3)).toBeGreaterThan(0);
-});
+    await Promise.all([h1, h2, h3].map((host) => lab.startAgent(host)));
+    for (const host of [h1, h2]) {
+      // h3 learns its members from its etcd, or cannot know them without a leader.
+      await expect
+        .poll(() => problemAt(scene, host), PATIENT)
+        .toMatch(/h3 (knows member|\(it has data of cluster)/);
+      expect(await lab.etcdPid(host)).toBe(0);
+    }
+    expect(await lab.etcdPid(h3)).toBeGreaterThan(0);
+  },
+);
 
 test('a new cluster of wiped hosts does not replace the data of the third member, which is stopped', async () => {
   await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail });

@@ -2,6 +2,7 @@ import { execa } from 'execa';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { killProcessesNaming, processesNaming } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
@@ -36,17 +37,20 @@ test('the demo restores all acknowledged keys in 30 lines, and keeps the cluster
   await expect.poll(() => leftIn(place.path)).toEqual([]);
 });
 
-test('with --verbose, the demo shows the plan and what etcd reports, and leaves nothing behind', async () => {
-  await using place = await placeForDemo();
-  const { exitCode, all } = await startDemo(place.path, '--verbose');
+variant(
+  'with --verbose, the demo shows the plan and what etcd reports, and leaves nothing behind',
+  async () => {
+    await using place = await placeForDemo();
+    const { exitCode, all } = await startDemo(place.path, '--verbose');
 
-  expect({ exitCode, all }).toMatchObject({ exitCode: 0 });
-  expect(all).toContain('What will be lost');
-  expect(all).toContain('$ etcdctl endpoint hashkv --cluster');
-  expect(await leftIn(place.path)).toEqual([]);
-});
+    expect({ exitCode, all }).toMatchObject({ exitCode: 0 });
+    expect(all).toContain('What will be lost');
+    expect(all).toContain('$ etcdctl endpoint hashkv --cluster');
+    expect(await leftIn(place.path)).toEqual([]);
+  },
+);
 
-test('after Ctrl-C during the restore, the demo leaves nothing behind', async () => {
+variant('after Ctrl-C during the restore, the demo leaves nothing behind', async () => {
   await using place = await placeForDemo();
   const demo = startDemo(place.path);
   let output = '';

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ChangedKeys } from '../../../../src/formats/lost-keys.ts';
 import { findChangedKeys } from '../../../../src/health/member-data/changed-keys.ts';
+import { RUNS_ALL } from '../../../support/all-cases.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
 import { testVerifier } from '../../../support/thread-programs.ts';
@@ -57,12 +58,14 @@ test('the number is a minimum after a compaction, because deleted keys are gone'
     .toMatchObject({ keys: 1, isAtLeast: true });
 });
 
+const WRITES = RUNS_ALL ? 8000 : 2000;
+
 test('the keys can be counted while etcd writes', async () => {
   await using etcd = await startEtcd();
   await putMany(etcd, 500);
   const revision = await revisionOf(etcd);
   const written = new AbortController();
-  const writing = putMany(etcd, 8000, 300).finally(() => {
+  const writing = putMany(etcd, WRITES, 300).finally(() => {
     written.abort();
   });
   const counts: number[] = [];
@@ -72,5 +75,5 @@ test('the keys can be counted while etcd writes', async () => {
     await writing;
   }
   expect(counts).toEqual(counts.toSorted((a, b) => a - b));
-  expect((await changesOf(etcd, revision)).keys).toBe(8000);
+  expect((await changesOf(etcd, revision)).keys).toBe(WRITES);
 });

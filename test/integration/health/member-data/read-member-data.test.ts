@@ -6,6 +6,7 @@ import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { readMembers } from '../../../../src/etcd/client/cluster-reads.ts';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
 import { readMemberData } from '../../../../src/health/member-data/read-member-data.ts';
+import { variant } from '../../../support/all-cases.ts';
 import { startMembers, type EtcdMember } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl, startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
@@ -101,7 +102,7 @@ test(
   LOAD_TIMEOUT_MS,
 );
 
-test(
+variant(
   'a member that received a snapshot from the leader reports its revision, too',
   async () => {
     await using cluster = await startMembers(3);
@@ -120,7 +121,7 @@ test(
   LOAD_TIMEOUT_MS,
 );
 
-test(
+variant(
   'after two restores, a member reports only the members of the present cluster',
   async () => {
     await using cluster = await startMembers(3);
