@@ -5,7 +5,7 @@ import { askHelper, type UnitRequest } from '../../src/host/supervisor/control-h
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
 import { variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { builtPackage } from './agent-on-host.ts';
+import { builtPackage, quickPackage } from './agent-on-host.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
 import { PATIENT, type Host } from './host.ts';
@@ -43,7 +43,7 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
     certificates = await temporaryDirectory();
     [autobase, kubespray, debian, spare] = lab.hosts as [Host, Host, Host, Host];
     members = [autobase, kubespray, debian];
-    await copyFile(builtPackage(), join(lab.packages, basename(builtPackage())));
+    await copyFile(await quickPackage(), join(lab.packages, basename(builtPackage())));
     await makeCertificates(certificates.path, lab.hosts);
     await Promise.all([prepare(autobase, AUTOBASE), prepare(kubespray, KUBESPRAY), prepare(debian, DEBIAN)]);
     if (OTHER_ROOT === undefined) await imitateOldPolkit(autobase);

@@ -105,6 +105,8 @@ make_image() {
     "$root"/{etc,var/lib}/etcd-lifeboat "$root/etc/etcd" "$root/var/lib/etcd" "$root"/var/log/journal/*
   # With it each installation would index all manual pages anew.
   rm -f "$root/var/lib/man-db/auto-update"
+  # Each `apt install` would read them, although no machine reaches a mirror.
+  rm -rf "$root"/var/lib/apt/lists/*
   # It asks who wants to log in, on a console that is not there.
   ln -sf /dev/null "$root/etc/systemd/system/getty.target"
   mkdir -p "$root/var/log/journal"

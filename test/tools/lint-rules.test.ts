@@ -1,13 +1,17 @@
 import { ESLint } from 'eslint';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import tseslint from 'typescript-eslint';
 import { expect, test } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
+/** These rules need no types, and it takes many seconds to load those of the whole program. */
+const eslint = new ESLint({ cwd: ROOT, overrideConfig: tseslint.configs.disableTypeChecked });
+
 /** Returns the forbidden syntax that ESLint finds in the text if it is in this file. */
 async function forbiddenIn(text: string, file: string): Promise<string[]> {
-  const results = await new ESLint({ cwd: ROOT }).lintText(text, { filePath: join(ROOT, file) });
+  const results = await eslint.lintText(text, { filePath: join(ROOT, file) });
   return results
     .flatMap(({ messages }) => messages)
     .filter(({ ruleId }) => ruleId === 'no-restricted-syntax')
