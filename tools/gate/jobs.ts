@@ -45,12 +45,16 @@ const BUILT: readonly Stage[] = [...CHECKED, 'build'];
 const NEED_PACKAGES: readonly Stage[] = ['package', 'kubernetes', 'hosts'];
 
 /** They read and write the files of etcd, whose content depends on its release. */
-const FORMATS = ['test/integration/etcd/data-directory/', 'test/integration/health/member-data/'];
+const FORMATS = [
+  'test/scenes/copied-database.test.ts',
+  'test/integration/etcd/data-directory/',
+  'test/integration/health/member-data/',
+];
 /** It begins on 3.4, and upgrades to all other releases by itself. */
 const UPGRADE = 'test/integration/etcd/data-directory/upgrade.test.ts';
-/** It compares names, which do not depend on the release of etcd. */
-const NAMES = 'test/scenes/released-interface.test.ts';
 const RESTORE = 'test/scenes/lost-quorum.test.ts';
+
+const CLUSTER_FILES_IN_JOB = 4;
 
 /** The job for the files in which `npm test` skipped a test, because a program was missing. */
 export const SKIPPED_BY_NPM_TEST = 'skipped by npm test';
@@ -66,7 +70,7 @@ export function listJobs(testFiles: readonly string[]): Job[] {
       .filter((path) => !path.includes('/unit/'))
       .map((path) => tests(stage, path, [path]));
   // Most clusters use 3.6.
-  const onMainRelease = below('test/scenes/', ...FORMATS).filter((path) => ![UPGRADE, NAMES].includes(path));
+  const onMainRelease = below(RESTORE, ...FORMATS).filter((path) => path !== UPGRADE);
   return [
     script('format', 'format:check', []),
     script('types', 'types', []),
@@ -83,7 +87,7 @@ export function listJobs(testFiles: readonly string[]): Job[] {
     ...eachFile('hosts'),
     ...eachFile('disasters'),
     ...eachFile('package'),
-    ...eachFile('cluster'),
+    ...inGroups('cluster', below('test/cluster/'), CLUSTER_FILES_IN_JOB),
     ...onRelease('3.6', onMainRelease),
     ...eachFolder('integration', below('test/integration/', 'test/tools/')),
     tests('integration', SKIPPED_BY_NPM_TEST, []),
@@ -125,6 +129,15 @@ function eachFolder(stage: Stage, files: readonly string[]): Job[] {
       files.filter((path) => dirname(path) === folder),
     ),
   );
+}
+
+/** Like `eachFolder`, for folders that would take too long as one job. */
+function inGroups(stage: Stage, files: readonly string[], size: number): Job[] {
+  return Array.from({ length: Math.ceil(files.length / size) }, (_, index) => {
+    const group = files.slice(index * size, (index + 1) * size);
+    const [first = '', ...others] = group;
+    return tests(stage, others.length === 0 ? first : `${first} and ${others.length} more`, group);
+  });
 }
 
 function onRelease(etcd: string, files: readonly string[]): Job[] {
