@@ -4,7 +4,13 @@ import { expect, vi } from 'vitest';
 import type { OperationView } from '../../src/formats/operation-view.ts';
 import type { OperationPlan, RestorePlan, UndoPlan } from '../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
-import { startLab, type LabCluster, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
+import {
+  inOwnSession,
+  startLab,
+  type LabCluster,
+  type LabHost,
+  type LabOptions,
+} from '../support/lab-cluster.ts';
 import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
@@ -22,7 +28,12 @@ export interface Scene extends AsyncDisposable {
 export async function openScene(options: Omit<LabOptions, 'directory'>): Promise<Scene> {
   const scratch = await temporaryDirectory();
   try {
-    const lab = await startLab({ node: QUICK_NODE, ...options, directory: scratch.path });
+    const lab = await startLab({
+      node: QUICK_NODE,
+      launcher: inOwnSession,
+      ...options,
+      directory: scratch.path,
+    });
     const hosts = lab.hosts.slice(0, options.started);
     if (hosts.length < lab.hosts.length) await allowNewCluster(lab, hosts);
     return {

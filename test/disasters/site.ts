@@ -5,6 +5,7 @@ import { majorityOf } from '../../src/base/majority.ts';
 import { etcdBinary } from '../support/etcd/etcd-binaries.ts';
 import { freePorts } from '../support/free-port.ts';
 import {
+  inOwnSession,
   killProcessesNaming,
   processesNaming,
   startLab,
@@ -194,6 +195,7 @@ export async function openSite(
     '--election-timeout': '1000',
   }));
   const lab = await startLab({
+    launcher: inOwnSession,
     ...extras,
     ...credentials.lab,
     hosts: scenario.members,

@@ -21,6 +21,14 @@ const ASK_TIMEOUT_MS = 60_000;
 /** Long enough for a busy machine that starts three agents and three members at the same time. */
 const START_TIMEOUT_MS = 120_000;
 
+/**
+ * A `launcher` that gives each agent a session, as a service has. Linux shares the CPU among
+ * sessions first, so each busy etcd would otherwise get as much as all agents together.
+ */
+export function inOwnSession(): readonly string[] {
+  return ['setsid'];
+}
+
 type LabConfig = Record<string, Record<string, unknown>>;
 
 export interface LabOptions {

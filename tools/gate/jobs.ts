@@ -84,7 +84,8 @@ export function listJobs(testFiles: readonly string[]): Job[] {
     // Its control plane gives up if it waits too long for a core.
     ...eachFile('kubernetes').map((job) => ({ ...job, slots: 3 })),
     ...['lint', 'layers', 'dead', 'proto:check', 'docs:check'].map((name) => script('lint', name, CHECKED)),
-    ...eachFile('hosts'),
+    // Three hosts keep more than one core busy.
+    ...eachFile('hosts').map((job) => ({ ...job, slots: 2 })),
     ...eachFile('disasters'),
     ...eachFile('package'),
     ...inGroups('cluster', below('test/cluster/'), CLUSTER_FILES_IN_JOB),

@@ -18,6 +18,12 @@ const IN_PID_NAMESPACE = [
 ];
 
 /**
+ * Linux shares the CPU among sessions first. In one session, all jobs together would get no more
+ * than one service of a lab. Ctrl-C does not reach another session, so the job dies with the gate.
+ */
+const IN_OWN_SESSION = ['setsid', 'setpriv', '--pdeathsig', 'KILL', '--'];
+
+/**
  * The gate decides what runs at once. With the cache, only the first job transforms a source file.
  */
 const VITEST_OPTIONS = ['run', '--no-file-parallelism', '--experimental.fsModuleCache'];
@@ -57,7 +63,7 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
 function commandOf({ runner, words }: Job): string[] {
   if (runner === 'command') return [...words];
   return [
-    ...(process.getuid?.() === 0 ? IN_PID_NAMESPACE : []),
+    ...(process.getuid?.() === 0 ? [...IN_OWN_SESSION, ...IN_PID_NAMESPACE] : []),
     ...(runner === 'vitest' ? [process.execPath, VITEST, ...VITEST_OPTIONS] : []),
     ...words,
     ...REPEAT_LAB_FAILURES,

@@ -68,8 +68,6 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     const s3 = { ...server.settings, endpoint: proxy.url };
     scene = await openHealthyScene({
       hosts: 2,
-      // Uploads have the lowest priority. Linux shares the CPU between sessions first, so other tests do not starve them.
-      launcher: () => ['setsid'],
       configure: (config) => ({
         ...config,
         snapshots: { copies: 0, offsite: { s3, encryptTo: 'none', throttle: true } },
