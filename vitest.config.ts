@@ -21,6 +21,7 @@ const CLUSTER = {
   globalSetup: PREPARED,
   testTimeout: 480_000,
   hookTimeout: 240_000,
+  expect: POLL,
   maxWorkers: Math.max(3, Math.floor(CORES / 2)),
 };
 

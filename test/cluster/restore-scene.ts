@@ -7,6 +7,7 @@ import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
 import {
   inOwnSession,
   startLab,
+  type CliResult,
   type LabCluster,
   type LabHost,
   type LabOptions,
@@ -305,4 +306,16 @@ export function runInBackground(scene: Scene, host: LabHost, made: OperationPlan
 /** Returns a command as `lab.cli` on this host advises it. */
 export function advised({ socket }: LabHost, command: string): string {
   return command.replace(/^lifeboat /, `$&--socket ${socket} `);
+}
+
+/**
+ * Returns the first `lifeboat status` that has the advice for the cluster. The command waits only
+ * five seconds for it, which a busy machine can need for the first survey.
+ */
+export async function statusWithAdvice({ lab }: Pick<Scene, 'lab'>, host: LabHost): Promise<CliResult> {
+  return await vi.waitFor(async () => {
+    const result = await lab.cli(host, 'status');
+    expect(result.stdout).not.toContain('the advice for the cluster is unknown: no answer within');
+    return result;
+  }, PATIENT);
 }

@@ -13,6 +13,7 @@ import {
   refused,
   run,
   save,
+  statusWithAdvice,
   type Scene,
 } from '../restore-scene.ts';
 
@@ -89,7 +90,7 @@ test('a practice restore only reads, and after a take-over both clusters report 
   }
   const command = 'lifeboat snapshot take-over-store';
   expect(await offsiteCheckOf(practice, spare)).toContain(command);
-  expect((await practice.lab.cli(spare, 'status')).stdout).toContain(advised(spare, command));
+  expect((await statusWithAdvice(practice, spare)).stdout).toContain(advised(spare, command));
   const { problems = [] } = await practice.lab.ask(spare, 'cluster.status', {});
   expect(problems.map(({ id }) => id)).toEqual(['offsite-read-only']);
   expect(await filesOfStore()).toEqual(before);

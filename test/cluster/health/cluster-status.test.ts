@@ -17,6 +17,7 @@ import {
   run,
   runInBackground,
   save,
+  statusWithAdvice,
   threeOf,
   viewAt,
   type Scene,
@@ -121,7 +122,7 @@ test('the page and `status --all` show the same in each situation, with the next
   // Nobody can tell whether the members of the silent hosts run.
   const alone = await expectStatus(scene, h3, 'h3 runs without quorum at revision ');
   expect(alone.doubt).toContain('It is unknown whether the cluster works: ');
-  expect((await lab.cli(h3, 'status')).stdout).toMatch(/next\n.*h3.*\n.*snapshot save\n.*h1/);
+  expect((await statusWithAdvice(scene, h3)).stdout).toMatch(/next\n.*h3.*\n.*snapshot save\n.*h1/);
 });
 
 test('`status --watch` updates until Ctrl-C', async () => {

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { METRICS } from '../../../src/agent/monitoring/metric-definitions.ts';
 import { FORMER_METRICS } from '../../../src/formats/former-names.ts';
 import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
@@ -11,7 +11,7 @@ import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { freeze } from '../../support/host/freeze-process.ts';
 import type { LabHost, LabOptions } from '../../support/lab-cluster.ts';
 import { HAS_PROMTOOL, promtool } from '../../support/promtool.ts';
-import { scrape } from '../../support/scrape.ts';
+import { scrape, type Scraped } from '../../support/scrape.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   loseMembers,
@@ -40,6 +40,15 @@ async function value(
   return (await scrape(host.monitoringUrl)).value(`etcd_lifeboat_${name}`, labels);
 }
 
+/** A scrape leaves out what etcd does not tell within two seconds. */
+async function scrapeWithEtcd(host: LabHost): Promise<Scraped> {
+  return await vi.waitFor(async () => {
+    const scraped = await scrape(host.monitoringUrl);
+    expect(scraped.value('etcd_lifeboat_etcd_has_quorum')).toBe(1);
+    return scraped;
+  }, PATIENT);
+}
+
 async function readyz(host: LabHost): Promise<[number, string]> {
   const response = await fetch(`${host.monitoringUrl}/readyz`);
   return [response.status, await response.text()];
@@ -63,7 +72,7 @@ test('an agent exports every metric that is documented, in the form that Prometh
   // One of the scheduled test restores boots it.
   await expect.poll(() => value(host, 'test_restore_runs_total', { outcome: 'done' }), PATIENT).toBe(1);
   await expect.poll(() => value(host, 'newest_offsite_copy_timestamp_seconds'), PATIENT).toBeDefined();
-  const running = await scrape(host.monitoringUrl);
+  const running = await scrapeWithEtcd(host);
   // A restore that nobody can read back is stuck, and binds the host.
   await scene.lab.stopAgent(host, 'SIGTERM');
   await writeUnreadableOperation(host);
@@ -119,7 +128,7 @@ test('a member that hangs costs a scrape little, and a member that is gone is se
   const host = scene.lab.host(0);
   const pid = await scene.lab.etcdPid(host);
   await expect.poll(() => value(host, 'etcd_has_quorum'), PATIENT).toBe(1);
-  expect(await value(host, 'etcd_is_leader')).toBe(1);
+  expect((await scrapeWithEtcd(host)).value('etcd_lifeboat_etcd_is_leader')).toBe(1);
 
   await freeze(pid);
   try {
@@ -155,7 +164,7 @@ test('a snapshot makes the host ready and moves its timestamps, and a peer that 
   await expect
     .poll(() => value(host, 'newest_verified_snapshot_timestamp_seconds'), PATIENT)
     .toBe(Date.parse(first.takenAt) / 1000);
-  expect(await readyz(host)).toEqual([200, 'ok\n']);
+  await expect.poll(() => readyz(host), PATIENT).toEqual([200, 'ok\n']);
   await putKeys(host, 100);
   const second = await save(scene, host);
   await expect.poll(() => value(host, 'newest_verified_snapshot_revision'), PATIENT).toBe(second.revision);

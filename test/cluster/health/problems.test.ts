@@ -92,7 +92,7 @@ test('a database above its quota is critical before etcd raises the alarm, and t
   await expectProblem(scene, host, 'quota-full', 'etcd.quota');
 
   expect(Number(await raftIndex())).toBe(Number(before));
-  expect((await fetch(`${host.monitoringUrl}/readyz`)).status).toBe(200);
+  await expect.poll(async () => (await fetch(`${host.monitoringUrl}/readyz`)).status, PATIENT).toBe(200);
   expect(await lab.ctl(host, 'alarm', 'list')).toBe('');
   await expect(lab.ctl(host, 'put', 'a', 'b')).rejects.toThrow('database space exceeded');
 });

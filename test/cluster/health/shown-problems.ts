@@ -7,7 +7,7 @@ import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
 import { scrape } from '../../support/scrape.ts';
-import { advised, PATIENT, type Scene } from '../restore-scene.ts';
+import { advised, PATIENT, statusWithAdvice, type Scene } from '../restore-scene.ts';
 
 /** Returns the IDs of the problems of the cluster. The labs have no off-site copies. */
 export async function problemIds({ lab }: Scene, host: LabHost): Promise<string[]> {
@@ -33,7 +33,7 @@ export async function expectProblem(
   const isCritical = problem.severity === 'critical';
   expect(levelOf(cluster)).toBe(isCritical ? 'down' : 'warning');
   const [own, all, doctor] = await Promise.all([
-    lab.cli(host, 'status'),
+    statusWithAdvice(scene, host),
     lab.cli(host, 'status', '--all'),
     lab.cli(host, 'doctor'),
   ]);

@@ -47,10 +47,7 @@ test('an agent without peers does not restore while other members of its cluster
 });
 
 test('an etcd that runs and does not answer its agent can have quorum', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 1,
-    overrides: () => ({ etcd: { requestTimeoutSeconds: 1 } }),
-  });
+  await using scene = await openHealthyScene({ hosts: 1 });
   const h1 = scene.lab.host(0);
   await save(scene, h1);
   await freeze(await scene.lab.etcdPid(h1));

@@ -18,6 +18,7 @@ import {
   refused,
   run,
   save,
+  statusWithAdvice,
   threeOf,
   untilStopped,
   type Refusal,
@@ -57,7 +58,7 @@ test('a host that missed a restore is fenced when it comes back, and rejoins the
     newClusterId: newId,
     next: ['lifeboat member rejoin'],
   });
-  expect((await scene.lab.cli(h3, 'status')).stdout).toContain(advised(h3, 'lifeboat member rejoin'));
+  expect((await statusWithAdvice(scene, h3)).stdout).toContain(advised(h3, 'lifeboat member rejoin'));
   expect(await metricAt(h3, 'etcd_lifeboat_fenced')).toBe('1');
   expect(await metricAt(h1, 'etcd_lifeboat_fenced')).toBe('0');
   const ready = await fetch(`${h3.monitoringUrl}/readyz`);

@@ -12,6 +12,7 @@ import {
   refused,
   run,
   save,
+  statusWithAdvice,
   threeOf,
   type Scene,
 } from '../restore-scene.ts';
@@ -44,7 +45,7 @@ test('a replaced cluster that still has quorum is not stopped: the operator deci
     await expect
       .poll(fence, PATIENT)
       .toMatchObject({ state: 'rival', clusterId: oldId, newClusterId: newId });
-    expect((await scene.lab.cli(host, 'status')).stdout).toContain('TWO CLUSTERS');
+    expect((await statusWithAdvice(scene, host)).stdout).toContain('TWO CLUSTERS');
   }
   await untilServing(scene, h1);
   expect(await refused(scene, h1, 'restore', 'plan')).toMatchObject({ code: 'GUARD_QUORUM_ALIVE' });
@@ -62,7 +63,6 @@ variant(
   async () => {
     await using scene = await openHealthyScene({
       hosts: 3,
-      overrides: () => ({ etcd: { requestTimeoutSeconds: 1 } }),
     });
     const [h1, h2, h3] = threeOf(scene);
     await save(scene, h1);

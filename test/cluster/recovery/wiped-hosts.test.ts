@@ -17,6 +17,7 @@ import {
   putKeys,
   run,
   save,
+  statusWithAdvice,
   threeOf,
   type Scene,
 } from '../restore-scene.ts';
@@ -97,11 +98,13 @@ test('a new cluster starts by itself only when all agents answer, or on request 
   const { id, revision } = saved;
   expect((await lab.ask(h3, 'status', {})).etcd.snapshotAhead).toEqual({ id, revision });
   const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*lifeboat status --all`, 's');
-  const { stdout } = await lab.cli(h3, 'status');
+  const { stdout } = await statusWithAdvice(scene, h3);
   expect(stdout).toMatch(lost);
   expect(stdout).toContain(advised(h3, 'lifeboat restore plan --discard-current'));
   expect((await lab.cli(h3, 'doctor')).stdout).toMatch(lost);
-  expect((await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {})).toBe(1);
+  await expect
+    .poll(async () => (await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {}), PATIENT)
+    .toBe(1);
   expect((await lab.ask(h1, 'status', {})).etcd.snapshotAhead).toBeUndefined();
   expect(await save(scene, h3)).toMatchObject({ clusterId: saved.clusterId });
   expect(await lab.cli(h3, 'snapshot', 'delete', id)).toMatchObject({ exitCode: 3 });

@@ -119,9 +119,10 @@ for (const { name, complete, isThere } of SHELLS) {
       const at = async (...line: string[]): Promise<string[]> =>
         await complete(['--socket', agent.socketPath, ...line], directory.path, env);
 
-      expect(await at('restore', 'undo', '')).toEqual([RESTORE]);
-      expect(await at('snapshot', 'delete', '2026')).toEqual([SNAPSHOT]);
-      expect(await at('restore', 'plan', '--snapshot', 'abc')).toEqual(['abc123']);
+      // The completion waits only half a second for the agent.
+      await expect.poll(() => at('restore', 'undo', '')).toEqual([RESTORE]);
+      await expect.poll(() => at('snapshot', 'delete', '2026')).toEqual([SNAPSHOT]);
+      await expect.poll(() => at('restore', 'plan', '--snapshot', 'abc')).toEqual(['abc123']);
       expect(await complete(['--socket', '/absent', 'restore', 'undo', ''], '/', env)).toEqual([]);
     },
   );
