@@ -61,9 +61,7 @@ test('a replaced cluster that still has quorum is not stopped: the operator deci
 variant(
   'a replaced member that does not answer its agent is not stopped while its cluster can have quorum',
   async () => {
-    await using scene = await openHealthyScene({
-      hosts: 3,
-    });
+    await using scene = await openHealthyScene({ hosts: 3 });
     const [h1, h2, h3] = threeOf(scene);
     await save(scene, h1);
     for (const host of [h2, h3]) await scene.lab.stopAgent(host, 'SIGTERM');
