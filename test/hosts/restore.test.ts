@@ -86,7 +86,8 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
         return snapshots.newestVerified?.revision === etcd.revision;
       }, PATIENT)
       .toBe(true);
-    expect(await host1.run('lifeboat', 'snapshot', 'list')).toMatch(/ ago +hashed/);
+    // At first, its age is "just now".
+    await expect.poll(() => host1.run('lifeboat', 'snapshot', 'list'), PATIENT).toMatch(/ ago +hashed/);
     expect(await host1.run('lifeboat', 'snapshot', 'verify', '--all')).toMatch(/^valid /m);
     await onAll(scene, (host) => setUpAgent(scene, host));
     await expectClusterComplete(scene);

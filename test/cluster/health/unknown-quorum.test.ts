@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { freeze } from '../../support/host/freeze-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { loseMembers, openHealthyScene, plan, refused, save, threeOf } from '../restore-scene.ts';
+import { loseMembers, openHealthyScene, PATIENT, plan, refused, save, threeOf } from '../restore-scene.ts';
 
 test('a working cluster that refuses the password of the agents is not reported as lost', async () => {
   await using secrets = await temporaryDirectory();
@@ -43,7 +43,8 @@ test('an agent without peers does not restore while other members of its cluster
   expect(refusal).toMatchObject({ exitCode: 3, code: 'GUARD_QUORUM_UNKNOWN' });
   // The agent can have read the members before they had names.
   expect(refusal.message).toContain(`no agent answers for it, but ${h2.peerUrl} accepts connections`);
-  await scene.lab.ctl(h2, 'put', 'still', 'serving');
+  // If h1 was the leader, etcd drops writes until the election.
+  await expect.poll(() => scene.lab.ctl(h2, 'put', 'still', 'serving'), PATIENT).toBe('OK');
 });
 
 test('an etcd that runs and does not answer its agent can have quorum', async () => {
