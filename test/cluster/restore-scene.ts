@@ -4,7 +4,14 @@ import { expect, vi } from 'vitest';
 import type { OperationView } from '../../src/formats/operation-view.ts';
 import type { OperationPlan, RestorePlan, UndoPlan } from '../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
-import { startLab, type LabCluster, type LabHost, type LabOptions } from '../support/lab-cluster.ts';
+import {
+  inOwnSession,
+  startLab,
+  type CliResult,
+  type LabCluster,
+  type LabHost,
+  type LabOptions,
+} from '../support/lab-cluster.ts';
 import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
@@ -22,7 +29,12 @@ export interface Scene extends AsyncDisposable {
 export async function openScene(options: Omit<LabOptions, 'directory'>): Promise<Scene> {
   const scratch = await temporaryDirectory();
   try {
-    const lab = await startLab({ node: QUICK_NODE, ...options, directory: scratch.path });
+    const lab = await startLab({
+      node: QUICK_NODE,
+      launcher: inOwnSession,
+      ...options,
+      directory: scratch.path,
+    });
     const hosts = lab.hosts.slice(0, options.started);
     if (hosts.length < lab.hosts.length) await allowNewCluster(lab, hosts);
     return {
@@ -294,4 +306,16 @@ export function runInBackground(scene: Scene, host: LabHost, made: OperationPlan
 /** Returns a command as `lab.cli` on this host advises it. */
 export function advised({ socket }: LabHost, command: string): string {
   return command.replace(/^lifeboat /, `$&--socket ${socket} `);
+}
+
+/**
+ * Returns the first `lifeboat status` that has the advice for the cluster. The command waits only
+ * five seconds for it, which a busy machine can need for the first survey.
+ */
+export async function statusWithAdvice({ lab }: Pick<Scene, 'lab'>, host: LabHost): Promise<CliResult> {
+  return await vi.waitFor(async () => {
+    const result = await lab.cli(host, 'status');
+    expect(result.stdout).not.toContain('the advice for the cluster is unknown: no answer within');
+    return result;
+  }, PATIENT);
 }

@@ -45,12 +45,16 @@ const BUILT: readonly Stage[] = [...CHECKED, 'build'];
 const NEED_PACKAGES: readonly Stage[] = ['package', 'kubernetes', 'hosts'];
 
 /** They read and write the files of etcd, whose content depends on its release. */
-const FORMATS = ['test/integration/etcd/data-directory/', 'test/integration/health/member-data/'];
+const FORMATS = [
+  'test/scenes/copied-database.test.ts',
+  'test/integration/etcd/data-directory/',
+  'test/integration/health/member-data/',
+];
 /** It begins on 3.4, and upgrades to all other releases by itself. */
 const UPGRADE = 'test/integration/etcd/data-directory/upgrade.test.ts';
-/** It compares names, which do not depend on the release of etcd. */
-const NAMES = 'test/scenes/released-interface.test.ts';
 const RESTORE = 'test/scenes/lost-quorum.test.ts';
+
+const CLUSTER_FILES_IN_JOB = 4;
 
 /** The job for the files in which `npm test` skipped a test, because a program was missing. */
 export const SKIPPED_BY_NPM_TEST = 'skipped by npm test';
@@ -66,7 +70,7 @@ export function listJobs(testFiles: readonly string[]): Job[] {
       .filter((path) => !path.includes('/unit/'))
       .map((path) => tests(stage, path, [path]));
   // Most clusters use 3.6.
-  const onMainRelease = below('test/scenes/', ...FORMATS).filter((path) => ![UPGRADE, NAMES].includes(path));
+  const onMainRelease = below(RESTORE, ...FORMATS).filter((path) => path !== UPGRADE);
   return [
     script('format', 'format:check', []),
     script('types', 'types', []),
@@ -80,10 +84,11 @@ export function listJobs(testFiles: readonly string[]): Job[] {
     // Its control plane gives up if it waits too long for a core.
     ...eachFile('kubernetes').map((job) => ({ ...job, slots: 3 })),
     ...['lint', 'layers', 'dead', 'proto:check', 'docs:check'].map((name) => script('lint', name, CHECKED)),
-    ...eachFile('hosts'),
+    // Three hosts keep more than one core busy.
+    ...eachFile('hosts').map((job) => ({ ...job, slots: 2 })),
     ...eachFile('disasters'),
     ...eachFile('package'),
-    ...eachFile('cluster'),
+    ...inGroups('cluster', below('test/cluster/'), CLUSTER_FILES_IN_JOB),
     ...onRelease('3.6', onMainRelease),
     ...eachFolder('integration', below('test/integration/', 'test/tools/')),
     tests('integration', SKIPPED_BY_NPM_TEST, []),
@@ -125,6 +130,15 @@ function eachFolder(stage: Stage, files: readonly string[]): Job[] {
       files.filter((path) => dirname(path) === folder),
     ),
   );
+}
+
+/** Like `eachFolder`, for folders that would take too long as one job. */
+function inGroups(stage: Stage, files: readonly string[], size: number): Job[] {
+  return Array.from({ length: Math.ceil(files.length / size) }, (_, index) => {
+    const group = files.slice(index * size, (index + 1) * size);
+    const [first = '', ...others] = group;
+    return tests(stage, others.length === 0 ? first : `${first} and ${others.length} more`, group);
+  });
 }
 
 function onRelease(etcd: string, files: readonly string[]): Job[] {

@@ -9,6 +9,7 @@ import { readSigners } from '../../../src/host/identity/signers-file.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { buildRelease, programIn } from '../../../tools/release/build-release.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
+import { variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
@@ -198,28 +199,32 @@ test('with a CA, a removed host stays trusted and cannot connect, and a distrust
   await expectTrust(site, h1, { [id]: 'trusted' });
 });
 
-test('with a secret, a distrust names the host with an earlier release, which can read the audit log', async () => {
-  // The last release that knows no distrust.
-  const previous = programIn(await buildRelease('dcf06fc'));
-  let outdated = 'h2';
-  const site = await openSite({ program: ({ name }) => (name === outdated ? previous : LIFEBOAT) });
-  const { lab } = site;
-  const [h1, h2, h3] = threeOf(site);
-  await untilLinked(lab);
-  const [early, late] = [await storeCopy(site, h3, 5), await storeCopy(site, h3)];
+variant(
+  'with a secret, a distrust names the host with an earlier release, which can read the audit log',
+  async () => {
+    // The last release that knows no distrust.
+    const previous = programIn(await buildRelease('dcf06fc'));
+    let outdated = 'h2';
+    const site = await openSite({ program: ({ name }) => (name === outdated ? previous : LIFEBOAT) });
+    const { lab } = site;
+    const [h1, h2, h3] = threeOf(site);
+    await untilLinked(lab);
+    const [early, late] = [await storeCopy(site, h3, 5), await storeCopy(site, h3)];
 
-  const { stdout } = await lab.cli(h1, 'member', 'forget', 'h3', '--distrust', '3d', '--yes');
-  expect(stdout).toMatch(/h2 +runs an earlier release/);
-  expect(stdout).toContain('Remove h3 from `mesh.peers`');
-  expect(stdout).toContain('h3 can connect and sign under any name');
-  expect(await lab.agentLog(h1)).not.toContain('cannot exchange the list');
+    const { stdout } = await lab.cli(h1, 'member', 'forget', 'h3', '--distrust', '3d', '--yes');
+    expect(stdout).toMatch(/h2 +runs an earlier release/);
+    expect(stdout).toContain('Remove h3 from `mesh.peers`');
+    expect(stdout).toContain('h3 can connect and sign under any name');
+    expect(await lab.agentLog(h1)).not.toContain('cannot exchange the list');
 
-  // h2 is upgraded, and the commands on h1 are those of the previous release.
-  outdated = 'h1';
-  await restartWith(site, h2, ({ peers }) => ({ peers: peers.filter(({ name }) => name !== 'h3') }));
-  await expectTrust(site, h2, { [early]: 'trusted', [late]: DISTRUSTED });
-  const auditFile = join(h1.directory, 'state', 'audit.jsonl');
-  const { stdout: shown } = await lab.cli(h1, 'audit', 'show', auditFile);
-  expect(shown).toMatch(/forgotten: h3, by .*distrust what it stored after/);
-  expect(await lab.cli(h1, 'audit', 'verify', auditFile)).toMatchObject({ exitCode: 0 });
-}, 600_000);
+    // h2 is upgraded, and the commands on h1 are those of the previous release.
+    outdated = 'h1';
+    await restartWith(site, h2, ({ peers }) => ({ peers: peers.filter(({ name }) => name !== 'h3') }));
+    await expectTrust(site, h2, { [early]: 'trusted', [late]: DISTRUSTED });
+    const auditFile = join(h1.directory, 'state', 'audit.jsonl');
+    const { stdout: shown } = await lab.cli(h1, 'audit', 'show', auditFile);
+    expect(shown).toMatch(/forgotten: h3, by .*distrust what it stored after/);
+    expect(await lab.cli(h1, 'audit', 'verify', auditFile)).toMatchObject({ exitCode: 0 });
+  },
+  600_000,
+);

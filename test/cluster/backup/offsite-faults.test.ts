@@ -68,8 +68,6 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     const s3 = { ...server.settings, endpoint: proxy.url };
     scene = await openHealthyScene({
       hosts: 2,
-      // Uploads have the lowest priority. Linux shares the CPU between sessions first, so other tests do not starve them.
-      launcher: () => ['setsid'],
       configure: (config) => ({
         ...config,
         snapshots: { copies: 0, offsite: { s3, encryptTo: 'none', throttle: true } },
@@ -227,15 +225,16 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     });
   });
 
-  test.runIf(process.getuid?.() === 0)(
-    'a server with a full disk only delays the copy (only root can mount)',
-    async () => {
-      await removeCopies();
-      await using _disk = await mountSmallDisk(server.bucketDirectory, 4 * DATABASE_MIB);
-      await fill(server.bucketDirectory);
-      await expectCopyLater(/WAITS +REMOTE_UNAVAILABLE: s3:/, () => makeRoom(server.bucketDirectory));
-    },
-  );
+  if (RUNS_ALL)
+    test.runIf(process.getuid?.() === 0)(
+      'a server with a full disk only delays the copy (only root can mount)',
+      async () => {
+        await removeCopies();
+        await using _disk = await mountSmallDisk(server.bucketDirectory, 4 * DATABASE_MIB);
+        await fill(server.bucketDirectory);
+        await expectCopyLater(/WAITS +REMOTE_UNAVAILABLE: s3:/, () => makeRoom(server.bucketDirectory));
+      },
+    );
 });
 
 async function callAtFile(directory: string, name: RegExp, call: () => void): Promise<void> {

@@ -1,6 +1,7 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -12,6 +13,7 @@ import {
   refused,
   run,
   save,
+  statusWithAdvice,
   type Scene,
 } from '../restore-scene.ts';
 
@@ -88,7 +90,7 @@ test('a practice restore only reads, and after a take-over both clusters report 
   }
   const command = 'lifeboat snapshot take-over-store';
   expect(await offsiteCheckOf(practice, spare)).toContain(command);
-  expect((await practice.lab.cli(spare, 'status')).stdout).toContain(advised(spare, command));
+  expect((await statusWithAdvice(practice, spare)).stdout).toContain(advised(spare, command));
   const { problems = [] } = await practice.lab.ask(spare, 'cluster.status', {});
   expect(problems.map(({ id }) => id)).toEqual(['offsite-read-only']);
   expect(await filesOfStore()).toEqual(before);
@@ -121,7 +123,7 @@ test('a practice restore only reads, and after a take-over both clusters report 
   }
 });
 
-test('a cluster goes on after a restore, the loss of one state directory, and an upgrade', async () => {
+variant('a cluster goes on after a restore, the loss of one state directory, and an upgrade', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   await using scene = await openCluster(store.path, 2);
   const [h1, h2] = [scene.lab.host(0), scene.lab.host(1)];

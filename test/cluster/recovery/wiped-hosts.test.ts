@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { scrape } from '../../support/scrape.ts';
 import { killForGood } from '../kill-for-good.ts';
@@ -16,6 +17,7 @@ import {
   putKeys,
   run,
   save,
+  statusWithAdvice,
   threeOf,
   type Scene,
 } from '../restore-scene.ts';
@@ -96,36 +98,41 @@ test('a new cluster starts by itself only when all agents answer, or on request 
   const { id, revision } = saved;
   expect((await lab.ask(h3, 'status', {})).etcd.snapshotAhead).toEqual({ id, revision });
   const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*lifeboat status --all`, 's');
-  const { stdout } = await lab.cli(h3, 'status');
+  const { stdout } = await statusWithAdvice(scene, h3);
   expect(stdout).toMatch(lost);
   expect(stdout).toContain(advised(h3, 'lifeboat restore plan --discard-current'));
   expect((await lab.cli(h3, 'doctor')).stdout).toMatch(lost);
-  expect((await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {})).toBe(1);
+  await expect
+    .poll(async () => (await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {}), PATIENT)
+    .toBe(1);
   expect((await lab.ask(h1, 'status', {})).etcd.snapshotAhead).toBeUndefined();
   expect(await save(scene, h3)).toMatchObject({ clusterId: saved.clusterId });
   expect(await lab.cli(h3, 'snapshot', 'delete', id)).toMatchObject({ exitCode: 3 });
 });
 
-test('a host that kept its data, but whose agent lost its state, keeps two wiped hosts waiting', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 100);
-  await lab.stopAgent(h3, 'SIGTERM');
-  await rm(join(h3.directory, 'state'), { recursive: true });
-  await wipe(scene, h1);
-  await wipe(scene, h2);
+variant(
+  'a host that kept its data, but whose agent lost its state, keeps two wiped hosts waiting',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, 100);
+    await lab.stopAgent(h3, 'SIGTERM');
+    await rm(join(h3.directory, 'state'), { recursive: true });
+    await wipe(scene, h1);
+    await wipe(scene, h2);
 
-  await Promise.all([h1, h2, h3].map((host) => lab.startAgent(host)));
-  for (const host of [h1, h2]) {
-    // h3 learns its members from its etcd, or cannot know them without a leader.
-    await expect
-      .poll(() => problemAt(scene, host), PATIENT)
-      .toMatch(/h3 (knows member|\(it has data of cluster)/);
-    expect(await lab.etcdPid(host)).toBe(0);
-  }
-  expect(await lab.etcdPid(h3)).toBeGreaterThan(0);
-});
+    await Promise.all([h1, h2, h3].map((host) => lab.startAgent(host)));
+    for (const host of [h1, h2]) {
+      // h3 learns its members from its etcd, or cannot know them without a leader.
+      await expect
+        .poll(() => problemAt(scene, host), PATIENT)
+        .toMatch(/h3 (knows member|\(it has data of cluster)/);
+      expect(await lab.etcdPid(host)).toBe(0);
+    }
+    expect(await lab.etcdPid(h3)).toBeGreaterThan(0);
+  },
+);
 
 test('a new cluster of wiped hosts does not replace the data of the third member, which is stopped', async () => {
   await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail });
