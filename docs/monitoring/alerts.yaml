@@ -206,13 +206,13 @@ groups:
           runbook_url: docs/runbook.md#lifeboatetcdnoquorum
 
       - alert: LifeboatEtcdDataLost
-        expr: etcd_lifeboat_etcd_data_lost == 1
+        expr: etcd_lifeboat_etcd_data_lost == 1 or ignoring (problem) etcd_lifeboat_problem{problem="history-ended"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: 'The etcd cluster of {{ $labels.instance }} has less data than its own snapshot'
-          description: 'Wiped hosts may have formed an empty cluster, or old data was put back. Stop the clients that write to etcd. `lifeboat status` names the snapshot, and `lifeboat status --all` shows the next step.'
+          summary: 'The etcd cluster of {{ $labels.instance }} does not continue its own data'
+          description: 'Wiped hosts may have formed an empty cluster, or old data was put back. Stop the clients that write to etcd. `lifeboat status` names the lost data, and `lifeboat status --all` shows the next step.'
           runbook_url: docs/runbook.md#lifeboatetcddatalost
 
       - alert: LifeboatEtcdDown

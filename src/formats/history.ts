@@ -7,13 +7,19 @@ import { etcdId, isoTime, sha256Hex } from './identifiers.ts';
 const index = z.int().nonnegative();
 
 /** The name of a history for operators. See `historyIdOf`. */
-export const historyId = z.string().regex(/^[0-9a-f]{12,16}$/, 'is not the ID of a history');
+export const historyId = z
+  .string()
+  .max(16)
+  .regex(/^[0-9a-f]{12,16}$/, 'is not the ID of a history');
 
 /**
  * The index and a hash of the last request up to an entry of the log, or `none`. Each request has
  * an ID from the clock, so two logs with the same link have the same requests up to there.
  */
-export const requestLink = z.string().regex(/^(none|\d{1,16}-[0-9a-f]{8})$/);
+export const requestLink = z
+  .string()
+  .max(32)
+  .regex(/^(none|\d{1,16}-[0-9a-f]{8})$/);
 
 export const MAX_ENDED_HISTORIES = 32;
 

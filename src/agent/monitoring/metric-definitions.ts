@@ -196,7 +196,7 @@ export const METRICS = {
   },
   etcd_lifeboat_etcd_data_lost: {
     type: 'gauge',
-    help: '1 if a snapshot on this host has a higher revision than the running cluster, although both belong to the same cluster.',
+    help: '1 if the running cluster does not continue its history, or has a lower revision than its snapshot on this host.',
   },
   etcd_lifeboat_etcd_revision: {
     type: 'gauge',

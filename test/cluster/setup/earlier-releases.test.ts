@@ -10,8 +10,8 @@ import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';
-import { identityOf } from '../../support/lab-identity.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
+import { identityOf } from '../../support/lab-identity.ts';
 import { lifeboat } from '../../support/lifeboat-command.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -19,6 +19,7 @@ import {
   contentsOf,
   expectContentsEverywhere,
   expectPhaseEverywhere,
+  openHealthyScene,
   openScene,
   PATIENT,
   plan,
@@ -34,12 +35,15 @@ import {
 const RELEASES = recordedReleases();
 const FIRST = RELEASES[0]?.commit ?? '';
 /** The releases whose agents work with those of today. The gate tests the newest one. */
-const PEERS = RELEASES.slice(RUNS_ALL ? 1 : -1).map(({ commit }) => commit);
+const PEERS = RELEASES.slice(RUNS_ALL ? 2 : -1).map(({ commit }) => commit);
+/** It refuses the fields of today's manifests. */
+const STRICT = RUNS_ALL ? ['dcf06fc'] : [];
 const KEEP_ETCD = { supervisor: { onAgentStop: 'leave' } };
 
 const programs = new Map<string, string>();
 beforeAll(async () => {
-  for (const commit of [FIRST, ...PEERS]) programs.set(commit, programIn(await buildRelease(commit)));
+  for (const commit of [FIRST, ...STRICT, ...PEERS])
+    programs.set(commit, programIn(await buildRelease(commit)));
 }, 600_000);
 
 /** The hosts run an earlier release until `upgrade`. */
@@ -117,7 +121,6 @@ test.each(PEERS)("agents of %s and of this release copy each other's snapshots",
     hosts: 2,
     program,
     overrides: () => ({ ...KEEP_ETCD, snapshots: { copies: 1 } }),
-    // dcf06fc knows neither the key nor the files.
     configure: (config, { name, configFile }) =>
       name === 'h1' ? { ...config, snapshots: { ...config['snapshots'], include: [configFile] } } : config,
   });
@@ -135,28 +138,74 @@ test.each(PEERS)("agents of %s and of this release copy each other's snapshots",
   }
 });
 
-test.each(PEERS)('a host joins an agent of %s, and can repeat that with any token', async (commit) => {
+test.each(STRICT)('a plan names the host that still runs %s', async (commit) => {
   await using scene = await openScene({
     hosts: 2,
-    started: 0,
-    program: hostsWith(commit, ['h2']).program,
-    configure: ({ mesh = {}, ...config }) => ({ ...config, mesh: { listen: mesh['listen'] } }),
+    program: hostsWith(commit, ['h1']).program,
+    overrides: () => KEEP_ETCD,
+  });
+  await untilLinked(scene.lab);
+  await save(scene, scene.lab.host(0));
+  for (const host of scene.hosts)
+    expect((await refused(scene, host, 'restore', 'plan', '--discard-current')).message).toContain(
+      'upgrade etcd-lifeboat on h2',
+    );
+});
+
+test.each(PEERS)("agents of %s and of this release make points from each other's log", async (commit) => {
+  let program = programs.get(commit) ?? '';
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    program: () => program,
+    overrides: () => ({ ...KEEP_ETCD, snapshots: { log: {} } }),
   });
   const { lab } = scene;
-  const [h1, h2] = [lab.host(0), lab.host(1)];
-  await createIdentity(identityOf(h1));
-  await lab.startAgent(h1);
-  const { address, token } = await lab.ask(h1, 'mesh.invite', { replaceKey: false, requestedBy: 'test' });
-  const { stateDir, ...self } = identityOf(h2);
-  const { signal } = new AbortController();
-  const joinWith = async (given: string) =>
-    (await joinCluster({ address, token: given, self, stateDir, signal })).peers;
-  const wrong = formatToken({ ...parseToken(token), secret: '1'.repeat(32) });
-
-  await expect(joinWith(wrong)).rejects.toThrow('the token is wrong');
-  expect(await joinWith(token)).toEqual(['h1']);
-  await expect.poll(() => joinWith(wrong), PATIENT).toEqual(['h1']);
+  const host = lab.host(0);
+  const warnings: string[][] = [];
+  for (const reader of [LIFEBOAT, program]) {
+    await putKeys(host, 1);
+    const revision = (await save(scene, host)).revision + 2;
+    await putKeys(host, 300);
+    await lab.cli(host, 'changes', '--since', 'now');
+    program = reader;
+    await restart(scene, host);
+    const { manifest, point } = await lab.ask(host, 'snapshot.point', {
+      point: { by: 'revision', revision },
+      identities: [],
+    });
+    const live = await lab.ctl(host, 'endpoint', 'hashkv', '--rev', `${revision}`);
+    expect(live).toContain(`, ${manifest.hashKv?.hash ?? 'none'}`);
+    expect(point.madeFrom).toContain('and the log');
+    warnings.push(point.warnings);
+  }
+  expect(warnings).toEqual([[expect.stringContaining('not checked in full')], []]);
 });
+
+test.each([...STRICT, ...PEERS])(
+  'a host joins an agent of %s, and can repeat that with any token',
+  async (commit) => {
+    await using scene = await openScene({
+      hosts: 2,
+      started: 0,
+      program: hostsWith(commit, ['h2']).program,
+      configure: ({ mesh = {}, ...config }) => ({ ...config, mesh: { listen: mesh['listen'] } }),
+    });
+    const { lab } = scene;
+    const [h1, h2] = [lab.host(0), lab.host(1)];
+    await createIdentity(identityOf(h1));
+    await lab.startAgent(h1);
+    const { address, token } = await lab.ask(h1, 'mesh.invite', { replaceKey: false, requestedBy: 'test' });
+    const { stateDir, ...self } = identityOf(h2);
+    const { signal } = new AbortController();
+    const joinWith = async (given: string) =>
+      (await joinCluster({ address, token: given, self, stateDir, signal })).peers;
+    const wrong = formatToken({ ...parseToken(token), secret: '1'.repeat(32) });
+
+    await expect(joinWith(wrong)).rejects.toThrow('the token is wrong');
+    expect(await joinWith(token)).toEqual(['h1']);
+    await expect.poll(() => joinWith(wrong), PATIENT).toEqual(['h1']);
+  },
+);
 
 test(`a plan names the hosts that still run ${FIRST}, and after their upgrade its restore can be undone`, async () => {
   const { program, upgrade } = hostsWith(FIRST);

@@ -26,6 +26,7 @@ const VALUES: Record<string, string[]> = {
   '--prefix': ['--$(keys)'],
   '--reason': ["h2's disk  # is gone"],
   '--revision': ['42'],
+  '--history': ['0123456789ab'],
   '--snapshot': ['20261123T143000Z-host-a-r42-0a1b2c'],
   '--without': ['h2', 'h3.example'],
 };

@@ -1,4 +1,4 @@
-import { cp, readFile, writeFile } from 'node:fs/promises';
+import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -96,16 +96,10 @@ test.each(MISTAKES)(
   { timeout: 120_000 },
   async (mistake, file, from, to) => {
     await using directory = await temporaryDirectory();
-    for (const part of [
-      'base',
-      'backup/offsite',
-      'backup/catalog',
-      'formats/committed-revision.ts',
-      'formats/snapshot-dispute.ts',
-      'formats/point-snapshot.ts',
-    ]) {
+    for (const part of ['base', 'backup/offsite', 'backup/catalog']) {
       await cp(join(SOURCES, part), join(directory.path, part), { recursive: true });
     }
+    await symlink(join(SOURCES, 'formats'), join(directory.path, 'formats'));
     const path = join(directory.path, file);
     const source = await readFile(path, 'utf8');
     expect(source.split(from)).toHaveLength(2);
