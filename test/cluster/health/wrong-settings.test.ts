@@ -30,8 +30,8 @@ async function openWrongScene(wrong: (host: LabHost) => EtcdSection) {
   return scene;
 }
 
-test.each<[string, (host: LabHost) => EtcdSection, string]>(
-  withVariants(
+test.each(
+  withVariants<[string, (host: LabHost) => EtcdSection, string]>(
     [
       ['data directory', ({ directory }) => ({ dataDir: join(directory, 'other') }), 'etcd.dataDir'],
       ['member name', () => ({ memberName: 'another' }), 'etcd.memberName'],
