@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
+import { namesOtherHistory } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf, isBaseFrom, isRestoredBase } from '../catalog/base-index.ts';
 import { isForRecipients } from './copy-recipients.ts';
@@ -86,7 +87,8 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
   const fromIndex = Math.max(await indexBefore(need, signal), renewedIndexOf(context));
   const own = (await catalog.list()).filter((each) => isBaseFrom(each, upload.chain, 0));
   const [latest] = own;
-  const copy = (await lookAtStore(context, signal)).copies.find(
+  const { copies } = await lookAtStore(context, signal);
+  const copy = copies.find(
     (each) =>
       isUsable(each) &&
       isForRecipients(each, recipients) &&
@@ -97,8 +99,23 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
   upload.hasLooked.forBase = true;
   if (copy !== undefined || findings.current?.isReadOnly === true || !isOwnTurn(context, need)) return;
   const fitting = own.filter((each) => isBase(each, upload, fromIndex));
-  const base = fitting.find(isRestoredBase) ?? fitting[0] ?? (await takeBase(context, need, signal));
+  const stored = copies.map(({ manifest }) => manifest);
+  const base = await baseToStore(context, need, { fitting, stored }, signal);
   if (base !== undefined) await storeBase(context, upload, base, signal);
+}
+
+async function baseToStore(
+  context: BaseContext,
+  need: Need,
+  { fitting, stored }: Record<'fitting' | 'stored', readonly SnapshotManifest[]>,
+  signal: AbortSignal,
+): Promise<SnapshotManifest | undefined> {
+  // After a fork, the store keeps a snapshot under its former history, and takes no second copy.
+  const storable = fitting.filter(
+    (each) => !stored.some((copy) => copy.id === each.id && namesOtherHistory(copy, each)),
+  );
+  if (fitting.length === 0) return await takeBase(context, need, signal);
+  return storable.find(isRestoredBase) ?? storable[0] ?? (await context.save(signal));
 }
 
 /** Returns the lowest raft index that a snapshot needs to be a base of a stretch. */
