@@ -60,7 +60,7 @@ export function newestOfHistories(
 ): SnapshotManifest[] {
   const named = snapshots
     .filter((each) => each.clusterId === clusterId && each.history?.origin !== undefined && each.revision > 1)
-    .sort((a, b) => a.revision - b.revision);
+    .sort((a, b) => a.revision - b.revision || a.takenAt.localeCompare(b.takenAt));
   return [...new Map(named.map((each) => [each.history?.origin, each])).values()];
 }
 
