@@ -49,16 +49,28 @@ const LINEAGES: readonly Lineage[] = ['own', 'unknown', 'ended', 'discarded', 'f
 /**
  * Returns the entries of the cluster that served at a time.
  *
+ * @param isOwn - Whether a piece has the marks of this host. By the clock of a peer, another history
+ *   of the cluster can have served at that time.
  * @throws {AgentError} `LOG_GAP` with both ends, or `POINT_UNAVAILABLE` with the covered times. Each end is accepted.
  */
-export function chooseTime<P extends PieceSummary>(sources: PointSources<P>, atMs: number): TimeChoice<P> {
+export function chooseTime<P extends PieceSummary>(
+  sources: PointSources<P>,
+  atMs: number,
+  isOwn: (piece: P) => boolean = () => false,
+): TimeChoice<P> {
   const covering = servingFirst(sources).map((route) => ({
     route,
     ranges: whileServing(coveredTimes(route.pieces, route.bases), route, sources),
   }));
   const has = ({ fromMs, toMs }: TimeRange): boolean => fromMs <= atMs && atMs <= toMs;
   const { route } = covering.find(({ ranges }) => ranges.some(has)) ?? {};
-  if (route !== undefined) return { route };
+  if (route !== undefined) {
+    const isMarkedHere = (each: Route<P>): boolean =>
+      each.clusterId === route.clusterId &&
+      each.bases.length > 0 &&
+      markedTimes({ ...each, pieces: each.pieces.filter(isOwn) }).some(has);
+    return { route: [route, ...covering.map((each) => each.route)].find(isMarkedHere) ?? route };
+  }
   const refusal = uncoveredTime(joined(covering.flatMap(({ ranges }) => ranges)), atMs);
   const marked = covering
     .map((each) => each.route)

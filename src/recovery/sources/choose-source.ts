@@ -60,8 +60,9 @@ export function pointOfRequest(
 /** Returns the source of a point. @throws {AgentError} `LOG_GAP`, `POINT_UNAVAILABLE` */
 export function chooseSource(survey: PointSurvey, { wanted, mayBeForeign, mayCut }: Wish): Source {
   if (wanted.by === 'now') return newestSource(survey, mayBeForeign);
+  const isOwn = ({ source }: Piece): boolean => source.name === survey.self;
   if (wanted.by === 'time')
-    return { from: 'log to time', atMs: wanted.atMs, ...chooseTime(survey, wanted.atMs) };
+    return { from: 'log to time', atMs: wanted.atMs, ...chooseTime(survey, wanted.atMs, isOwn) };
   const { revision, snapshot: named } = wanted;
   const allowsCut = mayCut || named !== undefined;
   const choice = chooseRevision(inside(survey, named), revision, allowsCut);

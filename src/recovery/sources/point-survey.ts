@@ -26,6 +26,8 @@ const LOOK_TIMEOUT_MS = 5000;
 
 /** The snapshots and pieces from which a point can be made. */
 export interface PointSurvey extends PointSources<Piece> {
+  /** The agent that was asked. */
+  readonly self?: string;
   readonly hosts: HostsBeforePlan;
   readonly store: StoreView;
   readonly silent: readonly SilentSource[];
@@ -50,6 +52,7 @@ export async function surveyPoints(
   const copies = store.copies.filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy));
   const surveyWith = async (part: 'near' | 'all'): Promise<PointSurvey> => ({
     ...(await gatherLog(task, { store: storedPart(store, part), without }, signal)),
+    self: task.planner.coordinator,
     hosts,
     store,
     generations,
