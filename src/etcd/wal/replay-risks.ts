@@ -1,4 +1,5 @@
 import { fieldAt, numberIn, parseProtobuf } from '../../base/protobuf-message.ts';
+import { bytesField, numberField } from './encode-protobuf.ts';
 import { changesAuth, requestTypeOf, writeKindOf } from './write-kind.ts';
 
 // The requests whose effect can depend on more than the log and the database. Pure.
@@ -8,9 +9,10 @@ const [RANGE, TRANSACTION, ALARM, LEASE_CHECKPOINT, HEADER] = [3, 6, 10, 11, 100
 const USER = 2;
 const ALARM_ACTION = 1;
 const OF_TRANSACTION = { compare: 1, success: 2, failure: 3 } as const;
-const OF_OPERATION = { range: 1 } as const;
-const OF_RANGE = { key: 1, end: 2, revision: 4 } as const;
-const OF_COMPARE = { key: 3, end: 64 } as const;
+const OF_OPERATION = { range: 1, transaction: 4 } as const;
+const OF_RANGE = { key: 1, end: 2, revision: 4, countOnly: 9 } as const;
+const OF_COMPARE = { result: 1, key: 3, version: 4, end: 64 } as const;
+const LESS = 2;
 
 /**
  * Whether a transaction has a read for which the member can have refused it. Before 3.7, etcd drops
@@ -28,6 +30,38 @@ export function hasRefusableRead(request: Buffer): boolean {
   // A comparison needs the same permission, and stays. Kubernetes reads only what it compares.
   const compared = inTransaction(OF_TRANSACTION.compare).map((part) => keysOf(part, OF_COMPARE));
   return reads.some((read) => !compared.includes(keysOf(read, OF_RANGE)));
+}
+
+/**
+ * Returns a transaction that each release refuses for its reads, also if no client waits. etcd keeps
+ * a nested read, and checks its revision. A comparison that always holds needs its permission.
+ */
+export function withReadsChecked(request: Buffer): Buffer {
+  const added = [OF_TRANSACTION.success, OF_TRANSACTION.failure].flatMap((branch) =>
+    partsOf(request, TRANSACTION)
+      .flatMap((transaction) => partsOf(transaction, branch))
+      .flatMap((operation) => partsOf(operation, OF_OPERATION.range))
+      .flatMap((read) => [
+        ...(hasNumber(read, OF_RANGE.revision) ? [bytesField(branch, nested(read))] : []),
+        ...(hasUser(request) ? [bytesField(OF_TRANSACTION.compare, trueComparison(read))] : []),
+      ]),
+  );
+  // protobuf joins two values of one message field.
+  return Buffer.concat([request, bytesField(TRANSACTION, Buffer.concat(added))]);
+}
+
+function nested(read: Buffer): Buffer {
+  const count = bytesField(OF_OPERATION.range, Buffer.concat([read, numberField(OF_RANGE.countOnly, 1)]));
+  return bytesField(OF_OPERATION.transaction, bytesField(OF_TRANSACTION.success, count));
+}
+
+function trueComparison(read: Buffer): Buffer {
+  return Buffer.concat([
+    numberField(OF_COMPARE.result, LESS),
+    numberField(OF_COMPARE.version, Number.MAX_SAFE_INTEGER),
+    ...partsOf(read, OF_RANGE.key).map((key) => bytesField(OF_COMPARE.key, key)),
+    ...partsOf(read, OF_RANGE.end).map((end) => bytesField(OF_COMPARE.end, end)),
+  ]);
 }
 
 /**
@@ -57,6 +91,11 @@ interface MinorRelease {
 /** Whether a request can raise the revision. It then raises it by 1. */
 export function canRaiseRevision(bytes: Buffer | undefined): boolean {
   return bytes !== undefined && ['put', 'maybe'].includes(writeKindOf({ bytes, sizeBytes: bytes.length }));
+}
+
+/** Whether it depends on the data if a request raises the revision. */
+export function isConditional(bytes: Buffer | undefined): boolean {
+  return bytes !== undefined && writeKindOf({ bytes, sizeBytes: bytes.length }) === 'maybe';
 }
 
 export function canChangeAuth(bytes: Buffer | undefined): boolean {

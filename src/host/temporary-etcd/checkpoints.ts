@@ -1,5 +1,11 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { canChangeAuth, canRaiseRevision } from '../../etcd/wal/replay-risks.ts';
+import {
+  canChangeAuth,
+  canRaiseRevision,
+  hasRefusableRead,
+  isConditional,
+  withReadsChecked,
+} from '../../etcd/wal/replay-risks.ts';
 import type { Checkpoint } from '../../formats/log-piece.ts';
 import type { CountedCheckpoint, ReplayRun, ReplayEntry } from './replay-types.ts';
 
@@ -52,6 +58,24 @@ export class CheckpointSplitter {
     [this.#last, this.#writes] = [checkpoint, 0];
     return checkpoint;
   }
+}
+
+/**
+ * A checkpoint only counts writes. If a replay accepts a refused transaction, a later comparison
+ * can fail because of it, and the count is right again. Where that can happen, this lets etcd check
+ * the reads. Elsewhere the checkpoint decides, because a member without the client drops them too.
+ */
+export function withoutHiddenWrites(run: CheckedRun): CheckedRun {
+  const { entries, checkpoint } = run;
+  if (checkpoint?.allWrote === true) return run;
+  const end =
+    checkpoint === undefined ? Infinity : entries.findLastIndex(({ request }) => isConditional(request));
+  const checked = entries.map((entry, place) =>
+    place < end && entry.request !== undefined && hasRefusableRead(entry.request)
+      ? { ...entry, request: withReadsChecked(entry.request) }
+      : entry,
+  );
+  return { ...run, entries: checked };
 }
 
 export type Revisions = Omit<Checkpoint, 'index'>;

@@ -3,7 +3,7 @@ import { canRaiseRevision } from '../../etcd/wal/replay-risks.ts';
 import { requestTypeOf } from '../../etcd/wal/write-kind.ts';
 import type { Checkpoint } from '../../formats/log-piece.ts';
 import { newerVersion } from '../discovery/etcd-release.ts';
-import type { DueCheckpoint, CheckedRun } from './checkpoints.ts';
+import { withoutHiddenWrites, type DueCheckpoint, type CheckedRun } from './checkpoints.ts';
 import type { ReplayEntry, ReplayRun, ReplayTarget } from './replay-types.ts';
 
 // Decides which entries one start of the temporary etcd gets, and where it can stop. Pure.
@@ -60,7 +60,8 @@ export class Round {
     const { revisionAtMost, checkpoint, note } = run;
     const isBelow = isBelowTarget(revisionAtMost, this.#rules.target);
     this.#etcdVersion = newerVersion(this.#etcdVersion, note?.etcdVersion);
-    const requests = this.#addEntries(run, isBelow);
+    // Without the member's compactions, etcd would refuse other reads than the member did.
+    const requests = this.#addEntries(this.#rules.skipsCompactions ? run : withoutHiddenWrites(run), isBelow);
     if (isBelow) {
       while (this.stops.length > 0 && this.#canPassLastStop(checkpoint)) this.stops.pop();
       this.jumps = this.stops.length + 1;
