@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
+import type { BlockNote } from '../../../../src/formats/log-piece.ts';
 import { ClockSteps } from '../../../../src/backup/archive/clock-steps.ts';
 import { encodeBlock, linkAfter, linkIn } from '../../../../src/backup/pieces/log-block.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
