@@ -39,7 +39,7 @@ export async function reachNewest(
   { snapshot: newest, hasAllWrites }: Extract<Source, { from: 'newest' }>,
 ): Promise<Found> {
   const warnings: string[] = [];
-  const replaying = hasAllWrites ? undefined : replayAll(task, survey, newest, warnings);
+  const replaying = hasAllWrites ? undefined : replayPastDifference(task, survey, newest, warnings);
   const made = await replaying?.catch((error: unknown) => {
     task.signal.throwIfAborted();
     const { code, message, details } = asAgentError(error);
@@ -60,6 +60,26 @@ export async function reachNewest(
 
 /** The snapshot that a replay made, with the term of its last entry if that is known. */
 type Made = Omit<Found, 'warnings'> & { readonly term?: number | undefined };
+
+/** A base on a host comes first. If its replay differs, the store can have one after the difference. */
+async function replayPastDifference(
+  task: SourceTask,
+  survey: PointSurvey,
+  newest: SnapshotManifest,
+  warnings: string[],
+): Promise<Made> {
+  try {
+    return await replayAll(task, survey, newest, warnings);
+  } catch (error) {
+    if (differenceIn(error) === undefined) throw error;
+    const { base, route } = chooseReplay(survey, newest).reach;
+    const last = route?.bases.at(-1);
+    if (last === undefined || last.index <= base.index) throw error;
+    return await replayAll(task, { ...survey, snapshots: [last.manifest] }, newest, warnings).catch(() => {
+      throw error;
+    });
+  }
+}
 
 async function replayAll(
   task: SourceTask,
