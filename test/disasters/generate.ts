@@ -1,5 +1,6 @@
 import { majorityOf } from '../../src/base/majority.ts';
 import { SeededRandom } from '../simulation/seeded-random.ts';
+import { choicesOf } from './log/surprises/choices.ts';
 import type { LogScenario, Scenario, Step } from './scenario.ts';
 
 type Cluster = Pick<Scenario, 'members' | 'login' | 'hasSmallQuota'>;
@@ -36,7 +37,11 @@ export function logScenarioOf(
     points = 4,
   }: { readonly seconds?: number | undefined; readonly points?: number | undefined } = {},
 ): LogScenario {
-  return { seed, log, login: seed % 2 === 0 ? 'password' : 'none', seconds, points };
+  if (log !== 'surprises')
+    return { seed, log, choices: [], login: seed % 2 === 0 ? 'password' : 'none', seconds, points };
+  const choices = choicesOf(seed);
+  const hasLogin = choices.includes('no-permission') || SeededRandom.of(seed, 5).chance(0.4);
+  return { seed, log, choices, login: hasLogin ? 'password' : 'none', seconds, points };
 }
 
 function historyOf(cluster: Cluster, random: SeededRandom): Step[] {

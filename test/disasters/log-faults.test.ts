@@ -10,7 +10,6 @@ import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { until } from '../support/until.ts';
 import { inflict } from './faults.ts';
 import {
-  beginRecord,
   compactAll,
   crashListOf,
   expectEqual,
@@ -19,11 +18,10 @@ import {
   expectGap,
   padLog,
   shareScene,
-  untilFollowed,
   type Place,
 } from './log/fault-scene.ts';
 import { bringBack, leaderOf, othersOf } from './log/leaders.ts';
-import { isRefusal, restoreWith, saveBase, seePoint } from './log/points.ts';
+import { isRefusal, restoreWith, saveBase, seePoint, untilFollowed } from './log/points.ts';
 import { Writers } from './log/writers.ts';
 import type { Run } from './terminal.ts';
 
@@ -44,7 +42,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     await untilFollowed(run, host);
     await rm(crashListOf(host), { force: true });
     await restartAgent(run, host);
-    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+    await writeAndStore(run, writers);
     const points = new Set((await readFile(crashListOf(host), 'utf8')).match(/^log[/-].*/gm));
     expect([...points].join()).toMatch(/^(?=.*log\/)(?=.*log-upload\/)/);
 
@@ -57,9 +55,12 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
       await writers.write(20);
       await untilFollowed(run, host);
     };
-    // The gate takes every third step, and the matrix all.
-    const chosen = [...points].filter((_, index) => RUNS_ALL || index % 3 === 0);
-    for (const point of chosen) if (point !== AT_REMOVAL) await crashAt(point);
+    // The gate takes the last step on the host and that of an upload, and the matrix all.
+    const steps = [...points].filter((point) => point !== AT_REMOVAL);
+    const chosen = RUNS_ALL
+      ? steps
+      : ['log/', 'log-upload/'].flatMap((kind) => steps.findLast((point) => point.startsWith(kind)) ?? []);
+    for (const point of chosen) await crashAt(point);
     const revision = await writers.write();
     await expectEqual(writers, onHost(host), { revision });
     await expectEqualSoon(writers, inBucket, { revision });
@@ -92,17 +93,17 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     const { run, bucket, inBucket, onHost, writers } = await begin();
     const host = run.site.lab.host(0);
     const writePiece = async (): Promise<{ revision: number; stored: string[]; local: string[] }> => {
-      const revision = await writers.write();
-      await expectEqualSoon(writers, inBucket, { revision });
+      const revision = await writeAndStore(run, writers);
       // A new agent closes the open piece.
       await restartAgent(run, host);
       await untilFollowed(run, host);
       const stored = await filesIn(bucket.directory, /^log\//);
       return { revision, stored, local: await filesIn(join(host.directory, 'state'), /\.piece$/) };
     };
-    const [first, second, { revision }] = [await writePiece(), await writePiece(), await writePiece()];
+    const [first, second] = [await writePiece(), await writePiece()];
+    const revision = await writeAndStore(run, writers);
     await compactAll(run, writers);
-    const inBoth: Place = (point) => seePoint(run, host, point, bucket);
+    const inBoth: Place = (point) => seePoint(run, host, point, { bucket });
 
     // The gate has each damage in one place.
     for (const damage of RUNS_ALL ? [changeByte, hide] : [changeByte]) {
@@ -139,15 +140,12 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     await old[Symbol.asyncDispose]();
 
     const { decided } = await restoreWith(run, host, `--discard-current --revision ${kept}`);
-    await using early = await Writers.open(run.site, 1);
-    const earlyRevision = await early.write();
-    await compactAll(run, early);
-    await expectEqualOrGap(early, onHost(host), { revision: earlyRevision });
-    await using restored = await beginRecord(scene);
-    const inRestored = { revision: await restored.write() };
-    await expectEqual(restored, onHost(host), inRestored);
-    await expectEqualSoon(restored, inBucket, inRestored);
-    for (const writers of [early, restored]) await writers[Symbol.asyncDispose]();
+    await using restored = await Writers.open(run.site, 1);
+    const early = { revision: await restored.write() };
+    await compactAll(run, restored);
+    // The restored snapshot is the first base.
+    for (const place of [onHost(host), inBucket]) await expectEqualSoon(restored, place, early);
+    await restored[Symbol.asyncDispose]();
 
     await restoreWith(run, host, `--undo ${decided.operation}`);
     await using undone = await Writers.open(run.site, 2);
@@ -165,8 +163,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
   test('shows the gap of a purged segment with both ends, and goes on after it', async () => {
     const { run, bucket, inBucket, onHost, writers } = await begin();
     const host = run.site.lab.host(0);
-    const before = await writers.write();
-    await expectEqualSoon(writers, inBucket, { revision: before });
+    const before = await writeAndStore(run, writers);
     await run.site.lab.stopAgent(host, 'SIGKILL');
     await writers.write();
     const missed = { timeMs: Date.now(), revision: await writers.write() };
@@ -204,7 +201,7 @@ describe.skipIf(noServer !== undefined)(`the log of three members${REASON}`, () 
   test('reaches the bucket without a gap when the agent that uploads it is killed', async () => {
     const { run, inBucket, writers } = await begin();
     const { lab } = run.site;
-    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+    await writeAndStore(run, writers);
     const { log } = await lab.ask(lab.host(0), 'status', {});
     const uploaders = lab.hosts.filter(({ name }) => name === log?.uploader);
     expect(uploaders).toHaveLength(1);
@@ -245,6 +242,17 @@ describe.skipIf(noServer !== undefined)(`the log of three members${REASON}`, () 
     }
   });
 });
+
+/** Returns the last revision when the status says that the store has it. */
+async function writeAndStore({ site: { lab } }: Run, writers: Writers): Promise<number> {
+  const revision = await writers.write();
+  const isStored = async (): Promise<boolean> => {
+    const { atRisk, log } = await lab.ask(lab.host(0), 'status', {});
+    return atRisk?.what === 'nothing' && log?.uploader !== undefined;
+  };
+  await until('all writes in the store', isStored, 120_000);
+  return revision;
+}
 
 async function restartAgent({ site }: Run, host: LabHost): Promise<void> {
   await site.lab.stopAgent(host, 'SIGKILL');

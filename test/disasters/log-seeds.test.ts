@@ -1,4 +1,5 @@
 import { test } from 'vitest';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import { LIFEBOAT } from '../support/lab-cluster.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { logScenarioOf } from './generate.ts';
@@ -6,9 +7,10 @@ import { expectNoFailure, play } from './play.ts';
 import type { LogScenario } from './scenario.ts';
 
 const noServer = whyNoS3Server();
+const SIZES = RUNS_ALL ? {} : { clients: 4, seconds: 3, points: 2 };
 
 async function expectNoViolation(scenario: LogScenario): Promise<void> {
-  expectNoFailure(await play(scenario, { program: LIFEBOAT }));
+  expectNoFailure(await play({ ...scenario, ...SIZES }, { program: LIFEBOAT }));
 }
 
 test.skipIf(noServer !== undefined)(

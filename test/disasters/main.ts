@@ -6,12 +6,14 @@ import { median } from '../../tools/bench/paired-rounds.ts';
 import { builtEtcd } from '../../tools/programs/provide-etcd.ts';
 import { LIFEBOAT } from '../support/lab-cluster.ts';
 import { logScenarioOf, scenarioOf } from './generate.ts';
+import { refusesTooMany, sumOf, tallyLines } from './log/surprises/tally.ts';
 import { cleanUp, hasFailed, play, reportOf, type Result } from './play.ts';
 import { scenarioLines, type LogScenario, type Scenario } from './scenario.ts';
 
 const USAGE = `npm run disasters -- --seeds 1-30,77 [--etcd 3.6] [--program DIR] [--jobs N] [--list] [--verbose]
   --etcd     pinned releases or \`system\`, separated by commas (default: the etcd of the other tests)
-  --log      play a disaster of the log: all-lost or any-point
+  --spread   with --etcd: play each seed on one of the releases, not on all
+  --log      play a disaster of the log: all-lost, any-point or surprises
   --seconds  with --log: how long the clients write
   --points   with --log any-point: the number of random revisions and times
   --program  another built checkout (default: this one)
@@ -42,7 +44,7 @@ function resultLine({ scenario, violations, labFailure, ends, seconds }: Result)
 }
 
 function titleOf(scenario: Scenario | LogScenario): string {
-  if ('log' in scenario) return `${scenario.log}, ${scenario.login}`;
+  if ('log' in scenario) return `${scenario.choices.join(' + ') || scenario.log}, ${scenario.login}`;
   const faults = scenario.disaster.filter((step) => 'hosts' in step).map(({ kind }) => kind);
   return `${scenario.members} members, ${scenario.login}, ${faults.join(' + ')}`;
 }
@@ -58,6 +60,16 @@ function sayLoss(results: readonly Result[]): boolean {
   return middle <= MOST_LOSS_SECONDS;
 }
 
+/** Prints the totals of the runs that counted points. Too many refusals are a failure. */
+function sayPoints(results: readonly Result[]): void {
+  const tallies = results.flatMap(({ tally }) => tally ?? []);
+  if (tallies.length === 0) return;
+  const sum = sumOf(tallies);
+  const title = `== ${results.length} runs, ${tallies.length} played to their end, ${results.filter(hasFailed).length} failed`;
+  say([title, ...tallyLines(sum)].join('\n'));
+  if (refusesTooMany(sum)) process.exitCode = 1;
+}
+
 function summaryOf(results: readonly Result[]): string {
   const seeds = (isChosen: (result: Result) => boolean): string => {
     const chosen = results.filter(isChosen).map(({ scenario }) => scenario.seed);
@@ -66,7 +78,7 @@ function summaryOf(results: readonly Result[]): string {
   const mean = results.reduce((sum, { seconds }) => sum + seconds, 0) / results.length;
   return [
     `${results.length} runs, ${results.filter(hasFailed).length} failed, ${mean.toFixed(0)} s for each`,
-    ...[1, 2, 3, 4, 5, 6, 7].map(
+    ...[1, 2, 3, 4, 5, 6, 7, 8].map(
       (number) =>
         `seeds that violate check ${number}: ${seeds(({ violations }) => violations.some(({ check }) => check === number))}`,
     ),
@@ -104,7 +116,7 @@ function endOnSignals(lanes: Series['lanes']): AbortSignal {
 }
 
 /** Each job takes the next scenario when it is free. `options` repeat a run. */
-async function playAll(series: Series, options: string): Promise<void> {
+async function playAll(series: Series, options: string): Promise<Result[]> {
   const { scenarios, lanes, program, isVerbose, interrupted } = series;
   const queue = [...scenarios];
   const results: Result[] = [];
@@ -120,6 +132,7 @@ async function playAll(series: Series, options: string): Promise<void> {
   );
   say(summaryOf(results));
   if (!sayLoss(results) || results.some(hasFailed)) process.exitCode = 1;
+  return results;
 }
 
 function countOf(option: string, text: string | undefined): number | undefined {
@@ -134,8 +147,8 @@ function scenariosOf(
   const { log } = values;
   const seeds = seedsOf(values.seeds);
   if (log === undefined) return seeds.map(scenarioOf);
-  if (log !== 'all-lost' && log !== 'any-point')
-    throw new Error(`--log needs all-lost or any-point\n${USAGE}`);
+  if (log !== 'all-lost' && log !== 'any-point' && log !== 'surprises')
+    throw new Error(`--log needs all-lost, any-point or surprises\n${USAGE}`);
   const sizes = { seconds: countOf('seconds', values.seconds), points: countOf('points', values.points) };
   return seeds.map((seed) => logScenarioOf(seed, log, sizes));
 }
@@ -150,6 +163,7 @@ async function main(): Promise<void> {
       points: { type: 'string' },
       program: { type: 'string' },
       jobs: { type: 'string' },
+      spread: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
       verbose: { type: 'boolean', default: false },
     },
@@ -165,14 +179,19 @@ async function main(): Promise<void> {
   const series = { scenarios, lanes, program, isVerbose: values.verbose, interrupted: endOnSignals(lanes) };
   const options = values.program === undefined ? '' : ` --program ${values.program}`;
   if (values.etcd === undefined) {
-    await playAll(series, options);
+    sayPoints(await playAll(series, options));
     return;
   }
-  for (const minor of values.etcd.split(',')) {
+  const minors = values.etcd.split(',');
+  const results: Result[] = [];
+  for (const [place, minor] of minors.entries()) {
+    const own = scenarios.filter(({ seed }) => !values.spread || seed % minors.length === place);
+    if (own.length === 0) continue;
     say(`== etcd ${minor}`);
     await useEtcd(minor);
-    await playAll(series, ` --etcd ${minor}${options}`);
+    results.push(...(await playAll({ ...series, scenarios: own }, ` --etcd ${minor}${options}`)));
   }
+  sayPoints(results);
 }
 
 try {

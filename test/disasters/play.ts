@@ -4,6 +4,8 @@ import type { Violation } from './checks.ts';
 import { History } from './history.ts';
 import { playAllLost } from './log/all-lost.ts';
 import { playAnyPoint } from './log/any-point.ts';
+import { playSurprises } from './log/surprises/play-surprises.ts';
+import type { Tally } from './log/surprises/tally.ts';
 import { recover } from './operator.ts';
 import { scenarioLines, stepText, type LogScenario, type Scenario } from './scenario.ts';
 import { openSite } from './site.ts';
@@ -19,6 +21,8 @@ export interface Result {
   readonly seconds: number;
   /** After `all-lost`: for how long etcd had acknowledged writes that the bucket lacked. */
   readonly lossSeconds: number | undefined;
+  /** After `surprises`. */
+  readonly tally?: Tally | undefined;
 }
 
 interface PlayOptions {
@@ -42,11 +46,13 @@ export async function play(
   const record: Omit<Run, 'site'> = { violations: [], ends: [], note };
   let labFailure: string | undefined;
   let lossSeconds: number | undefined;
+  let tally: Tally | undefined;
   try {
     const stage = { ...record, program, cleanups };
     if (!('log' in scenario))
       await playOn({ ...record, site: await openSite(scenario, program, cleanups) }, scenario);
     else if (scenario.log === 'all-lost') lossSeconds = await playAllLost(stage, scenario);
+    else if (scenario.log === 'surprises') tally = await playSurprises(stage, scenario);
     else await playAnyPoint(stage, scenario);
   } catch (error) {
     labFailure = error instanceof Error ? error.message : String(error);
@@ -55,7 +61,16 @@ export async function play(
     await cleanUp(cleanups);
   }
   const violations = [...new Map(record.violations.map((one) => [one.message, one])).values()];
-  return { scenario, violations, labFailure, ends: record.ends, transcript, seconds: seconds(), lossSeconds };
+  return {
+    scenario,
+    violations,
+    labFailure,
+    ends: record.ends,
+    transcript,
+    seconds: seconds(),
+    lossSeconds,
+    tally,
+  };
 }
 
 export async function cleanUp(cleanups: AsyncDisposable[]): Promise<void> {
@@ -105,5 +120,6 @@ export function reportOf({ scenario, violations, labFailure, transcript }: Resul
 
 function logOptionsOf(scenario: Scenario | LogScenario): string {
   if (!('log' in scenario)) return '';
+  if (scenario.log === 'surprises') return ' --log surprises';
   return ` --log ${scenario.log} --seconds ${scenario.seconds} --points ${scenario.points}`;
 }

@@ -1,3 +1,5 @@
+import type { Choice } from './log/surprises/choices.ts';
+
 /** Hosts are numbered from 0. Host 0 has the name h1. */
 export type Step =
   | { readonly kind: 'write' | 'delete'; readonly count: number }
@@ -39,16 +41,22 @@ export interface Scenario {
   readonly operator: Temper;
 }
 
-/** Three members with `snapshots.log`, and 16 clients that write. */
+/** A cluster with `snapshots.log`, and clients that write. */
 export interface LogScenario {
   readonly seed: number;
-  /** `all-lost`: only the bucket remains. `any-point`: the operator goes back to random revisions and times. */
-  readonly log: 'all-lost' | 'any-point';
+  /**
+   * `all-lost`: only the bucket remains. `any-point`: the operator goes back to random revisions and
+   * times. `surprises`: the same, around the `choices`.
+   */
+  readonly log: 'all-lost' | 'any-point' | 'surprises';
+  readonly choices: readonly Choice[];
   readonly login: 'none' | 'password';
   /** How long the clients write. `all-lost` ends at a random moment of the second half. */
   readonly seconds: number;
   /** The number of random points of `any-point`. */
   readonly points: number;
+  /** Fewer than the 16 clients of `all-lost` and `any-point`. */
+  readonly clients?: number;
 }
 
 export function hostName(index: number): string {
@@ -67,7 +75,9 @@ export function stepText({ kind, ...rest }: Step): string {
 
 export function scenarioLines(scenario: Scenario | LogScenario): string[] {
   if ('log' in scenario)
-    return [`${scenario.log}, login: ${scenario.login}, ${scenario.seconds} s of writes`];
+    return [
+      `${scenario.log}, login: ${scenario.login}, ${scenario.choices.join(' + ') || `${scenario.seconds} s of writes`}`,
+    ];
   const { members, login, hasSmallQuota, history, disaster, operator } = scenario;
   const { intent, host, savesFirst, disarmsAlarms } = operator;
   return [

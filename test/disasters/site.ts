@@ -238,7 +238,7 @@ async function knowsCluster({ directory }: LabHost): Promise<boolean> {
 }
 
 /** Replaces the values of flags in the command of etcd. */
-function withFlags(
+export function withFlags(
   valuesOf: (host: LabHost) => Record<string, string>,
 ): NonNullable<LabOptions['configure']> {
   return (config, host) => {

@@ -17,6 +17,7 @@ import {
   saveBase,
   seeMember,
   seePoint,
+  untilFollowed,
   type Point,
   type Refusal,
   type Seen,
@@ -26,8 +27,6 @@ import { Writers } from './writers.ts';
 /** The leader changes after each part of the writes. */
 const PART_SECONDS = 30;
 const FEWEST_PARTS = 3;
-/** The last look before an outage is at most this old, and the first one after it comes this soon. */
-const LOOK_MS = 4000;
 
 interface Play {
   readonly run: Run;
@@ -39,18 +38,19 @@ interface Play {
 /** Writes with changes of the leader, and then goes back to random revisions and times. Makes check 7. */
 export async function playAnyPoint(
   stage: Stage,
-  { seed, login, seconds, points }: LogScenario,
+  { seed, login, seconds, points, clients }: LogScenario,
 ): Promise<void> {
   const run = await openLogSite(stage, { members: 3, login });
   const { hosts } = run.site.lab;
-  await using writers = await Writers.open(run.site, seed);
+  await using writers = await Writers.open(run.site, seed, { clients });
   await using outages = new Outages(run.site);
   const play: Play = { run, writers, random: SeededRandom.of(seed, 3), outages };
   const { random } = play;
   await writers.write(50);
   const base = await saveBase(run, random.pick(hosts));
   // The first look after the base gives the first time.
-  await writers.during(() => writers.untilWritten(300));
+  await writers.during(() => writers.untilWritten(50));
+  await Promise.all(hosts.map((host) => untilFollowed(run, host)));
   const fromMs = Date.now();
   const parts = Math.max(FEWEST_PARTS, Math.round(seconds / PART_SECONDS));
   let changes = 0;
@@ -118,9 +118,7 @@ async function replaceWrite(play: Play): Promise<void> {
 
 function isInOutage({ outages }: Play, point: Point): boolean {
   if (point === 'now' || 'revision' in point) return false;
-  return outages.ranges.some(
-    ({ fromMs, toMs }) => fromMs - LOOK_MS <= point.timeMs && point.timeMs <= toMs + LOOK_MS,
-  );
+  return outages.includes(point.timeMs);
 }
 
 /** A time without a leader can be in a gap. Returns the earlier end of that gap, if it belongs to the outage too. */

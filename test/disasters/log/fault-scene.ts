@@ -1,11 +1,13 @@
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished } from 'vitest';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { until } from '../../support/until.ts';
 import { base64 } from '../gateway.ts';
 import { cleanUp } from '../play.ts';
 import type { Run } from '../terminal.ts';
-import { agentsOf, openBucket, openLogSite, type Bucket, type Stage } from './log-site.ts';
+import { agentsOf, openBucket, openLogSite, openShare, type Bucket, type Stage } from './log-site.ts';
 import { faultsOf, isRefusal, saveBase, seePoint, type Point, type Refusal, type Seen } from './points.ts';
 import { Writers } from './writers.ts';
 
@@ -13,6 +15,8 @@ import { Writers } from './writers.ts';
 const SHORT_LOG_FLAGS = ['--snapshot-count', '100', '--max-wals', '1'];
 const GAP_CODES = /^(LOG_GAP|LOG_DAMAGED|POINT_UNAVAILABLE)$/;
 const UPLOAD_WITHIN_MS = 120_000;
+/** A question that comes before the upload costs a second of CPU time. */
+const ASK_EVERY_MS = 2000;
 
 /** Asks for a point in one place. */
 export type Place = (point: Point) => Promise<Seen | Refusal>;
@@ -55,7 +59,7 @@ export function shareScene(members: 1 | 3): () => Promise<FaultScene & { readonl
 }
 
 async function openScene(stage: Stage, members: 1 | 3): Promise<FaultScene> {
-  const bucket = await openBucket(stage);
+  const bucket = await (members === 1 || RUNS_ALL ? openBucket(stage) : openShare(stage));
   const run = await openLogSite(stage, {
     members,
     login: 'none',
@@ -70,14 +74,14 @@ async function openScene(stage: Stage, members: 1 | 3): Promise<FaultScene> {
   return {
     run,
     bucket,
-    inBucket: (point) => seePoint(reader, reader.site.lab.host(0), point, bucket),
+    inBucket: (point) => seePoint(reader, reader.site.lab.host(0), point, { bucket }),
     onHost: (host) => (point) => seePoint(run, host, point),
   };
 }
 
 /** The caller disposes of the result. */
-export async function beginRecord({ run, bucket }: FaultScene): Promise<Writers> {
-  const writers = await Writers.open(run.site, run.site.client.nextId());
+async function beginRecord({ run, bucket }: FaultScene): Promise<Writers> {
+  const writers = await Writers.open(run.site, run.site.client.nextId(), RUNS_ALL ? {} : { clients: 4 });
   await writers.write(20);
   await saveBase(run, run.site.lab.host(0), bucket);
   return writers;
@@ -89,9 +93,9 @@ export async function expectEqual({ record }: Writers, place: Place, point: Poin
 
 /** For the bucket, which gets each write a moment later. A wrong state fails at once. */
 export async function expectEqualSoon({ record }: Writers, place: Place, point: Point): Promise<void> {
-  let seen = await place(point);
-  const hasArrived = async (): Promise<boolean> =>
-    !isRefusal(seen) || !isRefusal((seen = await place(point)));
+  const ask = (): ReturnType<Place> => sleep(ASK_EVERY_MS).then(() => place(point));
+  let seen = await ask();
+  const hasArrived = async (): Promise<boolean> => !isRefusal(seen) || !isRefusal((seen = await ask()));
   await until('the point', hasArrived, UPLOAD_WITHIN_MS).catch(() => undefined);
   expect(faultsOf(record, point, seen)).toEqual([]);
 }
@@ -109,16 +113,6 @@ export async function expectEqualOrGap(writers: Writers, place: Place, point: Po
   await writers.catchUp();
   if (!isRefusal(seen) || !GAP_CODES.test(seen.code))
     expect(faultsOf(writers.record, point, seen)).toEqual([]);
-}
-
-/** Waits until the pieces of a host reach the present time. Returns that time. */
-export async function untilFollowed({ site }: Run, host: LabHost): Promise<number> {
-  const nowMs = Date.now();
-  await until(`the log of ${host.name} reaches the present`, async () => {
-    const { log } = await site.lab.ask(host, 'status', {});
-    return Date.parse(log?.covered?.at(-1)?.to ?? '') >= nowMs;
-  });
-  return nowMs;
 }
 
 /** Adds entries to etcd's log that change nothing. */

@@ -5,6 +5,7 @@ import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { identityFiles, readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { startS3Server } from '../../support/stores/s3-server.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -32,7 +33,7 @@ export interface Bucket {
   isAway: boolean;
 }
 
-export interface LogSiteOptions extends Pick<SiteExtras, 'etcdFlags' | 'launcher'> {
+export interface LogSiteOptions extends SiteExtras {
   readonly members: 1 | 3;
   readonly login: LogScenario['login'];
   readonly bucket?: Bucket;
@@ -40,48 +41,66 @@ export interface LogSiteOptions extends Pick<SiteExtras, 'etcdFlags' | 'launcher
   readonly formerAgents?: string;
 }
 
-export async function openBucket({ cleanups }: Stage): Promise<Bucket> {
+export async function openBucket(stage: Stage): Promise<Bucket> {
   const server = await startS3Server();
-  const keys = await temporaryDirectory();
   const proxy = await new TcpProxy({
     targetPort: server.port,
     faultOf: () => (bucket.isAway ? { cutAfterBytes: 0 } : undefined),
   }).listen();
-  cleanups.push(server, keys, proxy);
-  const identity = await generateX25519Identity();
-  const bucket: Bucket = {
-    offsite: {
-      s3: { ...server.settings, endpoint: proxy.url },
-      encryptTo: [await identityToRecipient(identity)],
-    },
-    identityFile: join(keys.path, 'backup.key'),
-    directory: server.bucketDirectory,
-    isAway: false,
-  };
-  await writeFile(bucket.identityFile, identity);
+  stage.cleanups.push(server, proxy);
+  const s3 = { ...server.settings, endpoint: proxy.url };
+  const bucket: Bucket = await withKey(stage, { s3 }, server.bucketDirectory);
   return bucket;
+}
+
+/** A mounted directory in place of the bucket. It costs the agents less CPU time, and is never away. */
+export async function openShare(stage: Stage): Promise<Bucket> {
+  const share = await temporaryDirectory(MOUNTED);
+  stage.cleanups.push(share);
+  const path = join(share.path, 'store');
+  return await withKey(stage, { directory: { path } }, path);
+}
+
+async function withKey({ cleanups }: Stage, store: object, directory: string): Promise<Bucket> {
+  const keys = await temporaryDirectory();
+  cleanups.push(keys);
+  const [identity, identityFile] = [await generateX25519Identity(), join(keys.path, 'backup.key')];
+  await writeFile(identityFile, identity);
+  const offsite = { ...store, encryptTo: [await identityToRecipient(identity)] };
+  return { offsite, identityFile, directory, isAway: false };
 }
 
 /** Starts hosts with `snapshots.log` that know each other by their keys, as after `init` and `join`. */
 export async function openLogSite(stage: Stage, options: LogSiteOptions): Promise<Run> {
-  const { members, login, bucket, formerAgents, launcher, ...extras } = options;
+  const { members, login, bucket, formerAgents, launcher, beforeStart, configure, ...extras } = options;
   const cluster = { members, login, hasSmallQuota: false, disaster: [] };
   const site = await openSite(cluster, stage.program, stage.cleanups, {
     ...extras,
     // Linux shares the CPU between sessions first. So the writers do not starve an agent's threads of low priority.
     launcher: (host) => ['setsid', ...(launcher?.(host) ?? [])],
-    configure: ({ mesh = {}, snapshots, ...config }) => ({
-      ...config,
+    configure: ({ mesh = {}, snapshots, ...config }, host) => ({
+      ...(configure?.(config, host) ?? config),
       mesh: { listen: mesh['listen'] },
       snapshots: { ...snapshots, log: { everySeconds: 1 }, offsite: bucket?.offsite },
     }),
-    beforeStart: (hosts) => makeKeys(hosts, formerAgents),
+    beforeStart: async (hosts) => {
+      await makeKeys(hosts, formerAgents);
+      await beforeStart?.(hosts);
+    },
   });
   await site.untilLinked();
   const run = { ...stage, site };
   if (login === 'password' && formerAgents === undefined)
     await new History(run).play({ kind: 'enable-auth' });
   return run;
+}
+
+type Config = Record<string, Record<string, unknown>>;
+
+/** Returns a configuration with another program for the member and for replays. */
+export function withEtcd({ etcd, supervisor, ...config }: Config, binary: string): Config {
+  const command = (supervisor?.['command'] as string[]).with(0, binary);
+  return { ...config, etcd: { ...etcd, binary }, supervisor: { ...supervisor, command } };
 }
 
 /** Returns the list of agents in the recovery file of a host. */

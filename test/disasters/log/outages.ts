@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Site } from '../site.ts';
 
-const PAUSE_MS = 250;
+const PAUSE_MS = 500;
 /** One look of an agent has several calls and a sync, and a look of 5 s leaves a gap. */
 const STALL_MS = 2000;
+/** The last look before an outage is at most this old, and the first one after it comes this soon. */
+const LOOK_MS = 4000;
 
 /**
  * The times at which no agent can tell what was committed. Besides the injected ones, etcd itself
@@ -19,6 +21,10 @@ export class Outages implements AsyncDisposable {
   constructor(site: Site) {
     this.#site = site;
     this.#watching = this.#watch();
+  }
+
+  includes(timeMs: number): boolean {
+    return this.ranges.some(({ fromMs, toMs }) => fromMs - LOOK_MS <= timeMs && timeMs <= toMs + LOOK_MS);
   }
 
   /** A handover raises the term by one, and is no outage. */

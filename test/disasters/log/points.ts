@@ -1,12 +1,19 @@
 import { readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isRestoredBase } from '../../../src/backup/catalog/base-index.ts';
+import { asAgentError } from '../../../src/base/agent-error.ts';
+import { callAgent } from '../../../src/cli/control-client.ts';
+import type { ControlMethod, ControlParams, ControlResult } from '../../../src/formats/control.ts';
+import { isPointSnapshot } from '../../../src/formats/point-snapshot.ts';
+import type { ReachedPoint, WantedPoint } from '../../../src/formats/point.ts';
 import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import { startRestored } from '../../support/etcd/restore-snapshot.ts';
+import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { until } from '../../support/until.ts';
-import { Gateway, ROOT_PASSWORD } from '../gateway.ts';
 import { type, type Run } from '../terminal.ts';
 import type { Bucket } from './log-site.ts';
+import { readSnapshot } from './read-snapshot.ts';
 import { readState } from './read-state.ts';
 import { SHORT_TTL_SECONDS, type State, type WriteRecord } from './write-record.ts';
 
@@ -34,12 +41,24 @@ export interface Seen {
   readonly otherRevision?: number;
   /** Whether a password was hashed with another cost than the members have. */
   readonly hasOtherCost?: boolean;
+  /** What the product said about the point. */
+  readonly reached?: ReachedPoint;
+}
+
+interface SeeOptions {
+  /** The agent gets its secret key. */
+  readonly bucket?: Bucket | undefined;
+  readonly history?: string | undefined;
+  /** The etcd that reads the point. */
+  readonly judge?: string;
 }
 
 /** Agents give no time to entries that they find later than this. */
 const MOST_SECONDS_BEFORE_TIME = 5;
 
 const MOST_RETRIES = 30;
+/** Longer than the limits of the product. */
+const CALL_TIMEOUT_MS = 300_000;
 
 export function optionOf(point: Point): string {
   if (point === 'now') return '--at now';
@@ -85,9 +104,38 @@ export async function saveBase(run: Run, host: LabHost, bucket?: Bucket): Promis
     `an answer of etcd on ${host.name}`,
     async () => (await run.site.lab.ask(host, 'status', {})).etcd.revision !== undefined,
   );
-  const { manifest } = await mustAsk<Fetched>(run, host, 'snapshot save');
-  if (bucket !== undefined) await mustAsk(run, host, `snapshot push ${manifest.id}`);
+  run.note(`${host.name}# lifeboat snapshot save`);
+  const { manifest } = await call(host, 'snapshot.save', { skipUnchanged: false });
+  if (manifest === undefined) throw new Error(`${host.name} took no snapshot`);
+  if (bucket !== undefined) await call(host, 'snapshot.push', { id: manifest.id });
   return manifest;
+}
+
+/** Costs much less than a command. Waits while the agent takes or stores a base by itself. */
+async function call<M extends ControlMethod>(
+  { socket }: LabHost,
+  method: M,
+  params: ControlParams<M>,
+): Promise<ControlResult<M>> {
+  const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
+  for (;;) {
+    try {
+      return await callAgent({ socketPath: socket, method, params, signal });
+    } catch (error) {
+      if (asAgentError(error).code !== 'SNAPSHOT_RUNNING') throw error;
+    }
+    await sleep(300);
+  }
+}
+
+/** Waits until the pieces of a host reach the present time. Returns that time. */
+export async function untilFollowed({ site }: Run, host: LabHost): Promise<number> {
+  const nowMs = Date.now();
+  await until(`the log of ${host.name} reaches the present`, async () => {
+    const { log } = await site.lab.ask(host, 'status', {});
+    return Date.parse(log?.covered?.at(-1)?.to ?? '') >= nowMs;
+  });
+  return nowMs;
 }
 
 export async function fetchPoint(
@@ -105,27 +153,40 @@ export async function seePoint(
   run: Run,
   host: LabHost,
   point: Point,
-  bucket?: Bucket,
+  { bucket, history, judge }: SeeOptions = {},
 ): Promise<Seen | Refusal> {
-  const { snapshots } = await run.site.lab.ask(host, 'snapshot.list', {});
-  const fetched = await fetchPoint(run, host, point, bucket);
-  if (isRefusal(fetched)) return fetched;
-  const { id } = fetched.manifest;
-  const seen = await seeSnapshot(fetched);
-  run.note(`  | ${id}: ${seen.state.keys.size} keys, ${seen.state.names.size} leases and users`);
-  if (!JSON.stringify(snapshots).includes(id))
-    await run.site.lab.ask(host, 'snapshot.delete', { id, force: true });
-  return seen;
+  const named = history === undefined ? '' : ` --history ${history}`;
+  run.note(
+    `${host.name}# lifeboat snapshot fetch ${optionOf(point)}${named}${bucket === undefined ? '' : ' (with the key)'}`,
+  );
+  const identities = bucket === undefined ? [] : [await readFile(bucket.identityFile, 'utf8')];
+  const fetched = await call(host, 'snapshot.point', { point: wantedOf(point, history), identities }).catch(
+    (error: unknown): Refusal => asAgentError(error),
+  );
+  if (isRefusal(fetched)) {
+    const { code, message } = fetched;
+    run.note(`  | ${code}: ${message}`);
+    return { code, message };
+  }
+  const { manifest, point: reached } = fetched;
+  run.note(`  | ${JSON.stringify(reached)}`);
+  const seen = await seeSnapshot(fetched, judge);
+  if (isPointSnapshot(manifest) && !isRestoredBase(manifest))
+    await call(host, 'snapshot.delete', { id: manifest.id, force: true });
+  return { ...seen, reached };
 }
 
-export async function seeSnapshot({
-  manifest: { revision, hasTrailer, authEnabled },
-  path,
-}: Fetched): Promise<Seen> {
+function wantedOf(point: Point, history: string | undefined): WantedPoint {
+  if (point === 'now') return { by: 'now', history };
+  return 'revision' in point ? { by: 'revision', ...point, history } : { by: 'time', atMs: point.timeMs };
+}
+
+export async function seeSnapshot(
+  { manifest: { revision, hasTrailer }, path }: Fetched,
+  etcd = etcdBinary('etcd'),
+): Promise<Seen> {
   const startedMs = performance.now();
-  const ctlFlags = authEnabled === true ? ['--user', `root:${ROOT_PASSWORD}`] : [];
-  await using etcd = await startRestored(path, { skipHashCheck: !hasTrailer, ctlFlags });
-  const state = await readState(new Gateway(undefined), etcd.endpoint);
+  const state = await readSnapshot(etcd, path, hasTrailer);
   const mayHaveExpired = performance.now() - startedMs >= SHORT_TTL_SECONDS * 1000;
   const isRight = state.revision === revision || (mayHaveExpired && state.revision > revision);
   return {
@@ -158,9 +219,24 @@ export function faultsOf(record: WriteRecord, point: Point, seen: Seen | Refusal
         ...(seen.otherRevision === undefined ? [] : [`etcd has revision ${seen.otherRevision}`]),
         ...(seen.hasOtherCost === true ? ['a password has another bcrypt cost'] : []),
         ...faultsOfChoice(record, point, seen.state.revision),
+        ...faultsOfUnplaced(record, point, seen),
         ...record.differences(seen.state, seen.mayHaveExpired),
       ].map((fault) => `at revision ${seen.state.revision}: ${fault}`);
   return faults.map((fault) => `${optionOf(point)}: ${fault}`);
+}
+
+/** A time lacks no write that was acknowledged before it, except those that the answer admits. */
+function faultsOfUnplaced({ acknowledged }: WriteRecord, point: Point, { state, reached }: Seen): string[] {
+  if (point === 'now' || 'revision' in point || reached === undefined) return [];
+  const { writes = 0, revision: highest = Infinity } = reached.unplaced ?? {};
+  const lacking = acknowledged
+    .filter(({ revision, answeredMs }) => revision > state.revision && answeredMs < point.timeMs)
+    .map(({ revision }) => revision);
+  return lacking.length <= writes && Math.max(...lacking) <= highest
+    ? []
+    : [
+        `it lacks the earlier revisions ${lacking.join()}, but admits ${JSON.stringify(reached.unplaced ?? 'none')}`,
+      ];
 }
 
 function faultsOfChoice(record: WriteRecord, point: Point, revision: number): string[] {

@@ -28,18 +28,32 @@ interface Writer {
   readonly users: string[];
 }
 
-/** 16 clients and a watch. They record what etcd says, and share no code with the product. */
+interface Load {
+  readonly clients?: number | undefined;
+  /** Without them, nothing changes while the clients pause. */
+  readonly hasShortLeases?: boolean;
+}
+
+/** Clients and a watch. They record what etcd says, and share no code with the product. */
 export class Writers implements AsyncDisposable {
   readonly record: WriteRecord;
   readonly #site: Site;
   readonly #writers: readonly Writer[];
   readonly #ended = new AbortController();
   readonly #watching: Promise<void>;
+  readonly #hasShortLeases: boolean;
+  #watchPaused = new AbortController();
 
-  private constructor(site: Site, seed: number, record: WriteRecord) {
+  private constructor(
+    site: Site,
+    seed: number,
+    record: WriteRecord,
+    { clients = CLIENTS, hasShortLeases = true }: Load,
+  ) {
+    this.#hasShortLeases = hasShortLeases;
     this.record = record;
     this.#site = site;
-    this.#writers = Array.from({ length: CLIENTS }, (_, index) => ({
+    this.#writers = Array.from({ length: clients }, (_, index) => ({
       random: SeededRandom.of(seed, 100 + index),
       leases: [],
       users: [],
@@ -48,9 +62,9 @@ export class Writers implements AsyncDisposable {
   }
 
   /** Begins a record with the present state. A restore or an undo needs a new one. */
-  static async open(site: Site, seed: number): Promise<Writers> {
+  static async open(site: Site, seed: number, load: Load = {}): Promise<Writers> {
     const first = await readState(site.client.gateway, site.connected()[0]?.clientUrl ?? '');
-    return new Writers(site, seed, new WriteRecord(first));
+    return new Writers(site, seed, new WriteRecord(first), load);
   }
 
   /** Writes until `work` ends. */
@@ -81,7 +95,7 @@ export class Writers implements AsyncDisposable {
   }
 
   /** Writes at least `count` times. Returns the last revision. */
-  async write(count = 100): Promise<number> {
+  async write(count = 40): Promise<number> {
     await this.during(() => this.untilWritten(count), 'burst');
     return await this.catchUp();
   }
@@ -94,22 +108,30 @@ export class Writers implements AsyncDisposable {
     return revision;
   }
 
+  /** The record gets the events of this time afterwards. */
+  async withoutWatch(work: () => Promise<void>): Promise<void> {
+    this.#watchPaused.abort();
+    await work();
+    this.#watchPaused = new AbortController();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ended.abort();
+    this.#watchPaused.abort();
     await this.#watching;
   }
 
   async #watch(random: SeededRandom): Promise<void> {
     while (!this.#ended.signal.aborted) {
       await this.#watchOnce(random).catch(() => undefined);
-      await sleep(20);
+      await sleep(100);
     }
   }
 
   async #watchOnce(random: SeededRandom): Promise<void> {
     const { clientUrl } = random.pick(this.#site.connected());
     const request = { ...ALL_KEYS, start_revision: this.record.revision + 1 };
-    const messages = this.#site.client.gateway.watch<Watched>(clientUrl, request, this.#ended.signal);
+    const messages = this.#site.client.gateway.watch<Watched>(clientUrl, request, this.#watchPaused.signal);
     for await (const { result } of messages) {
       if (result === undefined || result.canceled === true) return;
       for (const { type, kv } of result.events ?? []) {
@@ -154,7 +176,7 @@ export class Writers implements AsyncDisposable {
       await this.#changeName(writer, this.record.removed, `lease ${ID ?? 0}`, ['lease/revoke', { ID }]);
       return;
     }
-    const isShort = random.chance(0.3);
+    const isShort = random.chance(0.3) && this.#hasShortLeases;
     const ID = 2 * this.#site.client.nextId() + Number(isShort);
     const TTL = isShort ? SHORT_TTL_SECONDS : LONG_TTL_SECONDS;
     await this.#changeName(writer, this.record.added, `lease ${ID}`, ['lease/grant', { ID, TTL }]);
