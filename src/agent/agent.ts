@@ -197,7 +197,7 @@ async function openServices(
   opened.repeat(repeatWrite('the record of snapshots', opening.activity));
   const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   opened.repeat(watchCluster({ ...base, config }));
-  followLog({ ...base, ...started, points: pointContextOf(options, base) }, opened);
+  const ofLog = followLog({ ...base, ...started, points: pointContextOf(options, base) }, opened);
   opened.repeat(watchHistories({ ...base, config }));
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {
@@ -212,7 +212,15 @@ async function openServices(
   opened.onClose('monitor', () => {
     monitor.close();
   });
-  return { ...base, ...started, schedule, testRestoreSchedule, monitor, listener: listenerState(config) };
+  return {
+    ...base,
+    ...started,
+    ...ofLog,
+    schedule,
+    testRestoreSchedule,
+    monitor,
+    listener: listenerState(config),
+  };
 }
 
 async function notifyReady(

@@ -4,6 +4,7 @@ import { isBaseFrom } from '../../backup/catalog/base-index.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { storeRestoredBase } from '../../backup/points/restored-base.ts';
 import { messageOf } from '../../base/agent-error.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
@@ -21,19 +22,22 @@ const FIRST_RETRY_MS = 15_000;
 const MAX_RETRY_MS = 30 * 60_000;
 
 /** Starts to follow the log, and takes a snapshot whenever its pieces need a base. */
-export function followLog(parts: Parts, opened: ShutdownStack): void {
+export function followLog(parts: Parts, opened: ShutdownStack): Pick<AgentParts, 'storeFirstBase'> {
   const { archive, operations, joins } = parts;
-  if (archive === undefined) return;
+  if (archive === undefined) return { storeFirstBase: () => Promise.resolve() };
   archive.start(() => {
     if (operations.active !== undefined) return 'a restore is running';
     return joins.isRunning ? 'a rejoin is running' : undefined;
   });
   opened.onClose('log archive', () => archive.close());
-  opened.repeat(keepLocalBase(parts, archive));
+  const [attempts, attempt] = [new OneAtATime(), firstBaseKeeper(parts, archive)];
+  const storeFirstBase = (signal: AbortSignal): Promise<void> => attempts.run(() => attempt(signal));
+  opened.repeat(keepLocalBase({ ...parts, storeFirstBase }, archive));
   opened.repeat(renewDoubtedBase(parts, archive));
+  return { storeFirstBase };
 }
 
-function keepLocalBase(parts: Parts, archive: Archive): RepeatedJob {
+function keepLocalBase(parts: Parts & Pick<AgentParts, 'storeFirstBase'>, archive: Archive): RepeatedJob {
   const { backup, clock } = parts;
   const { keeper } = archive;
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
@@ -46,10 +50,9 @@ function keepLocalBase(parts: Parts, archive: Archive): RepeatedJob {
       waitMs: Math.min(MAX_RETRY_MS, 2 * retry.waitMs),
     };
   };
-  const storeFirstBase = firstBaseKeeper(parts, archive);
   const everyMs = CHECK_EVERY_MS * (1 + Math.random());
   const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
-    await storeFirstBase(signal);
+    await parts.storeFirstBase(signal);
     const chain = archive.state.chain && chainName(archive.state.chain);
     if (!keeper.needsBase || chain !== retry.chain) retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
     if (!keeper.needsBase) return everyMs;
@@ -94,6 +97,8 @@ function firstBaseKeeper(
       (signal) => storeRestoredBase(points, { restore, chain, pieces }, signal),
       closing,
     ).catch((error: unknown) => {
+      // An operator has cancelled the request that waited for it.
+      if (closing.aborted) triedClusterId = undefined;
       log.warn(
         { problem: messageOf(error) },
         'cannot store the restored snapshot as the first base of the log',

@@ -9,7 +9,7 @@ import { adviceForStore, reachPoint } from '../../recovery/sources/reach-point.t
 import { viewStore, type StoreView } from '../../recovery/sources/view-store.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
-import { planner, sourcesOf } from '../parts/planner.ts';
+import { sourcesOf } from '../parts/planner.ts';
 
 /** Handles `--at` and `--revision` of `lifeboat snapshot fetch` and `restore-keys`. */
 export function pointHandlers(
@@ -20,9 +20,9 @@ export function pointHandlers(
     'snapshot.point': async ({ point: wanted, identities, keysOnly }, { signal, onProgress }) => {
       refuseDuringRestore(parts);
       onProgress({ phase: 'collecting facts from all hosts' });
-      await parts.histories.observe(signal).catch(() => false);
-      const hosts = await surveyHosts(planner(parts), [], signal);
       const task = { ...sourcesOf(parts), points, identities, without: [], onProgress, signal };
+      await task.catchUp(signal);
+      const hosts = await surveyHosts(task.planner, [], signal);
       // The later users and leases of a cut do no harm to a caller that reads only keys.
       const mayCut = keysOnly === true || parts.archive === undefined;
       const view = (): Promise<StoreView> => viewStore(task, wanted);

@@ -1,5 +1,6 @@
 import { repeat, type LoopTools } from '../../base/repeat.ts';
 import { withinTime } from '../../base/within-time.ts';
+import { withoutEnded, type SnapshotClaim } from '../../formats/history.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
@@ -11,7 +12,15 @@ import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
 
 export type ProtectionParts = Pick<
   AgentParts,
-  'archive' | 'catalog' | 'config' | 'etcd' | 'logUploads' | 'offsite' | 'operations' | 'schedule'
+  | 'archive'
+  | 'catalog'
+  | 'config'
+  | 'etcd'
+  | 'histories'
+  | 'logUploads'
+  | 'offsite'
+  | 'operations'
+  | 'schedule'
 > &
   LoopTools;
 
@@ -73,10 +82,15 @@ export class Protection {
     return {
       hasStore: offsite !== undefined,
       member: withheld?.reason === 'stray' ? undefined : memberOf(reading),
-      copy: newest,
+      copy: this.#ofPresentHistory(newest),
       log,
       completeAtMs: [this.#completeAtMs, log && completeAtMs, timeOf(dataAt)],
     };
+  }
+
+  /** The index and the revision of a copy from an ended history say nothing about the member. */
+  #ofPresentHistory<S extends SnapshotClaim>(copy: S | undefined): S | undefined {
+    return copy && withoutEnded([copy], this.#parts.histories.known?.ended ?? [])[0];
   }
 
   /** Whether the uploader is still starting. The risk is unknown then, not the age of the copy. */

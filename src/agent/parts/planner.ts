@@ -26,5 +26,14 @@ export function planner({
 }
 
 export function sourcesOf(parts: AgentParts): Sources {
-  return { ...parts, planner: planner(parts), directories: parts.config.etcd, store: parts.offsite?.context };
+  const catchUp = async (signal: AbortSignal): Promise<void> => {
+    if (await parts.histories.observe(signal).catch(() => false)) await parts.storeFirstBase(signal);
+  };
+  return {
+    ...parts,
+    catchUp,
+    planner: planner(parts),
+    directories: parts.config.etcd,
+    store: parts.offsite?.context,
+  };
 }

@@ -73,7 +73,7 @@ async function reachForPlan(
   input: PlanInput,
   { wanted, view }: Pick<PointRequest, 'wanted' | 'view'>,
 ): Promise<Reached | undefined> {
-  await task.histories.observe(task.signal).catch(() => false);
+  await task.catchUp(task.signal);
   const { hosts, latest } = await surveyBeforePlan(task.planner, input, task.signal);
   const isDefault = input.point === undefined;
   const wish = { wanted, mayBeForeign: !isDefault || input.allowForeign, mayCut: task.archive === undefined };

@@ -15,8 +15,8 @@ export interface Sources {
   readonly directories: DataDirectories;
   readonly catalog: Catalog;
   readonly history: { readonly record: Pick<LineageRecord, 'clusterId' | 'generations'> };
-  /** Records the history of the member, so that the facts of this host name it. */
-  readonly histories: { observe(signal: AbortSignal): Promise<boolean> };
+  /** Records a new history or the first base after a restore, so that a survey finds them. */
+  readonly catchUp: (signal: AbortSignal) => Promise<void>;
   readonly mesh: Pick<Mesh, 'download'>;
   /** Follows the log of this host's member. `undefined` without `snapshots.log`. */
   readonly archive: LogArchive | undefined;
