@@ -36,6 +36,7 @@ import {
   originToAdopt,
   recordOfEnd,
 } from '../../health/history/ended-histories.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import type { OwnStray } from '../../recovery/start-guard/own-stray.ts';
 
@@ -217,7 +218,8 @@ export class HistoryWatch {
       return archive.state.isCurrent === true ? archive.state.chain : undefined;
     }
     const status = await etcd.status(signal).catch(() => undefined);
-    if (status === undefined || (await readQuorum(etcd, status, signal)).hasQuorum !== true) return undefined;
+    if (status === undefined || quorumOfMember(await readQuorum(etcd, status, signal)) !== 'yes')
+      return undefined;
     const log = await this.#readLog(signal, status.raftAppliedIndex);
     if (log.clusterId !== status.clusterId || (await stray.isStray(signal))) return undefined;
     return chainOfLog(log, this.known);

@@ -88,7 +88,8 @@ class MarkScan {
         : { index: endOf(this.#before), link: this.#before.link };
     const firstRequest = next.findIndex(({ request }) => request !== undefined);
     const quietIndex = index + (firstRequest < 0 ? next.length : firstRequest);
-    return this.#doubt() ?? { index, quietIndex, link, ...this.#source(), ...this.#unplaced(quietIndex) };
+    const reading = { index, quietIndex, link, ...this.#source(), ...this.#unplaced(quietIndex) };
+    return this.#doubt() ?? reading;
   }
 
   #source(): Pick<TimeReading, 'clock' | 'isFullyRecorded'> {

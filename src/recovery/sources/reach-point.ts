@@ -79,7 +79,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     task.signal.throwIfAborted();
     const error = asAgentError(thrown);
     if (differenceIn(error) !== undefined) throw askForBase(task, gapOfDifference(error, all));
-    if (error.code !== 'LOG_GAP' && error.code !== 'POINT_UNAVAILABLE') throw error;
+    if (!['LOG_GAP', 'POINT_UNAVAILABLE'].includes(error.code)) throw error;
     // The store has copies of the same marks, so it cannot make a time certain.
     const ofStore = 'isUncertain' in error.details ? [] : await adviceForStore(task, request, 0);
     throw withNotes(error, [...unread(), ...ofHistories, ...ofStore]);
