@@ -69,6 +69,12 @@ export type KnownHistories = z.infer<typeof knownHistories>;
 export const historyAnnouncement = knownHistories.extend({ leaderId: etcdId, term: index });
 export type HistoryAnnouncement = z.infer<typeof historyAnnouncement>;
 
+/** An entry that a history has committed, and an upper bound of the revision after it. */
+export const committedEnd = history
+  .omit({ sinceAt: true })
+  .extend({ lastIndex: index, link: requestLink.optional(), revision: index });
+export type CommittedEnd = z.infer<typeof committedEnd>;
+
 export const ACCEPT_HISTORY_METHOD = {
   params: z.strictObject({ requestedBy: z.string().max(256) }),
   result: z.object({
@@ -148,3 +154,6 @@ export function openHistories(known: KnownHistories | undefined): EndedHistory[]
 export function awaitsDecision({ isAccepted, hasSnapshot, revision }: EndedHistory): boolean {
   return !isAccepted && hasSnapshot && revision > 1;
 }
+
+/** A plan has this text in `lossUnknown` if it goes back to an ended history. */
+export const LOSS_OF_ENDED = 'the snapshot is from an ended history, and lacks all writes of the present one';

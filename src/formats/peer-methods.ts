@@ -3,7 +3,7 @@ import { hostFingerprint, hostSummary } from './cluster-status.ts';
 import { clockAnswer, hostReport } from './doctor-report.ts';
 import { hostKeys, keysRequest, snapshotEncryption } from './encryption-keys.ts';
 import { generationExchange } from './generation.ts';
-import { historyAnnouncement } from './history.ts';
+import { committedEnd, historyAnnouncement } from './history.ts';
 import {
   hostFacts,
   manifestRequest,
@@ -62,6 +62,8 @@ export const PEER_METHODS = {
   'generation.exchange': { since: 0, params: generationExchange, result: generationExchange },
   /** Names the history of a cluster after another one has ended. */
   'history.announce': { since: 3, params: historyAnnouncement, result: nothing },
+  /** The last entry in the newest pieces of the host. */
+  'history.end': { since: 3, params: nothing, result: z.object({ end: committedEnd.optional() }) },
   'host.changes': { since: 1, params: changesRequest, result: lostKeys },
   'host.clock': { since: 0, params: nothing, result: clockAnswer },
   'host.doctor': { since: 1, params: nothing, result: hostReport },

@@ -10,11 +10,16 @@ import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
 import { unlessRestoring } from '../parts/unless-restoring.ts';
+import { forkFinder } from './find-forks.ts';
 
 type Parts = Pick<
   AgentParts,
   'backup' | 'operations' | 'joins' | 'underWay' | 'activity' | 'tally' | 'history' | 'clock' | 'log'
-> & { readonly archive: Archive | undefined; readonly points: PointContext };
+> &
+  Omit<Parameters<typeof forkFinder>[0], 'archive'> & {
+    readonly archive: Archive | undefined;
+    readonly points: PointContext;
+  };
 
 /** How often to check for a base. A random delay is added, so hosts do not all save at once. */
 const CHECK_EVERY_MS = 2000;
@@ -22,9 +27,9 @@ const FIRST_RETRY_MS = 15_000;
 const MAX_RETRY_MS = 30 * 60_000;
 
 /** Starts to follow the log, and takes a snapshot whenever its pieces need a base. */
-export function followLog(parts: Parts, opened: ShutdownStack): Pick<AgentParts, 'storeFirstBase'> {
+export function followLog(parts: Parts, opened: ShutdownStack): Pick<AgentParts, 'settleLog'> {
   const { archive, operations, joins } = parts;
-  if (archive === undefined) return { storeFirstBase: () => Promise.resolve() };
+  if (archive === undefined) return { settleLog: () => Promise.resolve() };
   archive.start(() => {
     if (operations.active !== undefined) return 'a restore is running';
     return joins.isRunning ? 'a rejoin is running' : undefined;
@@ -32,12 +37,18 @@ export function followLog(parts: Parts, opened: ShutdownStack): Pick<AgentParts,
   opened.onClose('log archive', () => archive.close());
   const [attempts, attempt] = [new OneAtATime(), firstBaseKeeper(parts, archive)];
   const storeFirstBase = (signal: AbortSignal): Promise<void> => attempts.run(() => attempt(signal));
-  opened.repeat(keepLocalBase({ ...parts, storeFirstBase }, archive));
+  opened.repeat(keepLocalBase(parts, archive, storeFirstBase));
   opened.repeat(renewDoubtedBase(parts, archive));
-  return { storeFirstBase };
+  const findForks = forkFinder(parts);
+  opened.repeat({ what: 'compare the log with the peers', everyMs: CHECK_EVERY_MS / 2, step: findForks });
+  return { settleLog: (signal) => findForks(signal).then(() => storeFirstBase(signal)) };
 }
 
-function keepLocalBase(parts: Parts & Pick<AgentParts, 'storeFirstBase'>, archive: Archive): RepeatedJob {
+function keepLocalBase(
+  parts: Parts,
+  archive: Archive,
+  storeFirstBase: (signal: AbortSignal) => Promise<void>,
+): RepeatedJob {
   const { backup, clock } = parts;
   const { keeper } = archive;
   let retry = { chain: archive.state.chain?.clusterId, afterMs: 0, waitMs: FIRST_RETRY_MS };
@@ -52,7 +63,7 @@ function keepLocalBase(parts: Parts & Pick<AgentParts, 'storeFirstBase'>, archiv
   };
   const everyMs = CHECK_EVERY_MS * (1 + Math.random());
   const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
-    await parts.storeFirstBase(signal);
+    await storeFirstBase(signal);
     const chain = archive.state.chain && chainName(archive.state.chain);
     if (!keeper.needsBase || chain !== retry.chain) retry = { chain, afterMs: 0, waitMs: FIRST_RETRY_MS };
     if (!keeper.needsBase) return everyMs;

@@ -1,3 +1,4 @@
+import { readEnd } from '../../backup/archive/compare-end.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
@@ -21,8 +22,12 @@ export function historyHandlers(parts: AgentParts): Pick<ControlHandlers, 'histo
   return { 'history.accept': ({ requestedBy }, context) => acceptHistory(parts, requestedBy, context) };
 }
 
-export function historyMethods({ histories }: AgentParts): Pick<PeerHandlers, 'history.announce'> {
+export function historyMethods({
+  histories,
+  localLog,
+}: AgentParts): Pick<PeerHandlers, 'history.announce' | 'history.end'> {
   return {
+    'history.end': async (_peer, _params, signal) => ({ end: await readEnd(localLog, signal) }),
     'history.announce': async (_peer, message, signal) => {
       await histories.learn(message, signal);
       return {};

@@ -33,7 +33,7 @@ export function openLogUploads(
     isStray: (signal) => stray.isStray(signal),
     isRestoring: () => operations.active !== undefined,
     save: (signal) => saveBase(parts, false, signal),
-    onFork: (revision) => parts.histories.fork(revision),
+    onFork: (end) => parts.histories.fork(end),
     onStored: offsite.lookNow,
   };
   const uploader = new LogUploader(context);

@@ -67,8 +67,8 @@ export interface AgentParts {
   readonly localLog: LogSource;
   readonly history: HistoryStore;
   readonly histories: HistoryWatch;
-  /** Resolves when the first base of a restored cluster is stored, if this host can make it. */
-  readonly storeFirstBase: (signal: AbortSignal) => Promise<void>;
+  /** Does now what is due for the log: the search for a fork, and the first base after a restore. */
+  readonly settleLog: (signal: AbortSignal) => Promise<void>;
   readonly audit: AuditLog;
   readonly backup: Backup;
   /** Whether the members have the same keys. */

@@ -5,6 +5,7 @@ import { isEtcd34, logStartOf } from '../../backup/catalog/base-index.ts';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { isReceived } from '../../backup/catalog/ranking.ts';
+import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { AppliedEntries } from '../../backup/take/backup-context.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -21,6 +22,7 @@ import {
   historyIdOf,
   isOfEnded,
   withoutEnded,
+  type CommittedEnd,
   type EndedHistory,
   type HistoryAnnouncement,
   type KnownHistories,
@@ -29,6 +31,7 @@ import {
 import type { ChainId } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import {
   historiesAfter,
   isSameHistory,
@@ -36,7 +39,6 @@ import {
   originToAdopt,
   recordOfEnd,
 } from '../../health/history/ended-histories.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import type { OwnStray } from '../../recovery/start-guard/own-stray.ts';
 
@@ -153,11 +155,15 @@ export class HistoryWatch {
     });
   }
 
-  /** Begins a new history, because the store has other entries of this one: the host was put back. */
-  async fork(storedRevision: number): Promise<void> {
+  /** Begins a new history, because the cluster lacks an entry that the store or a peer has. */
+  async fork(end: CommittedEnd): Promise<void> {
+    await this.observe(AbortSignal.timeout(LOOK_TIMEOUT_MS));
     await this.#change(async (known) => {
-      const ended = mergeEnded(known.ended, [this.#endOf(known.present, storedRevision)]);
-      return { present: await this.#rename(known, madeUpOrigin()), ended };
+      const { present } = known;
+      if (!isSameChain(present, end)) return known;
+      const ended = mergeEnded(known.ended, [this.#endOf(end, end.revision)]);
+      const hasOwnName = present.origin !== undefined && end.origin === undefined;
+      return { present: hasOwnName ? present : await this.#rename(known, madeUpOrigin()), ended };
     });
   }
 

@@ -27,7 +27,8 @@ export function planner({
 
 export function sourcesOf(parts: AgentParts): Sources {
   const catchUp = async (signal: AbortSignal): Promise<void> => {
-    if (await parts.histories.observe(signal).catch(() => false)) await parts.storeFirstBase(signal);
+    if (await parts.histories.observe(signal).catch(() => false))
+      await parts.settleLog(signal).catch(() => undefined);
   };
   return {
     ...parts,

@@ -136,10 +136,11 @@ async function* marksOf(
 ): AsyncGenerator<Mark> {
   let begun: Pick<Mark, 'afterMs'> | undefined = followsGap ? { afterMs: undefined } : undefined;
   let previousMs: number | undefined;
-  for await (const { entries, afterMs, atMs, revisionAtMost } of runs) {
+  for await (const { entries, afterMs, atMs, revisionAtMost, note } of runs) {
     position.index += entries.length;
-    // A look can have several blocks, and only the last has a mark.
-    begun ??= { afterMs: afterMs ?? previousMs };
+    // A look can have several blocks, and only the last has a mark. The look before it does not
+    // date the entries of a member that was behind, or those with which another history begins.
+    begun ??= { afterMs: note === undefined ? (afterMs ?? previousMs) : note.completeBeforeMs };
     if (atMs === undefined || revisionAtMost === undefined) continue;
     yield { ...begun, index: position.index, atMs, revisionAtMost };
     [begun, previousMs] = [undefined, atMs];

@@ -1,12 +1,12 @@
 import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { StoredLogExchange, PieceSeal } from '../../formats/offsite/log-upload.ts';
+import type { CommittedEnd } from '../../formats/history.ts';
+import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import { compareEnd } from '../archive/compare-end.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import { areInConflict } from '../pieces/log-block.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';
@@ -30,7 +30,7 @@ export interface UploaderContext extends OffsiteContext, UploadingMember {
   /** The position of this host among the sorted names of all hosts. See `patienceMs`. */
   readonly place: number;
   /** Called if the store continues the chain with entries that the cluster does not have. */
-  readonly onFork: (storedRevision: number) => Promise<void>;
+  readonly onFork: (stored: CommittedEnd) => Promise<void>;
   readonly pass: PassPoint;
   readonly log: Log;
 }
@@ -160,29 +160,13 @@ export class LogUploader implements LogUploads {
    */
   async #continuesStore(upload: ChainUpload, signal: AbortSignal): Promise<boolean> {
     const { archive, clock, onFork } = this.#context;
-    const last = upload.hasLooked.forFork ? undefined : await this.#store.lastPieceOf(upload, signal);
-    if (last !== undefined && (await this.#lacks(upload, last, signal))) {
-      // A member without quorum can be behind, so the question is asked again later.
-      if (archive.state.isCurrent === true && upload === this.current)
-        await onFork(last.revisionAtMost ?? last.lastIndex);
-      else this.#uploadedAtMs = clock.now();
-      return false;
-    }
-    upload.hasLooked.forFork = true;
-    return true;
-  }
-
-  async #lacks(
-    upload: ChainUpload,
-    { lastIndex, link }: Pick<PieceSeal, 'link'> & PieceSummary,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const { archive } = this.#context;
-    if (lastIndex > upload.lastIndex) await archive.lookNow(signal);
-    return (
-      lastIndex > (archive.state.lastIndex ?? 0) ||
-      areInConflict(link, await archive.linkAt(lastIndex, signal))
-    );
+    const last = upload.hasLooked.forFork ? undefined : await this.#store.endOf(upload, signal);
+    const found = last === undefined ? 'has' : await compareEnd(archive, last, signal);
+    if (last !== undefined && found === 'forked') await onFork(last);
+    // The question is asked again when the next upload would be due.
+    if (found === 'unknown') this.#uploadedAtMs = clock.now();
+    upload.hasLooked.forFork = found === 'has';
+    return found === 'has';
   }
 
   async #upload(upload: ChainUpload, signal: AbortSignal): Promise<number> {

@@ -1,5 +1,6 @@
 import { shownHash } from '../../base/shown-hash.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import { LOSS_OF_ENDED } from '../../formats/history.ts';
 import { commandText } from '../../formats/next-command.ts';
 import type { ReachedPoint } from '../../formats/point.ts';
 import {
@@ -241,6 +242,7 @@ export function describeLoss(plan: RestorePlan): string[] {
 
 /** Revisions of two histories cannot be subtracted, so the loss has no number. */
 function isAheadInOtherHistory({ decided, measured }: RestorePlan): boolean {
+  if (measured.lossUnknown === LOSS_OF_ENDED) return true;
   return measured.lostRevisions === undefined && (measured.newest?.revision ?? 0) > decided.snapshot.revision;
 }
 

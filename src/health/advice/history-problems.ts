@@ -6,10 +6,10 @@ import { agentsOf, type KnownProblem, type ReportingHost } from './problem-facts
 
 export const ACCEPT_HISTORY_COMMAND = commandText({ name: 'history accept' });
 
-/** For example `history 0123456789ab, which was replaced at revision 17 (seen at …)`. */
+/** For example `history 0123456789ab, which ended at revision 17 (seen at …)`. */
 export function endedText(ended: EndedHistory): string {
   const seen = `${ended.replacedAt.slice(0, 19)}Z`;
-  return `history ${historyIdOf(ended)}, which was replaced at revision ${ended.revision} (seen at ${seen})`;
+  return `history ${historyIdOf(ended)}, which ended at revision ${ended.revision} (seen at ${seen})`;
 }
 
 export function fromEndedText(ended: EndedHistory): string {

@@ -73,7 +73,7 @@ function findStoredLoss(
 ): { readonly revision: number; readonly what: string; readonly options: NextOptions } | undefined {
   const [open] = longestFirst(ended.filter(awaitsDecision));
   if (open !== undefined) {
-    const what = `the cluster has lost data: it does not continue ${endedText(open)}. To keep the present data instead, run \`${ACCEPT_HISTORY_COMMAND}\``;
+    const what = `the cluster has lost data: it does not continue ${endedText(open)}. To keep the present data, run \`${ACCEPT_HISTORY_COMMAND}\`. Otherwise restore that history`;
     return { revision: open.revision, what, options: historyOptions(open) };
   }
   const snapshots = withoutEnded(

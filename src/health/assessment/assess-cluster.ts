@@ -1,5 +1,5 @@
 import type { Generation } from '../../formats/generation.ts';
-import { withoutEnded, type EndedHistory } from '../../formats/history.ts';
+import { LOSS_OF_ENDED, withoutEnded, type EndedHistory } from '../../formats/history.ts';
 import type { SnapshotPosition } from '../history/ancestry.ts';
 import { generationsOf } from '../history/merge-generations.ts';
 import { assessLoss, hasLogEnd, isLogReplaced, type Loss } from './assess-loss.ts';
@@ -62,7 +62,7 @@ export function lossOf(assessment: ClusterAssessment, snapshot: SnapshotPosition
   const { clusterId, newest, generations, otherData, hosts, displaced } = assessment;
   if (withoutEnded([snapshot], displaced).length === 0)
     return {
-      atMost: { unknown: 'the snapshot is from an ended history, and lacks all writes of the present one' },
+      atMost: { unknown: LOSS_OF_ENDED },
     };
   const loss = assessLoss({ snapshot, clusterId, newest, generations });
   const auth = findLostAuth({ snapshot, clusterId, newest, hosts });

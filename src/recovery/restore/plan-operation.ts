@@ -203,11 +203,17 @@ function proposalsFor(input: PlanInput, seen: CollectedFacts, plan: RestorePlan 
   const typed: NextCommand[] = [planWith(plain), { name: 'restore run', options: plain }, discarding];
   // The advice must not be to type the same command again.
   return adviseActions(evidence, assessSeen(seen, without), plan).flatMap((advice) => {
-    if (hasCommandOf(typed, advice)) return restoreFrom(plan);
+    if (hasCommandOf(typed, advice) || (plan !== undefined && namesHistoryOf(point, advice)))
+      return restoreFrom(plan);
     if (plan !== undefined || point === undefined) return [advice];
     const kept = withPoint(advice, input, point);
     return hasCommandOf([planCommandFor(input, point)], kept) ? [] : [kept];
   });
+}
+
+function namesHistoryOf(point: WantedPoint | undefined, { command }: Advice): boolean {
+  const history = command?.options?.['--history'];
+  return point?.by === 'now' && history !== undefined && history === point.history;
 }
 
 function hasCommandOf(commands: readonly NextCommand[], { command }: Advice): boolean {

@@ -154,8 +154,11 @@ function onlyHistory(survey: PointSurvey, id: string): PointSurvey {
       : isOfEnded(claim, record),
   );
   if (clusterId !== undefined && own.snapshots.length > 0) return { ...own, lineage: () => 'own' };
-  const known = [...new Set(survey.snapshots.map((each) => historyIdIn(survey, each)))].filter(
-    (each) => each !== '',
+  const dated = survey.snapshots
+    .filter((each) => each.clusterId !== undefined)
+    .sort((a, b) => a.takenAt.localeCompare(b.takenAt));
+  const known = [...new Map(dated.map((each) => [historyIdIn(survey, each), each.takenAt]))].map(
+    ([name, at]) => `${name} (until ${at})`,
   );
   const others = known.length === 0 ? '' : `. The snapshots are from ${known.join(', ')}`;
   throw new AgentError('POINT_UNAVAILABLE', `no verified snapshot is from history ${id}${others}`);

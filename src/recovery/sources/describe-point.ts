@@ -55,7 +55,7 @@ function replayText({ checkpoints, uncheckedEntries }: ReplayCheck): string {
   const equal =
     checkpoints === 0
       ? 'the replay had no checkpoint'
-      : `the replay equals the member at ${formatCount(checkpoints)} checkpoint${checkpoints === 1 ? '' : 's'}`;
+      : `the replay had the member's revision at ${formatCount(checkpoints)} checkpoint${checkpoints === 1 ? '' : 's'}`;
   const last = uncheckedEntries === 1 ? 'entry' : `${formatCount(uncheckedEntries)} entries`;
   return uncheckedEntries === 0 ? equal : `${equal}; nothing can check the last ${last}`;
 }

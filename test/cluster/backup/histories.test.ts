@@ -5,6 +5,7 @@ import { isRestoredBase } from '../../../src/backup/catalog/base-index.ts';
 import type { ControlResult } from '../../../src/formats/control.ts';
 import { claimOfSnapshot, historyIdOf } from '../../../src/formats/history.ts';
 import type { WantedPoint } from '../../../src/formats/point.ts';
+import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
   contentsOf,
@@ -16,6 +17,7 @@ import {
   refused,
   run,
   save,
+  threeOf,
   untilQuorumIsLost,
   type Scene,
 } from '../restore-scene.ts';
@@ -89,6 +91,44 @@ test('disks that are put back end the history on all hosts, and one command acce
   expect((await fetchPoint(scene, h2, { by: 'now', history })).manifest.keyCount).toBe(902);
 });
 
+test('after --force-new-cluster on a member that was behind, the pieces of its peers are another history', async () => {
+  await using scene = await openHealthyScene({
+    hosts: 3,
+    overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
+  });
+  const { lab } = scene;
+  const [h1, h2, h3] = threeOf(scene);
+  await putKeys(h1, 1, '/both/');
+  await save(scene, h1);
+  const pid = await lab.etcdPid(h1);
+  await lab.stopAgent(h1, 'SIGKILL');
+  // etcd keeps only the entries whose commit is in the file, which the next entry writes.
+  await putKeys(h1, 200, '/late/');
+  process.kill(pid, 'SIGKILL');
+  await expect.poll(() => lab.ctl(h2, 'put', '/lost', '1'), PATIENT).toBe('OK');
+  await putKeys(h2, 2000, '/lost/');
+  const lost = await save(scene, h2);
+  await loseMembers(scene, [h2, h3]);
+  {
+    const flags = ['--name', h1.name, '--force-new-cluster'];
+    await using forced = await startEtcd({
+      dataDir: h1.dataDir,
+      clientUrl: h1.clientUrl,
+      peerUrl: h1.peerUrl,
+      flags,
+    });
+    await forced.ctl('put', '/new', '1');
+  }
+  await lab.startAgent(h1);
+
+  await expect.poll(() => endedOn(scene, h1), PATIENT).toBeDefined();
+  const held = await contentsOf(scene, h1);
+  for (const host of [h1, h2])
+    expect((await fetchPoint(scene, host, { by: 'now' })).manifest.keyCount).toBe(held.length);
+  const history = historyIdOf(claimOfSnapshot(lost));
+  expect((await fetchPoint(scene, h1, { by: 'now', history })).manifest.keyCount).toBe(lost.keyCount);
+});
+
 test('without the log, a cluster that was founded again stays a problem beyond the old revision', async () => {
   await using scene = await openHealthyScene({
     hosts: 1,
@@ -107,7 +147,9 @@ test('without the log, a cluster that was founded again stays a problem beyond t
 
   await expect.poll(() => endedOn(scene, host), PATIENT).toBeDefined();
   const options = (await endedOn(scene, host))?.steps[0]?.command?.split(' ').slice(3) ?? [];
-  expect((await run(scene, host, await plan(scene, host, ...options))).view.phase).toBe('finished');
+  const advised = await plan(scene, host, ...options);
+  expect(advised.measured.proposals?.map(({ command }) => command).join()).not.toContain('--history');
+  expect((await run(scene, host, advised)).view.phase).toBe('finished');
   expect(await contentsOf(scene, host)).toEqual(held);
   expect(await endedOn(scene, host)).toBeUndefined();
 });

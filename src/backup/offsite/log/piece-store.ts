@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { AgentError } from '../../../base/agent-error.ts';
-import type { StoredFacts, PieceSeal } from '../../../formats/offsite/log-upload.ts';
+import type { CommittedEnd } from '../../../formats/history.ts';
+import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
+import { endOfPiece } from '../../archive/compare-end.ts';
 import { chainName } from '../../archive/piece-names.ts';
 import { isSameChain, stretchesOf } from '../../pieces/coverage.ts';
 import { linkIn, type LogBlock } from '../../pieces/log-block.ts';
@@ -73,14 +75,11 @@ export class PieceStore {
   }
 
   /**
-   * Returns the last signed piece with the name of a chain, also beyond the log of this host.
+   * Returns the last signed entry with the name of a chain, also beyond the log of this host.
    *
    * @throws {AgentError} The errors of `listPieces`.
    */
-  async lastPieceOf(
-    upload: ChainUpload,
-    signal: AbortSignal,
-  ): Promise<(StoredPiece & Pick<PieceSeal, 'link'>) | undefined> {
+  async endOf(upload: ChainUpload, signal: AbortSignal): Promise<CommittedEnd | undefined> {
     const list = await this.#listNewest(
       upload,
       (piece) => chainName(piece) === chainName(upload.chain),
@@ -88,7 +87,7 @@ export class PieceStore {
     );
     const last = list?.pieces.reduce((a, b) => (b.lastIndex > a.lastIndex ? b : a));
     const seal = last && list?.seals.get(last.name);
-    return seal && { ...last, link: seal.link };
+    return seal && endOfPiece(last, seal.link);
   }
 
   /**

@@ -4,6 +4,7 @@ import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
 import { chainsIn } from '../../../../src/backup/archive/piece-retention.ts';
 import { StoredPieces } from '../../../../src/backup/archive/stored-pieces.ts';
+import { WriteTimes } from '../../../../src/backup/changes/log-marks.ts';
 import { isSameChain, markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import type { LogBlock } from '../../../../src/backup/pieces/log-block.ts';
 import { openLinksOf } from '../../../../src/host/procfs/open-file-scan.ts';
@@ -253,6 +254,12 @@ describe('another history under the same cluster ID', () => {
         expect(more).toEqual([]);
         expect(before.some((one) => after.some((another) => isSameChain(one, another)))).toBe(false);
         expect(await keysIn(member.archive.source, after)).toHaveLength(writes);
+        // The end of the earlier chain does not date the first writes of this one.
+        await using times = new WriteTimes(
+          after.map((piece) => ({ ...piece, source: member.archive.source })),
+          signal,
+        );
+        expect(await times.of(2)).toBeUndefined();
       }
     },
   );
