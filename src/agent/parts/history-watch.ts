@@ -14,7 +14,6 @@ import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { readQuorum } from '../../etcd/client/read-quorum.ts';
 import { readOrigin } from '../../etcd/wal/read-beginning.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import {
@@ -40,6 +39,7 @@ import {
   recordOfEnd,
 } from '../../health/history/ended-histories.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
+import { readMember } from '../../health/survey/read-member.ts';
 import type { OwnStray } from '../../recovery/start-guard/own-stray.ts';
 
 interface WatchParts {
@@ -223,9 +223,8 @@ export class HistoryWatch {
       await archive.lookNow(signal);
       return archive.state.isCurrent === true ? archive.state.chain : undefined;
     }
-    const status = await etcd.status(signal).catch(() => undefined);
-    if (status === undefined || quorumOfMember(await readQuorum(etcd, status, signal)) !== 'yes')
-      return undefined;
+    const { status, member } = (await readMember(etcd, signal).catch(() => undefined)) ?? {};
+    if (status === undefined || quorumOfMember(member) !== 'yes') return undefined;
     const log = await this.#readLog(signal, status.raftAppliedIndex);
     if (log.clusterId !== status.clusterId || (await stray.isStray(signal))) return undefined;
     return chainOfLog(log, this.known);

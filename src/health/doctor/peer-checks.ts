@@ -2,9 +2,10 @@ import { stat } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { shellWord } from '../../base/shell-word.ts';
+import type { ClockSample } from '../assessment/clock-offset.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';
-import { checkClock, checkMembers, type ClockSample, checkPeers } from './checks/peers.ts';
+import { checkClock, checkMembers, checkPeers } from './checks/peers.ts';
 import type { CheckGroup, DoctorContext, RunningAgent } from './context.ts';
 import { readCertificate } from './read-certificate.ts';
 

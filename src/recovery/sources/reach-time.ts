@@ -10,7 +10,7 @@ import type { Route } from '../../backup/points/point-bases.ts';
 import type { TimeReading } from '../../backup/points/read-marks.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
-import { checkClock } from '../../health/doctor/checks/peers.ts';
+import { isClockOff } from '../../health/assessment/clock-offset.ts';
 import type { Source } from './choose-source.ts';
 import type { Found } from './newest-point.ts';
 import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
@@ -111,7 +111,7 @@ async function readClocks({ planner, archive, signal }: SourceTask, { hosts }: P
       );
       return (
         answer !== undefined &&
-        checkClock(peer, [{ sentAtMs, peerTimeMs: answer.nowMs, receivedAtMs: clock.now() }]).status !== 'ok'
+        isClockOff([{ sentAtMs, peerTimeMs: answer.nowMs, receivedAtMs: clock.now() }])
       );
     }),
   );

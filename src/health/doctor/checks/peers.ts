@@ -3,6 +3,7 @@ import { formatDuration } from '../../../base/units.ts';
 import type { EtcdMember } from '../../../etcd/client/cluster.ts';
 import type { MemberIdentity } from '../../../formats/generation.ts';
 import type { LinkState } from '../../../mesh/link-table.ts';
+import { clockOffset, isClockOff, type ClockSample } from '../../assessment/clock-offset.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
 
 /** Checks the link to each peer, and the release of the peer. */
@@ -102,35 +103,13 @@ export function checkMembers(found: MemberCoverage): Check {
   );
 }
 
-/** One clock request to a peer. All times are in milliseconds since the epoch. */
-export interface ClockSample {
-  readonly sentAtMs: number;
-  readonly peerTimeMs: number;
-  readonly receivedAtMs: number;
-}
-
-/** A larger offset causes no failure yet, but shows that a clock is not synchronized. */
-const MAX_OFFSET_MS = 1000;
-
-/**
- * Returns how far the peer's clock is ahead of the local clock. A negative offset means that it is behind. The error
- * is at most half a round trip, so the sample with the shortest round trip is used.
- */
-export function clockOffset(samples: readonly ClockSample[]): { offsetMs: number; errorMs: number } {
-  const [best] = [...samples].sort((left, right) => roundTripMs(left) - roundTripMs(right));
-  if (best === undefined) throw new Error('no clock samples');
-  const { sentAtMs, peerTimeMs, receivedAtMs } = best;
-  return { offsetMs: peerTimeMs - (sentAtMs + receivedAtMs) / 2, errorMs: roundTripMs(best) / 2 };
-}
-
 /** Checks the clock of a peer. Offsets within the measurement error are ignored. */
 export function checkClock(peer: string, samples: readonly ClockSample[]): Check {
   const { offsetMs, errorMs } = clockOffset(samples);
   const direction = offsetMs < 0 ? 'behind' : 'ahead';
   const size = formatDuration(Math.abs(offsetMs));
   const found = `the clock of ${peer} is ${size} ${direction}, ± ${formatDuration(errorMs)}`;
-  const isOff = Math.abs(offsetMs) - errorMs > MAX_OFFSET_MS;
-  const check = isOff
+  const check = isClockOff(samples)
     ? warn(
         'mesh.clock',
         found,
@@ -138,8 +117,4 @@ export function checkClock(peer: string, samples: readonly ClockSample[]): Check
       )
     : ok('mesh.clock', found);
   return withSubject(peer, check);
-}
-
-function roundTripMs({ sentAtMs, receivedAtMs }: ClockSample): number {
-  return Math.max(0, receivedAtMs - sentAtMs);
 }

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { clockOffset } from '../../../../src/health/assessment/clock-offset.ts';
 import { checkBinary } from '../../../../src/health/doctor/checks/binary.ts';
 import { checkCertificate, type CertificateFacts } from '../../../../src/health/doctor/checks/certificate.ts';
 import { checkV2Keys } from '../../../../src/health/doctor/checks/database.ts';
-import { clockOffset, checkClock } from '../../../../src/health/doctor/checks/peers.ts';
+import { checkClock } from '../../../../src/health/doctor/checks/peers.ts';
 import { checkSettings } from '../../../../src/health/doctor/checks/settings.ts';
 import { checkRetention, checkSpace, type SpaceFacts } from '../../../../src/health/doctor/checks/space.ts';
 import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
