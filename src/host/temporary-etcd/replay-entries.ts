@@ -76,6 +76,7 @@ export async function replayEntries(
       continue;
     }
     programs ??= await findPrograms(context.launch, replay.etcdVersion, signal);
+    requireKnownStorage(base, programs.etcd.version);
     const afterRevision = state.revision;
     state = await applyRound(
       { context, replay, programs, runs, maxBytes, scratch: scratch.path },
@@ -248,10 +249,27 @@ function requireKnownRequests({ entries, note }: ReplayRun, version: string): vo
     ({ request }) => request !== undefined && !isKnownTo(request, replaying, member),
   );
   if (unknown === undefined) return;
-  throw new AgentError(
-    'POINT_UNAVAILABLE',
-    `etcd ${logged} logged entry ${unknown.index}, and etcd ${version} on this host can ignore parts of it. Use a host with the newer etcd`,
+  throw needsNewerEtcd(
+    `etcd ${logged} logged entry ${unknown.index}, and etcd ${version} on this host can ignore parts of it`,
   );
+}
+
+function requireKnownStorage({ storageVersion }: Base, version: string): void {
+  if (
+    storageVersion === undefined ||
+    parseRelease(version) === undefined ||
+    newerVersion(version, storageVersion) === version
+  )
+    return;
+  throw needsNewerEtcd(
+    `the snapshot has the format of etcd ${storageVersion}, and this host has etcd ${version}`,
+  );
+}
+
+function needsNewerEtcd(found: string): AgentError {
+  return new AgentError('POINT_UNAVAILABLE', `${found}. Use a host with the newer etcd`, {
+    details: { needsNewerEtcd: true },
+  });
 }
 
 function requireTarget(target: ReplayTarget, state: Replayed, { failure }: RunReader): void {

@@ -80,8 +80,10 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     const error = asAgentError(thrown);
     if (differenceIn(error) !== undefined) throw askForBase(task, gapOfDifference(error, all));
     if (!['LOG_GAP', 'POINT_UNAVAILABLE'].includes(error.code)) throw error;
-    // The store has copies of the same marks, so it cannot make a time certain.
-    const ofStore = 'isUncertain' in error.details ? [] : await adviceForStore(task, request, 0);
+    // The store has copies of the same marks, and cannot help an etcd that is too old.
+    const ofStore = ['isUncertain', 'needsNewerEtcd'].some((name) => name in error.details)
+      ? []
+      : await adviceForStore(task, request, 0);
     throw withNotes(error, [...unread(), ...ofHistories, ...ofStore]);
   }
 }
