@@ -4,8 +4,8 @@ import { databaseIn, directoriesOf, memberDirOf, walDirOf } from '../../etcd/dat
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { KnownMember } from '../../formats/generation.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
-import { hasOpenFile, OpenFileScan } from '../procfs/open-file-scan.ts';
-import { describeUsers, processesUsing, type FileUser } from '../procfs/open-files.ts';
+import { hasOpenFile, OpenFileScan, openLinksOf } from '../procfs/open-file-scan.ts';
+import { commandLineOf, describeUsers, processesUsing, type FileUser } from '../procfs/open-files.ts';
 import { sessionOf } from '../procfs/process-identity.ts';
 import { hasProcess, type EtcdState, type Supervisor } from '../supervisor/supervisor.ts';
 import { findStartProblem, type NextStart, type PresentEtcd } from './check-next-start.ts';
@@ -51,6 +51,15 @@ export async function findDifferences(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const member = await inConfiguredSpelling(check.configured, response);
+  // An etcd that exits or starts during a look can seem to differ. A real difference stays.
+  return (await lookOnce(check, member, signal)) && (await lookOnce(check, member, signal));
+}
+
+async function lookOnce(
+  check: SettingsCheck,
+  member: MemberResponse,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const state = await check.supervisor.state(signal);
   const scan = new OpenFileScan();
   const writers = await writersIn(memberDirOf(check.configured.dataDir), scan);
@@ -222,17 +231,24 @@ async function foreignUnit({ pid }: EtcdState, etcd: number): Promise<string | u
 
 async function runningFacts(
   check: SettingsCheck,
-  { scan, writers, member, memberId, pid }: Seen & { readonly pid: number | undefined },
+  { state, scan, writers, member, memberId, pid }: Seen & { readonly pid: number | undefined },
   signal: AbortSignal,
 ): Promise<RunningFacts> {
   const { configured } = check;
   const process = pid === undefined ? undefined : await readProcess(check, pid, signal);
-  const links = pid === undefined ? [] : ((await scan.linksByPid()).get(pid) ?? []);
-  const hasDatabase = hasOpenFile(links, databaseIn('/')) === true;
-  const hasWal = hasOpenFile(links, '.wal') === true;
-  const usesDataDir = isUsed(writers, pid, hasDatabase || (pid === undefined && member.answers));
-  const usesWalDir = isUsed(await writersIn(walDirOf(configured), scan), pid, hasWal);
+  const walWriters = await writersIn(walDirOf(configured), scan);
+  // An etcd that has closed its files since the scan is no writer, wherever they were.
+  const looks = pid === undefined ? [[]] : [(await scan.linksByPid()).get(pid) ?? [], openLinksOf(pid)];
+  const staysOpen = (pathEnd: string): boolean =>
+    looks.every((links) => hasOpenFile(links, pathEnd) === true);
+  const isUnfound = pid === undefined && member.answers && !(await hasExited(state));
+  const usesDataDir = isUsed(writers, pid, staysOpen(databaseIn('/')) || isUnfound);
+  const usesWalDir = isUsed(walWriters, pid, staysOpen('.wal'));
   return { process, usesDataDir, usesWalDir, ...clusterFacts(configured, member, { memberId, usesDataDir }) };
+}
+
+async function hasExited({ pid }: EtcdState): Promise<boolean> {
+  return pid !== undefined && (await commandLineOf(pid)).length === 0;
 }
 
 /** What the member at `etcd.endpoint` reports, if it is the member of this host. */

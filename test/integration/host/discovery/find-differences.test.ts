@@ -47,6 +47,19 @@ test('an etcd that matches has no differences, also through a link and without a
   }
 });
 
+test('an etcd that exits during the look, as a removed member does, has no differences', async () => {
+  await using etcd = await startEtcd();
+  const look = () => differences(configuredFor(etcd), { state: 'running', pid: etcd.pid });
+  const looks: Promise<string | undefined>[] = [];
+  // Each look is at another step when the first one ends.
+  const starting = setInterval(() => looks.length < 40 && looks.push(look()), 1);
+  await look().finally(() => {
+    clearInterval(starting);
+  });
+  process.kill(etcd.pid, 'SIGKILL');
+  expect(new Set(await Promise.all([...looks, look()]))).toEqual(new Set([undefined]));
+});
+
 test('a supervisor that controls another etcd is found', async () => {
   await using etcd = await startEtcd();
   await using other = await startEtcd();
