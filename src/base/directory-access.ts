@@ -99,7 +99,8 @@ class DirectoryAccess {
       try {
         return await Promise.race([result, late]);
       } finally {
-        timer.abort();
+        // Without a reason, Node makes an exception with a stack trace for each look.
+        timer.abort('ended');
       }
     });
   }

@@ -75,6 +75,10 @@ export const committedEnd = history
   .extend({ lastIndex: index, link: requestLink.optional(), revision: index });
 export type CommittedEnd = z.infer<typeof committedEnd>;
 
+/** Whether the log of a member has such an entry. See `compareEnd`. */
+export const endComparison = z.enum(['has', 'forked', 'unknown']);
+export type EndComparison = z.infer<typeof endComparison>;
+
 export const ACCEPT_HISTORY_METHOD = {
   params: z.strictObject({ requestedBy: z.string().max(256) }),
   result: z.object({

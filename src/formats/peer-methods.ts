@@ -3,7 +3,7 @@ import { hostFingerprint, hostSummary } from './cluster-status.ts';
 import { clockAnswer, hostReport } from './doctor-report.ts';
 import { hostKeys, keysRequest, snapshotEncryption } from './encryption-keys.ts';
 import { generationExchange } from './generation.ts';
-import { committedEnd, historyAnnouncement } from './history.ts';
+import { committedEnd, endComparison, historyAnnouncement } from './history.ts';
 import {
   hostFacts,
   manifestRequest,
@@ -63,6 +63,7 @@ export const PEER_METHODS = {
   /** Names the history of a cluster after another one has ended. */
   'history.announce': { since: 3, params: historyAnnouncement, result: nothing },
   /** The last entry in the newest pieces of the host. */
+  'history.compare': { since: 3, params: committedEnd, result: z.object({ found: endComparison }) },
   'history.end': { since: 3, params: nothing, result: z.object({ end: committedEnd.optional() }) },
   'host.changes': { since: 1, params: changesRequest, result: lostKeys },
   'host.clock': { since: 0, params: nothing, result: clockAnswer },

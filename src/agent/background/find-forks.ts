@@ -1,4 +1,3 @@
-import { compareEnd } from '../../backup/archive/compare-end.ts';
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import { isReceived } from '../../backup/catalog/ranking.ts';
 import { isSameChain } from '../../backup/pieces/coverage.ts';
@@ -56,10 +55,7 @@ async function compareWith(
     (each) =>
       isSameChain(each, chain) && !ended.some((one) => isSameChain(one, each) && !isSameHistory(each, chain)),
   );
-  if (end === undefined) return true;
-  const found = await compareEnd(archive, end, signal);
-  if (found === 'forked') await histories.fork(end);
-  return found !== 'unknown';
+  return end === undefined || (await histories.compare(end, signal)) !== 'unknown';
 }
 
 /** Returns the end of a peer's pieces, or those of the copies on this host, the newest first. */

@@ -92,14 +92,17 @@ async function takeBase(
 
 /** Returns a function that stores the restored snapshot as the first base, once for each restore. */
 function firstBaseKeeper(
-  { points, history, operations, log }: Parts,
+  { points, history, operations, clock, log }: Parts,
   archive: Archive,
 ): (signal: AbortSignal) => Promise<void> {
   let triedClusterId: string | undefined;
+  let retryAtMs = Infinity;
   return async (closing) => {
     const { chain, isCurrent } = archive.state;
-    if (isCurrent !== true || chain === undefined || chain.clusterId === triedClusterId) return;
-    triedClusterId = chain.clusterId;
+    if (isCurrent !== true || chain === undefined) return;
+    const isRetry = chain.clusterId === triedClusterId;
+    if (isRetry && clock.now() < retryAtMs) return;
+    [triedClusterId, retryAtMs] = [chain.clusterId, Infinity];
     const restore = history.record.generations.find(({ clusterId }) => clusterId === chain.clusterId);
     if (restore === undefined) return;
     const pieces = await archive.source.list();
@@ -110,6 +113,7 @@ function firstBaseKeeper(
     ).catch((error: unknown) => {
       // An operator has cancelled the request that waited for it.
       if (closing.aborted) triedClusterId = undefined;
+      retryAtMs = clock.now() + (isRetry ? MAX_RETRY_MS : FIRST_RETRY_MS);
       log.warn(
         { problem: messageOf(error) },
         'cannot store the restored snapshot as the first base of the log',

@@ -25,8 +25,9 @@ export function historyHandlers(parts: AgentParts): Pick<ControlHandlers, 'histo
 export function historyMethods({
   histories,
   localLog,
-}: AgentParts): Pick<PeerHandlers, 'history.announce' | 'history.end'> {
+}: AgentParts): Pick<PeerHandlers, 'history.announce' | 'history.compare' | 'history.end'> {
   return {
+    'history.compare': async (_peer, end, signal) => ({ found: await histories.compare(end, signal) }),
     'history.end': async (_peer, _params, signal) => ({ end: await readEnd(localLog, signal) }),
     'history.announce': async (_peer, message, signal) => {
       await histories.learn(message, signal);

@@ -1,4 +1,5 @@
 import { chainOfLog } from '../../backup/archive/choose-start.ts';
+import { compareEnd } from '../../backup/archive/compare-end.ts';
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import { chainOf, madeUpOrigin } from '../../backup/archive/piece-names.ts';
 import { isEtcd34, logStartOf } from '../../backup/catalog/base-index.ts';
@@ -22,6 +23,7 @@ import {
   isOfEnded,
   withoutEnded,
   type CommittedEnd,
+  type EndComparison,
   type EndedHistory,
   type HistoryAnnouncement,
   type KnownHistories,
@@ -153,6 +155,17 @@ export class HistoryWatch {
         ended: mergeEnded(known.ended, peer.ended, former),
       };
     });
+  }
+
+  /** Compares the member's log with an entry that another source has, and records a fork. */
+  async compare(end: CommittedEnd, signal: AbortSignal): Promise<EndComparison> {
+    const { archive } = this.#parts;
+    const found = archive === undefined ? 'unknown' : await compareEnd(archive, end, signal);
+    if (found === 'forked') await this.fork(end);
+    if (found !== 'unknown') return found;
+    // Another comparison can have found the fork meanwhile.
+    await this.observe(signal);
+    return this.known?.ended.some((each) => isSameHistory(each, end)) === true ? 'forked' : found;
   }
 
   /** Begins a new history, because the cluster lacks an entry that the store or a peer has. */

@@ -1,9 +1,9 @@
 import { collect } from '../../base/batches.ts';
-import type { CommittedEnd } from '../../formats/history.ts';
+import type { CommittedEnd, EndComparison } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isSameChain } from '../pieces/coverage.ts';
 import { areInConflict } from '../pieces/log-block.ts';
-import type { LogSource } from '../pieces/log-source.ts';
+import type { LogSource, Piece } from '../pieces/log-source.ts';
 import { readChain } from '../pieces/read-chain.ts';
 import type { LogArchive } from './log-archive.ts';
 import { chainOf } from './piece-names.ts';
@@ -14,12 +14,14 @@ export async function readEnd(source: LogSource, signal: AbortSignal): Promise<C
   const last = chainsIn(await source.list({}, signal))
     .at(-1)
     ?.at(-1);
-  if (last === undefined) return undefined;
-  const { lastIndex } = last;
-  const [run] = await collect(
-    readChain([{ ...last, source }], { afterIndex: lastIndex - 1, lastIndex }, signal),
-  );
-  return endOfPiece(last, run?.link);
+  return last && (await readEndOf({ ...last, source }, signal));
+}
+
+/** Returns the last entry of a piece. @throws {AgentError} `LOG_GAP` */
+export async function readEndOf(piece: Piece, signal: AbortSignal): Promise<CommittedEnd> {
+  const { lastIndex } = piece;
+  const [run] = await collect(readChain([piece], { afterIndex: lastIndex - 1, lastIndex }, signal));
+  return endOfPiece(piece, run?.link);
 }
 
 export function endOfPiece(piece: PieceSummary, link: string | undefined): CommittedEnd {
@@ -35,7 +37,7 @@ export async function compareEnd(
   archive: LogArchive,
   end: CommittedEnd,
   signal: AbortSignal,
-): Promise<'has' | 'forked' | 'unknown'> {
+): Promise<EndComparison> {
   const has = async (): Promise<boolean> =>
     end.lastIndex <= (archive.state.lastIndex ?? 0) &&
     !areInConflict(end.link, await archive.linkAt(end.lastIndex, signal));

@@ -10,7 +10,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { fetchPointCommand } from '../../health/advice/commands.ts';
 import { fromEndedText } from '../../health/advice/history-problems.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
-import type { HostsBeforePlan } from '../restore/plan-operation.ts';
+import { surveyHosts, type HostsBeforePlan } from '../restore/plan-operation.ts';
 import {
   endedIn,
   historyIdIn,
@@ -19,6 +19,7 @@ import {
   type HistoryWish,
 } from './choose-history.ts';
 import { chooseSource, newestSnapshot, revisionAfter, type Source, type Wish } from './choose-source.ts';
+import { compareEnds } from './compare-ends.ts';
 import { describePoint, gapOfDifference } from './describe-point.ts';
 import { reachNewest, type Found } from './newest-point.ts';
 import { bringHere, holdersOf, surveyPoints, withoutStore, type PointSurvey } from './point-survey.ts';
@@ -48,7 +49,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     commandFor: (point, needsKey) => given.commandFor(point, needsKey && task.identities.length > 0),
   };
   const { wanted } = request;
-  const all = await surveyPoints(task, request, lacksKey(task) ? NO_STORE : request.view());
+  const { all, unproven } = await surveyAndCompare(task, request);
   const unread = (): string[] => [
     ...all.silent.map(({ name, problem }) => `The log of ${name} was not read: ${problem}`),
     ...(all.store.log?.reader.problems ?? []),
@@ -66,6 +67,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...found.warnings,
       ...point.warnings,
       ...ofUnread,
+      ...unproven,
       ...warningsAbout(manifest, all),
       ...ofHistories,
     ];
@@ -86,6 +88,17 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       : await adviceForStore(task, request, 0);
     throw withNotes(error, [...unread(), ...ofHistories, ...ofStore]);
   }
+}
+
+async function surveyAndCompare(
+  task: SourceTask,
+  { hosts, wanted, view }: PointRequest,
+): Promise<{ readonly all: PointSurvey; readonly unproven: readonly string[] }> {
+  const all = await surveyPoints(task, { hosts, wanted }, lacksKey(task) ? NO_STORE : view());
+  const { isForked, warnings: unproven } = await compareEnds(task, all);
+  if (!isForked) return { all, unproven };
+  const afterFork = await surveyHosts(task.planner, task.without, task.signal);
+  return { all: await surveyPoints(task, { hosts: afterFork, wanted }, all.store), unproven };
 }
 
 async function reachIn(task: SourceTask, survey: PointSurvey, request: PointRequest): Promise<Found> {

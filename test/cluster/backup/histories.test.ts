@@ -5,8 +5,8 @@ import { isRestoredBase } from '../../../src/backup/catalog/base-index.ts';
 import type { ControlResult } from '../../../src/formats/control.ts';
 import { claimOfSnapshot, historyIdOf } from '../../../src/formats/history.ts';
 import type { WantedPoint } from '../../../src/formats/point.ts';
-import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
+import { forceLaggingMember } from '../forced-cluster.ts';
 import {
   contentsOf,
   loseMembers,
@@ -96,30 +96,8 @@ test('after --force-new-cluster on a member that was behind, the pieces of its p
     hosts: 3,
     overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
   });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 1, '/both/');
-  await save(scene, h1);
-  const pid = await lab.etcdPid(h1);
-  await lab.stopAgent(h1, 'SIGKILL');
-  // etcd keeps only the entries whose commit is in the file, which the next entry writes.
-  await putKeys(h1, 200, '/late/');
-  process.kill(pid, 'SIGKILL');
-  await expect.poll(() => lab.ctl(h2, 'put', '/lost', '1'), PATIENT).toBe('OK');
-  await putKeys(h2, 2000, '/lost/');
-  const lost = await save(scene, h2);
-  await loseMembers(scene, [h2, h3]);
-  {
-    const flags = ['--name', h1.name, '--force-new-cluster'];
-    await using forced = await startEtcd({
-      dataDir: h1.dataDir,
-      clientUrl: h1.clientUrl,
-      peerUrl: h1.peerUrl,
-      flags,
-    });
-    await forced.ctl('put', '/new', '1');
-  }
-  await lab.startAgent(h1);
+  const [h1, h2] = threeOf(scene);
+  const lost = await forceLaggingMember(scene);
 
   await expect.poll(() => endedOn(scene, h1), PATIENT).toBeDefined();
   const held = await contentsOf(scene, h1);

@@ -15,6 +15,7 @@ import { identityOf } from '../../support/lab-identity.ts';
 import { lifeboat } from '../../support/lifeboat-command.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { forceLaggingMember } from '../forced-cluster.ts';
 import {
   contentsOf,
   expectContentsEverywhere,
@@ -42,7 +43,7 @@ const KEEP_ETCD = { supervisor: { onAgentStop: 'leave' } };
 
 const programs = new Map<string, string>();
 beforeAll(async () => {
-  for (const commit of [FIRST, ...STRICT, ...PEERS])
+  for (const commit of new Set([FIRST, '9e1c9d9', ...STRICT, ...PEERS]))
     programs.set(commit, programIn(await buildRelease(commit)));
 }, 600_000);
 
@@ -63,6 +64,25 @@ async function restart({ lab }: Scene, host: LabHost): Promise<void> {
   await lab.stopAgent(host, 'SIGTERM');
   await lab.startAgent(host);
 }
+
+test('after --force-new-cluster, a point has none of the lost writes that agents of 0.2.0 stored', async () => {
+  await using scene = await openHealthyScene({
+    hosts: 3,
+    program: hostsWith('9e1c9d9', ['h1']).program,
+    overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
+  });
+  const { lab } = scene;
+  const [h1] = threeOf(scene);
+  await forceLaggingMember(scene);
+  await expect
+    .poll(async () => (await lab.ask(h1, 'status', {})).peers, PATIENT)
+    .toMatchObject([{ state: 'connected' }, { state: 'connected' }]);
+  await expect.poll(() => lab.ctl(h1, 'put', '/newer', '1'), PATIENT).toBe('OK');
+
+  const { manifest } = await lab.ask(h1, 'snapshot.point', { point: { by: 'now' }, identities: [] });
+
+  expect(manifest.keyCount).toBe((await contentsOf(scene, h1)).length);
+});
 
 test.each(PEERS)(
   'agents of %s and of this release restore together, with either as the coordinator',
