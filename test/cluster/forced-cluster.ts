@@ -3,7 +3,7 @@ import { startEtcd } from '../support/etcd/etcd-process.ts';
 import { loseMembers, PATIENT, putKeys, save, threeOf, type Scene } from './restore-scene.ts';
 
 /** h1 misses writes, and goes on alone with `--force-new-cluster`. Returns a snapshot of the others. */
-export async function forceLaggingMember(scene: Scene) {
+export async function forceLaggingMember(scene: Scene): ReturnType<typeof save> {
   const { lab } = scene;
   const [h1, h2, h3] = threeOf(scene);
   await putKeys(h1, 1, '/both/');

@@ -1,5 +1,6 @@
 import { symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { parseEtcdConfigFile } from '../../../../src/host/config/etcd-config-file.ts';
@@ -51,11 +52,11 @@ test('an etcd that exits during the look, as a removed member does, has no diffe
   await using etcd = await startEtcd();
   const look = () => differences(configuredFor(etcd), { state: 'running', pid: etcd.pid });
   const looks: Promise<string | undefined>[] = [];
-  // Each look is at another step when the first one ends.
-  const starting = setInterval(() => looks.length < 40 && looks.push(look()), 1);
-  await look().finally(() => {
-    clearInterval(starting);
-  });
+  // Each look is at another step when etcd exits.
+  while (looks.length < 40) {
+    looks.push(look());
+    await sleep(1);
+  }
   process.kill(etcd.pid, 'SIGKILL');
   expect(new Set(await Promise.all([...looks, look()]))).toEqual(new Set([undefined]));
 });
