@@ -62,8 +62,9 @@ export const PEER_METHODS = {
   'generation.exchange': { since: 0, params: generationExchange, result: generationExchange },
   /** Names the history of a cluster after another one has ended. */
   'history.announce': { since: 3, params: historyAnnouncement, result: nothing },
-  /** The last entry in the newest pieces of the host. */
+  /** Whether the log of the host's member has this entry. The host records a fork. */
   'history.compare': { since: 3, params: committedEnd, result: z.object({ found: endComparison }) },
+  /** The last entry in the newest pieces of the host. */
   'history.end': { since: 3, params: nothing, result: z.object({ end: committedEnd.optional() }) },
   'host.changes': { since: 1, params: changesRequest, result: lostKeys },
   'host.clock': { since: 0, params: nothing, result: clockAnswer },
