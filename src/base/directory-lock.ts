@@ -5,6 +5,8 @@ import { open, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { AgentError, ignoreFullDisk, messageOf } from './agent-error.ts';
+import { systemClock } from './clock.ts';
+import { ifPresent } from './files/if-present.ts';
 
 /** A lock on a directory. Ends with `close` or with the process. */
 export interface DirectoryLock {
@@ -18,6 +20,7 @@ export interface DirectoryLock {
 }
 
 const FLOCK_CONFLICT = 1;
+const RETRY_MS = 100;
 const MAX_FILE_BYTES = 4096;
 
 /**
@@ -49,6 +52,13 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     await file.close();
     throw error;
   }
+}
+
+/** Runs short work while no other process does so for this directory. Waits for the other one. */
+export async function whileLocked<T>(directory: string, work: () => Promise<T>): Promise<T> {
+  await using file = await ifPresent(open(directory, 'r'));
+  while (file !== undefined && (await flock(file)) === FLOCK_CONFLICT) await systemClock.sleep(RETRY_MS);
+  return await work();
 }
 
 /** Each holder removes the lines of all others when it takes the lock, and later adds its own line again. */

@@ -196,7 +196,7 @@ export const ERROR_CODES = {
   ETCD_NO_SPACE: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Compact and defragment etcd, then run `etcdctl alarm disarm`.',
+    hint: 'Compact and defragment etcd, and disarm the alarm. `lifeboat status --all` prints the commands.',
   },
   ETCD_NOT_FOUND: {
     retryable: false,
@@ -770,7 +770,7 @@ export const ERROR_CODES = {
   MEMBER_UNKNOWN: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was changed. Use a name from `etcdctl member list`.',
+    hint: 'Nothing was changed. Use a name from `etcdctl member list`. With kubeadm, `lifeboat doctor --verbose` shows how to run etcdctl.',
   },
   MEMBER_IS_NEW: {
     retryable: false,
@@ -785,12 +785,12 @@ export const ERROR_CODES = {
   MEMBER_NO_ROOM: {
     retryable: true,
     exitStatus: 3,
-    hint: 'Nothing was changed. Wait until the existing learner is promoted, or remove it: `etcdctl member remove ID`.',
+    hint: 'Nothing was changed. Wait until the existing learner is promoted, or remove it: `etcdctl member remove ID`. With kubeadm, `lifeboat doctor --verbose` shows how to run etcdctl.',
   },
   MEMBER_VOTER_DOWN: {
     retryable: true,
     exitStatus: 3,
-    hint: 'No member was removed. Start etcd on the members named above. Remove one whose data is lost with the command above, and rejoin it later. Then repeat this command.',
+    hint: 'No member was removed. Start etcd on the members named above. Remove one whose data is lost with the command above, and rejoin it later. Then repeat this command. With kubeadm, `lifeboat doctor --verbose` shows how to run etcdctl.',
   },
   MEMBER_FORK: {
     retryable: false,

@@ -92,7 +92,15 @@ export const lineageRecord = z.object({
   /** The beginning of the log with which the local member last ran: see `LogBeginning`. `removed` after etcd removed it. */
   log: memberIdentity.extend({ origin: z.string().max(64) }).optional(),
   /** The start of the local member's own log: see `LogStart`. Only for a static pod. */
-  logStart: memberIdentity.extend({ term: z.int().nonnegative() }).optional(),
+  logStart: memberIdentity
+    .extend({
+      term: z.int().nonnegative(),
+      /** Only for a log that began on an empty disk. */
+      origin: sha256Hex.optional(),
+      /** When the agent first saw this start. */
+      seenAt: isoTime.optional(),
+    })
+    .optional(),
   /** The last known member on the host of each other agent. */
   peers: z.record(agentName, memberIdentity).optional(),
   generations: z.array(generation),

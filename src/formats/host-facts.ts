@@ -55,6 +55,8 @@ const memberData = z.object({
   isRefilled: z.boolean().optional(),
   /** See `isFoundedAlone`. */
   isFoundedAlone: z.boolean().optional(),
+  /** See `isFoundedAgain`. Only set beside `isFoundedAlone`. */
+  isFoundedAgain: z.boolean().optional(),
   /** Users, roles and authentication in the database. */
   auth: authState.optional(),
   /** The last entry that can have changed them, if only the log has it. */

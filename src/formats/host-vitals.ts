@@ -12,6 +12,8 @@ const text = z.string().max(8192);
 /** How an operator's commands reach the member of a host. Contains no secret. */
 const etcdAccess = z.object({
   endpoint: path,
+  /** The copy that the agent of a static pod keeps. A peer must not name any other program. */
+  etcdctl: path.regex(/^\/.*\/etcd-programs\/[\w.-]+\/etcdctl$/).optional(),
   tls: z
     .object({
       caFile: path,
@@ -29,6 +31,7 @@ const memberVitals = z.object({
   memberId: etcdId,
   revision,
   hasQuorum: z.boolean().optional(),
+  leaderId: etcdId.optional(),
   sizeBytes,
   /** Missing without a quota, and if it is unknown: `quotaProblem` then has the reason. */
   quotaBytes: sizeBytes.optional(),
@@ -37,7 +40,14 @@ const memberVitals = z.object({
   alarms: z.array(alarm).max(64),
   /** Read only if a repair needs it. */
   members: z
-    .array(z.object({ id: etcdId, name: memberName, isLearner: z.boolean().optional() }))
+    .array(
+      z.object({
+        id: etcdId,
+        name: memberName,
+        isLearner: z.boolean().optional(),
+        clientUrls: z.array(path).max(64).optional(),
+      }),
+    )
     .max(64)
     .optional(),
 });

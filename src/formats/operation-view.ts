@@ -68,6 +68,8 @@ export const operationView = z.object({
         setAside: z.array(z.string().max(4096)).max(64).optional(),
         /** Why the Kubernetes API server of the host was not ready at the end of the operation. */
         apiServerProblem: sentence.optional(),
+        /** Why the host could not reach it at `controlPlaneEndpoint` then. */
+        endpointProblem: sentence.optional(),
       }),
     )
     .max(64),

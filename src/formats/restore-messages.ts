@@ -75,6 +75,8 @@ const apiServerRecord = z.object({
   readyAtMs: z.int().optional(),
   /** Why it did not become ready in time. */
   problem: z.string().max(8192).optional(),
+  /** Why `controlPlaneEndpoint` did not answer afterwards. */
+  endpointProblem: z.string().max(8192).optional(),
 });
 export type ApiServerRecord = z.infer<typeof apiServerRecord>;
 

@@ -255,6 +255,8 @@ const measured = z.object({
         holdsSnapshot: z.boolean().optional(),
         revision: revision.optional(),
         clusterId: etcdId.optional(),
+        /** `revision` is that of a cluster that etcd founded after the host lost its data. */
+        isStray: z.boolean().optional(),
         /** See `HostFacts`. */
         unitNotEnabled: unitName.optional(),
       }),

@@ -1,7 +1,9 @@
 import { stringify } from 'yaml';
 import type { Host } from '../hosts/host.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
+import { HAPROXY_PORT } from './haproxy.ts';
 
-/** In place of a load balancer, this name has the addresses of all nodes. */
+/** In place of a virtual address, this name has the addresses of all nodes. */
 export const API_NAME = 'api.example.org';
 export const PATCHES = '/etc/lab/patches';
 export const ENCRYPTION_FILE = '/etc/kubernetes/encryption/config.yaml';
@@ -30,10 +32,13 @@ export function initConfig(host: Host, releases: Releases): string {
       kind: 'ClusterConfiguration',
       kubernetesVersion: releases.kubernetes,
       imageRepository: 'localhost/lab',
-      controlPlaneEndpoint: `${API_NAME}:6443`,
+      controlPlaneEndpoint: `${API_NAME}:${RUNS_ALL ? HAPROXY_PORT : 6443}`,
       etcd: { local: { imageTag: `${releases.etcd}-0` } },
       apiServer: {
-        extraArgs: [{ name: 'encryption-provider-config', value: ENCRYPTION_FILE }],
+        extraArgs: [
+          { name: 'encryption-provider-config', value: ENCRYPTION_FILE },
+          { name: 'bind-address', value: '::' },
+        ],
         extraVolumes: [{ name: 'encryption', hostPath: encryption, mountPath: encryption, readOnly: true }],
       },
       dns: { disabled: true },

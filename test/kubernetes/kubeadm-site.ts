@@ -1,8 +1,8 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { expect } from 'vitest';
+import { afterAll, afterEach, beforeEach, expect } from 'vitest';
 import { labFailure } from '../../tools/test-run/lab-failure.ts';
-import { documentedSteps } from '../hosts/documented-commands.ts';
 import { problemsIn } from '../hosts/doctor-problems.ts';
+import { documentedSteps } from '../hosts/documented-commands.ts';
 import type { HostLab, LabPlace } from '../hosts/host-lab.ts';
 import type { Host } from '../hosts/host.ts';
 import { joinCommandFor, offerPackage, Operator } from '../hosts/set-up-cluster.ts';
@@ -10,24 +10,26 @@ import type { ThreeHosts } from '../hosts/stories/cluster.ts';
 import { BUCKET_HOST, openLabBucket } from '../hosts/stories/lab-bucket.ts';
 import { KIT_PATHS } from '../hosts/stories/site.ts';
 import { Story, type StoryFacts } from '../hosts/stories/story.ts';
-import { EVENTUALLY, expectControlPlanes } from './on-nodes.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import {
   attachKubernetesLab,
   foundCluster,
   installNodes,
   nodesOf,
   openKubernetesLab,
+  type Nodes,
 } from './kubernetes-lab.ts';
+import { EVENTUALLY, expectControlPlanes } from './on-nodes.ts';
 
 const PAGE = 'kubernetes.md';
 const OPEN_LAB = process.env['LIFEBOAT_KUBERNETES_LAB'];
 
 /** A cluster of kubeadm in production, and its operator. */
-export class KubeadmSite implements AsyncDisposable {
+export class KubeadmSite<N extends Nodes = ThreeHosts> implements AsyncDisposable {
   /** All that was typed, with the output. */
   readonly transcript: string[] = [];
   readonly operator = new Operator(this.transcript);
-  nodes!: ThreeHosts;
+  nodes!: N;
   /** The content of the recovery kit, by the path where the operator puts it. Empty without a bucket. */
   readonly kit = new Map<string, string>();
   readonly #resources: AsyncDisposable[] = [];
@@ -35,12 +37,12 @@ export class KubeadmSite implements AsyncDisposable {
   #lab: HostLab | undefined;
 
   /** Makes the cluster, without agents. Dispose of the site also if this fails. */
-  async open(): Promise<void> {
+  async open(choose: (hosts: ThreeHosts) => N): Promise<void> {
     const isNew = OPEN_LAB === undefined;
     this.#lab = this.#defer(
       await (isNew ? openKubernetesLab() : attachKubernetesLab(JSON.parse(OPEN_LAB) as LabPlace)),
     );
-    this.nodes = nodesOf(this.#lab);
+    this.nodes = choose(nodesOf(this.#lab));
     await offerPackage(this.#lab);
     if (!isNew) return;
     try {
@@ -52,7 +54,7 @@ export class KubeadmSite implements AsyncDisposable {
   }
 
   /** For what a later test builds on: it happens then, unless an earlier test has done it on this site. */
-  async once<T>(step: (site: KubeadmSite) => Promise<T>): Promise<T> {
+  async once<T>(step: (site: this) => Promise<T>): Promise<T> {
     if (!this.#done.has(step)) this.#done.set(step, step(this));
     return (await this.#done.get(step)) as T;
   }
@@ -93,7 +95,7 @@ export class KubeadmSite implements AsyncDisposable {
 
   /** The journals of the agents and kubelets. */
   async journals(): Promise<string> {
-    const nodes: readonly Host[] = this.#lab?.hosts ?? [];
+    const nodes: readonly Host[] = this.#lab === undefined ? [] : this.nodes;
     const script = '(journalctl -u kubelet -n 20; journalctl -u lifeboat -n 80) | cut -c -500';
     const parts = nodes.map(
       async (node) => `==== ${node.name}\n${(await node.try('sh', '-c', script)).stdout}\n`,
@@ -111,8 +113,42 @@ export class KubeadmSite implements AsyncDisposable {
   }
 }
 
+/**
+ * Lets the tests of a suite share one site, because it takes a minute to make. After a failure, the
+ * next test gets a new one.
+ */
+export function shareSite<N extends Nodes>(
+  choose: (hosts: ThreeHosts) => N,
+  onOpen: (site: KubeadmSite<N>) => void,
+): void {
+  let site: KubeadmSite<N> | undefined;
+  const close = async (): Promise<void> => {
+    await site?.[Symbol.asyncDispose]();
+    site = undefined;
+  };
+  beforeEach(async () => {
+    if (site !== undefined) return;
+    site = new KubeadmSite();
+    onOpen(site);
+    await site.open(choose);
+  });
+  afterEach(async ({ task }) => {
+    if (site === undefined) return;
+    const hasFailed = task.result?.state === 'fail';
+    const lines = [`==== ${task.name}`, ...site.transcript.splice(0), ''];
+    if (hasFailed) process.stderr.write(await site.journals());
+    if (hasFailed || RUNS_ALL) process.stderr.write(lines.join('\n'));
+    if (hasFailed) await close();
+  });
+  afterAll(close);
+}
+
+export async function setUp(site: KubeadmSite<Nodes>): Promise<void> {
+  await site.setUpAgents(RUNS_ALL);
+}
+
 /** The end of every story: all control planes run, and the last command of "Set up" finds nothing. */
-export async function expectGreen({ nodes, transcript }: KubeadmSite): Promise<void> {
+export async function expectGreen({ nodes, transcript }: KubeadmSite<Nodes>): Promise<void> {
   await expectControlPlanes(nodes);
   const [steps = []] = await documentedSteps(PAGE, 'Set up');
   const doctor = steps.at(-1)?.command ?? '';

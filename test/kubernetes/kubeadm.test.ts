@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { inBrackets } from '../hosts/why-no-hosts.ts';
 import { RUNS_ALL, variant } from '../support/all-cases.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
@@ -15,8 +15,7 @@ import {
   stopKubelet,
   type Interruption,
 } from './interruptions.ts';
-import { expectGreen, KubeadmSite } from './kubeadm-site.ts';
-import { configMapsOn, EVENTUALLY, expectFenced, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
+import { expectGreen, setUp, shareSite, type KubeadmSite } from './kubeadm-site.ts';
 import { whyNoKubernetesLab } from './kubernetes-lab.ts';
 import {
   recoverFromBucket,
@@ -25,7 +24,10 @@ import {
   restoreLostQuorum,
   wipeUnseen,
 } from './lost-data.ts';
+import { configMapsOn, EVENTUALLY, expectFenced, expectNewDeploymentRuns, MANIFESTS } from './on-nodes.ts';
 import { restoreWithPlainScript } from './plain-restore.ts';
+import { expectPointsUnderTraffic } from './points.ts';
+import { goBack, upgradeNodes, wipeAndBootTwo } from './upgrade.ts';
 
 const reason = whyNoKubernetesLab() ?? (RUNS_ALL ? whyNoS3Server() : undefined);
 
@@ -62,25 +64,13 @@ const INTERRUPTIONS: Readonly<Record<string, Interruption>> = {
   'a stopped kubelet': WITHOUT_KUBELET,
 };
 
-/** All tests share one site, because it takes a minute to make. After a failure, the next test gets a new one. */
 let site: KubeadmSite;
-let isOpen = false;
 
 describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inBrackets(reason)}`, () => {
-  beforeEach(async () => {
-    if (isOpen) return;
-    site = new KubeadmSite();
-    isOpen = true;
-    await site.open();
-  });
-  afterEach(async ({ task }) => {
-    const hasFailed = task.result?.state === 'fail';
-    if (hasFailed) process.stderr.write(await site.journals());
-    if (hasFailed || RUNS_ALL) process.stderr.write([`==== ${task.name}`, ...site.transcript, ''].join('\n'));
-    site.transcript.length = 0;
-    if (hasFailed) await closeSite();
-  });
-  afterAll(closeSite);
+  shareSite(
+    (hosts) => hosts,
+    (opened) => (site = opened),
+  );
 
   test('two commands set up each node, change no manifest and restart no etcd, and the doctor finds nothing', async () => {
     const look = `sha256sum ${MANIFESTS}/*; pgrep --full '^etcd --'`;
@@ -135,6 +125,11 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     // The tests before this one use most of the minute, or all.
     await sleep(Math.max(0, restoredAtMs + 60_000 - performance.now()));
     await expectShopWorks(site.nodes[1], objects);
+  });
+
+  variant('the traffic of Kubernetes causes no extra base of the log, and no refusal', async () => {
+    await site.once(setUp);
+    await expectPointsUnderTraffic(site);
   });
 
   variant('a wiped node ends fenced although the kubelet was first, and it can rejoin', async () => {
@@ -210,18 +205,22 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     },
   );
 
+  test('after kubeadm upgrade, the doctor finds nothing, and wiped nodes boot fenced', async () => {
+    await site.once(setUp);
+    await site.once(upgradeNodes);
+    await wipeAndBootTwo(site);
+    await expectGreen(site);
+  });
+
+  test('the pinned snapshot takes the cluster back to the etcd from before the upgrade', async () => {
+    await site.once(setUp);
+    await goBack(site, await site.once(upgradeNodes));
+    await expectGreen(site);
+  });
+
   test('a node with a new disk gets its agent back', async () => {
     await site.once(setUp);
     await replaceDisk(site);
     await expectGreen(site);
   });
 });
-
-async function setUp(opened: KubeadmSite): Promise<void> {
-  await opened.setUpAgents(RUNS_ALL);
-}
-
-async function closeSite(): Promise<void> {
-  if (isOpen) await site[Symbol.asyncDispose]();
-  isOpen = false;
-}

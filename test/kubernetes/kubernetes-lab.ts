@@ -8,7 +8,9 @@ import type { Host } from '../hosts/host.ts';
 import type { ThreeHosts } from '../hosts/stories/cluster.ts';
 import { BUCKET_HOST } from '../hosts/stories/lab-bucket.ts';
 import { whyNoHosts } from '../hosts/why-no-hosts.ts';
+import { RUNS_ALL } from '../support/all-cases.ts';
 import { until } from '../support/until.ts';
+import { addHaproxy } from './haproxy.ts';
 import {
   API_NAME,
   ENCRYPTION_FILE,
@@ -21,7 +23,13 @@ import {
 } from './kubeadm-config.ts';
 
 const SCRIPT = fileURLToPath(new URL('lab.sh', import.meta.url));
-const DEBIAN_FILES = ['/usr/bin/containerd', '/usr/sbin/runc', '/usr/lib/cni/bridge', '/usr/sbin/iptables'];
+const DEBIAN_FILES = [
+  '/usr/bin/containerd',
+  '/usr/sbin/runc',
+  '/usr/lib/cni/bridge',
+  '/usr/sbin/iptables',
+  ...(RUNS_ALL ? ['/usr/sbin/haproxy'] : []),
+];
 export const KUBEADM_CONFIG = '/root/kubeadm.yaml';
 
 /** Why there can be no Kubernetes on this machine, or `undefined` when there can. */
@@ -32,11 +40,23 @@ export function whyNoKubernetesLab(): string | undefined {
 
 /** A lab of three hosts, which have no disks yet: see `installNodes`. */
 export async function openKubernetesLab(): Promise<HostLab> {
-  const etcd = await builtEtcd('3.6');
-  if ('missing' in etcd || etcd.directory === undefined) throw new Error('no etcd 3.6: npm run etcd:build');
-  const env = { KUBERNETES_BIN: await provideKubernetes(), ETCD_BIN: etcd.directory, NODE: process.execPath };
+  const env = {
+    KUBERNETES_BIN: await provideKubernetes(),
+    ETCD_BIN: await etcdDirectory('3.6'),
+    NEXT_ETCD_BIN: RUNS_ALL ? await etcdDirectory('3.7') : '',
+    NODE: process.execPath,
+  };
   return await openLabOfKind({ script: SCRIPT, env }, 3);
 }
+
+async function etcdDirectory(release: '3.6' | '3.7'): Promise<string> {
+  const etcd = await builtEtcd(release);
+  if ('missing' in etcd || etcd.directory === undefined)
+    throw new Error(`no etcd ${release}: npm run etcd:build`);
+  return etcd.directory;
+}
+
+export type Nodes = readonly [Host, ...Host[]];
 
 /** The lab that `npm run lab:kubernetes` keeps open. Disposing leaves it open. */
 export async function attachKubernetesLab(place: LabPlace): Promise<HostLab> {
@@ -51,13 +71,15 @@ export function nodesOf({ hosts: [first, second, third] }: HostLab): ThreeHosts 
 }
 
 /** Gives each host a new disk with the images and kubeadm's configuration, but with no key of a cluster. */
-export async function installNodes(nodes: ThreeHosts): Promise<void> {
+export async function installNodes(nodes: Nodes): Promise<void> {
   await Promise.all(nodes.map((node) => installNode(node, nodes)));
 }
 
-export async function installNode(node: Host, nodes: ThreeHosts): Promise<void> {
+export async function installNode(node: Host, nodes: Nodes): Promise<void> {
   await node.install();
   await node.boot();
+  // Like many nodes of Kubespray, whose API servers listen on `::` nevertheless.
+  await node.try('ip', 'address', 'delete', '::1/128', 'dev', 'lo');
   // A program tries the addresses of a name in their order.
   const lines = [node, ...nodes.filter((other) => other !== node)].map(
     ({ address, name }) => `${address} ${name} ${API_NAME}\n`,
@@ -79,13 +101,15 @@ export async function installNode(node: Host, nodes: ThreeHosts): Promise<void> 
 }
 
 /** Makes a cluster with a new CA and a new key for its Secrets. */
-export async function foundCluster(nodes: ThreeHosts): Promise<void> {
+export async function foundCluster(nodes: Nodes): Promise<void> {
   const encryption = encryptionConfig(randomBytes(32));
   for (const node of nodes) await node.write(ENCRYPTION_FILE, encryption, { mode: 0o600 });
+  if (RUNS_ALL) for (const node of nodes) await addHaproxy(node, nodes);
   const [first, second, third] = nodes;
   await first.run('kubeadm', 'init', '--config', KUBEADM_CONFIG, '--upload-certs');
   // etcd takes one new member at a time. The rest of a join, which takes longer, can overlap with the next.
-  await Promise.all([joinCluster(second), untilVotes(second).then(() => joinCluster(third))]);
+  if (second !== undefined && third !== undefined)
+    await Promise.all([joinCluster(second), untilVotes(second).then(() => joinCluster(third))]);
   await first.run('kubectl', 'wait', '--for=condition=Ready', 'nodes', '--all', '--timeout=5m');
 }
 

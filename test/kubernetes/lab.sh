@@ -3,11 +3,12 @@
 # kubectl, and no etcd program. The images are made here, so no registry is needed. Driven by kubernetes-lab.ts.
 #
 # Environment of `run`: KUBERNETES_BIN and ETCD_BIN (directories with the programs), NODE (this machine's).
+# NEXT_ETCD_BIN adds the images of that etcd and of haproxy.
 #
 # A kubelet and a container runtime change what they can reach. So the lab also has its own cgroup namespace, and sees
 # only its branch of the cgroup2 tree. /proc/sys is read-only on the machines, and the bridge has no way out.
 #
-# Unlike production: no resource limits, kube-proxy, DNS or load balancer, and no traffic between pods of two machines.
+# Unlike production: no resource limits, kube-proxy or DNS, and no traffic between pods of two machines.
 # shellcheck source=../hosts/lab.sh
 . "$(dirname "$0")/../hosts/lab.sh"
 
@@ -31,8 +32,8 @@ make_container_image() { # NAME:TAG ARGUMENTS_AS_JSON PROGRAM...
   local work=$SCRATCH/container-image sum
   mkdir -p "$work/root/usr/local/bin"
   cp -L "${@:3}" "$work/root/usr/local/bin/"
-  # The programs of conda-forge need the loader, and `sleep` needs the C library.
-  ldd /bin/sleep | grep -o '/[^ ]*' | xargs cp -L --parents -t "$work/root"
+  # The programs of conda-forge need the loader, and those of Debian need their libraries.
+  case $3 in /usr/sbin/*) ldd "$3" ;; *) ldd /bin/sleep ;; esac | grep -o '/[^ ]*' | xargs cp -L --parents -t "$work/root"
   tar -C "$work/root" -cf "$work/layer.tar" .
   sum=$(openssl dgst -sha256 -r "$work/layer.tar")
   cat >"$work/config.json" <<E
@@ -41,7 +42,7 @@ make_container_image() { # NAME:TAG ARGUMENTS_AS_JSON PROGRAM...
  "rootfs": {"type": "layers", "diff_ids": ["sha256:${sum%% *}"]}}
 E
   echo "[{\"Config\": \"config.json\", \"RepoTags\": [\"localhost/lab/$1\"], \"Layers\": [\"layer.tar\"]}]" >"$work/manifest.json"
-  tar -C "$work" -cf "$SCRATCH/shared/images/${1%:*}.tar" manifest.json config.json layer.tar
+  tar -C "$work" -cf "$SCRATCH/shared/images/${1/:/-}.tar" manifest.json config.json layer.tar
   rm -rf "$work"
 }
 
@@ -55,6 +56,11 @@ add_software() {
   for name in kube-apiserver kube-controller-manager kube-scheduler; do
     make_container_image "$name:$(<"$shared/kubernetes-version")" '' "$KUBERNETES_BIN/$name"
   done
+  if [ -n "${NEXT_ETCD_BIN:-}" ]; then
+    "$NEXT_ETCD_BIN/etcd" --version | sed -n 's/^etcd Version: //p' >"$shared/next-etcd-version"
+    make_container_image "etcd:$(<"$shared/next-etcd-version")-0" '' "$NEXT_ETCD_BIN"/{etcd,etcdctl,etcdutl}
+    make_container_image haproxy:lab ', "-f", "/usr/local/etc/haproxy/haproxy.cfg"' /usr/sbin/haproxy
+  fi
   # For tests that run on a machine. Neither is on its PATH, and the checkout itself stays unchanged.
   touch "$shared/node"
   mount --bind -o ro "$NODE" "$shared/node"
@@ -62,7 +68,7 @@ add_software() {
   mount --bind -o ro "$KUBERNETES_BIN" "$shared/bin"
 
   rm -rf "$root"/usr/{,local/}bin/{etcd,etcdctl,etcdutl} "$root"/lib/systemd/system/etcd.service \
-    "$root"/etc/{init.d/etcd,default/etcd,rc?.d/*etcd,cni,containerd,kubernetes,hosts,resolv.conf} "$root"/var/lib/kubelet "$root/root/.kube"
+    "$root"/etc/{init.d/etcd,default/etcd,rc?.d/*etcd,cni,containerd,haproxy,rc?.d/*haproxy,kubernetes,hosts,resolv.conf} "$root"/var/lib/kubelet "$root/root/.kube"
   sed -i '/^etcd:/d' "$root"/etc/{passwd,shadow,group,gshadow}
   for name in kubelet kubeadm kubectl; do ln -sf "/srv/lab/bin/$name" "$root/usr/bin/$name"; done
   cp -r --preserve=mode "$(dirname "$0")/node/." "$root/etc/"

@@ -3,12 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
 import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
-import type { Host } from '../hosts/host.ts';
 import { documentedCommands } from '../hosts/documented-commands.ts';
+import type { Host } from '../hosts/host.ts';
 import { joinCommandFor } from '../hosts/set-up-cluster.ts';
 import { KIT_PATHS } from '../hosts/stories/site.ts';
 import { ENCRYPTION_FILE, initSettings, JOIN_OPTIONS } from './kubeadm-config.ts';
 import type { KubeadmSite } from './kubeadm-site.ts';
+import { installNode, installNodes, joinCluster, type Nodes } from './kubernetes-lab.ts';
 import {
   configMapsOn,
   EVENTUALLY,
@@ -20,7 +21,6 @@ import {
   MANIFESTS,
   saveSnapshot,
 } from './on-nodes.ts';
-import { installNode, installNodes, joinCluster } from './kubernetes-lab.ts';
 import { Workload } from './workload.ts';
 
 /** The survivor may not have applied what the others acknowledged last. */
@@ -158,7 +158,7 @@ export async function replaceDisk({ nodes, operator, kit }: KubeadmSite): Promis
 }
 
 /** All nodes get new disks. Only the bucket and the kit are left. */
-export async function recoverFromBucket(site: KubeadmSite): Promise<void> {
+export async function recoverFromBucket(site: KubeadmSite<Nodes>): Promise<void> {
   const { nodes } = site;
   const [first, ...others] = nodes;
   const word = 'kept-in-the-bucket';
@@ -177,14 +177,22 @@ export async function recoverFromBucket(site: KubeadmSite): Promise<void> {
     for (const path of Object.values(KIT_PATHS))
       await node.write(path, `${site.kit.get(path)}\n`, { mode: 0o600 });
   const known = { JOIN_COMMAND: '' };
-  const story = site.story('All nodes are lost', { hosts: { each: nodes, first: [first], others }, known });
-  await story.typeBlock(0);
+  const story = site.story(others.length > 0 ? 'All nodes are lost' : 'The machine is lost', {
+    hosts: { each: nodes, node: nodes, first: [first], others },
+    known,
+  });
+  const placing = (await story.typeBlock(0)).match(/(?<=^ +)install -D .*/gm) ?? [];
+  expect(placing).toHaveLength(2);
+  for (const node of nodes) {
+    expect(await node.run('ls', MANIFESTS)).toBe('');
+    for (const command of placing) await site.operator.type(node, command);
+  }
   await appendFile(
     first.path('/etc/kubernetes/kubeadm-config.yaml'),
     `---\n${stringify(initSettings(first))}`,
   );
   known.JOIN_COMMAND = `${(await story.typeBlock(1)).trim()} ${JOIN_OPTIONS}`;
-  await story.typeBlock(2);
+  if (others.length > 0) await story.typeBlock(2);
 
   for (const node of nodes) {
     expect(atob(await kubectl(node, 'get', 'secret', 'login', '--output=jsonpath={.data.word}'))).toBe(word);

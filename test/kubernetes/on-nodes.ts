@@ -63,7 +63,9 @@ export async function controlPlaneOn(node: Host): Promise<string[]> {
 /** Each node has its four manifests and no other, runs them, and has a ready API server. */
 export async function expectControlPlanes(nodes: readonly Host[]): Promise<void> {
   for (const node of nodes) {
-    const entries = await node.shell(`find ${MANIFESTS} -mindepth 1 -printf '%y %P\\n' | sort`);
+    const entries = await node.shell(
+      `find ${MANIFESTS} -mindepth 1 ! -name haproxy.yaml -printf '%y %P\\n' | sort`,
+    );
     expect(entries.split('\n'), `on ${node.name}`).toEqual(STATIC_PODS.map((name) => `f ${name}.yaml`));
     await expect.poll(() => controlPlaneOn(node), EVENTUALLY).toEqual(STATIC_PODS);
     await expect.poll(() => isApiReady(node), EVENTUALLY).toBe(true);
@@ -88,4 +90,35 @@ export async function expectFenced(node: Host): Promise<void> {
 /** Returns its ID. */
 export async function saveSnapshot(node: Host): Promise<string> {
   return SNAPSHOT_ID.exec(await node.run('lifeboat', 'snapshot', 'save'))?.[0] ?? 'unknown';
+}
+
+/** Returns when the kubelet has started etcd without data, while the agent was paused. */
+export async function loseDataUnseen(node: Host): Promise<void> {
+  const agent = await node.unit('lifeboat', 'MainPID');
+  await node.run('kill', '-STOP', agent);
+  await loseEtcdData(node);
+  await expect
+    .poll(() => node.shell('grep -c /registry/ /var/lib/etcd/member/snap/db'), EVENTUALLY)
+    .not.toBe('0');
+  await node.run('kill', '-CONT', agent);
+}
+
+/** Changes the disk as if the node were off, and boots it with an agent that starts late. */
+export async function bootAfter(node: Host, change: string, agentDelaySeconds: number): Promise<void> {
+  const dropIn = '/etc/systemd/system/lifeboat.service.d/late.conf';
+  await node.write(dropIn, `[Service]\nExecStartPre=/bin/sleep ${agentDelaySeconds}\n`);
+  await node.shell(
+    `systemctl stop lifeboat kubelet; pkill -KILL --full '^etcd --'; rm -r /var/log/pods/*; ${change}`,
+  );
+  await node.powerCut();
+  await node.boot();
+  await node.shell(`rm ${dropIn}; systemctl daemon-reload`);
+}
+
+/** The kubelet runs, and has started neither etcd nor an API server since `bootAfter`. */
+export async function expectFencedAtBoot(node: Host): Promise<void> {
+  await expectFenced(node);
+  expect(await node.unit('kubelet', 'ActiveState')).toBe('active');
+  expect(await node.shell('journalctl -b -t timeout')).toContain('member start --new-cluster');
+  expect(await node.shell('ls /var/log/pods /var/lib/etcd')).not.toMatch(/_etcd-|_kube-apiserver-|^member$/m);
 }

@@ -100,9 +100,10 @@ async function allowNewCluster(
   if (hasData && (await whyDataIsLost(parts, signal)) === undefined)
     throw new AgentError('MEMBER_CURRENT', 'this host has data of etcd, so it needs no new cluster');
   await audit.append({ event: 'member', action: 'new-cluster', stage: 'begun', requestedBy });
+  await ownLog?.forget();
   if (hasData) {
     await stray.keep();
-    await ownLog?.keep(signal);
+    await ownLog?.record(signal);
     return;
   }
   if (ownLog !== undefined && (await ownLog.isBlank())) {

@@ -4,6 +4,7 @@ import { StoredPieces } from '../../backup/archive/stored-pieces.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readCheckpoint } from '../../host/temporary-etcd/replay-entries.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -33,6 +34,7 @@ function openPieces(
   const { directory, log: settings } = config.snapshots;
   const localLog = new StoredPieces(directory, config.agent.name);
   if (settings === undefined) return { archive: undefined, localLog };
+  const isStaticPod = configuredKind(config).kubelet !== undefined;
   const archive = new Archive(localLog, {
     ...parts,
     walDir: walDirOf(config.etcd),
@@ -42,6 +44,7 @@ function openPieces(
     lineage: () => history.record,
     readDatabase: (signal) => readCheckpoint(threadProgram, config.etcd.dataDir, signal),
     isStray: (signal) => stray.isStray(signal),
+    isOnlyMember: () => isStaticPod && history.record.members?.length === 1,
     pass: crashPoints(environment.crash),
     log,
   });

@@ -72,7 +72,7 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     },
   });
   const joinStore = await openJoinStore(config, clock, signal);
-  const { refuseStart, ...start } = openStartGuard({ config, environment }, history, catalog);
+  const { refuseStart, ...start } = await openStartGuard({ config, environment }, history, catalog);
   const supervisor = await configuredKind(config).open({ clock, log, refuseStart }, signal);
   // An agent that must stop during a reload does not open the supervisor again.
   const mayLeaveEtcd = (ending: Ending): boolean => ending === 'reload' && !signal.aborted;

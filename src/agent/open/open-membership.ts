@@ -11,7 +11,6 @@ import { collectFacts } from '../../health/survey/collect-facts.ts';
 import { checksReconfiguration } from '../../host/discovery/etcd-settings.ts';
 import { findRunningEtcd } from '../../host/discovery/next-settings.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { ManifestFile } from '../../host/supervisor/parked-manifest.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import { FenceController } from '../../recovery/fence/fence-controller.ts';
 import { quorumOfRunningEtcd } from '../../recovery/fence/running-quorum.ts';
@@ -136,7 +135,6 @@ function watchLostData(
   opened: ShutdownStack,
 ): MembershipParts['fence'] {
   const { supervisor, history } = base;
-  const { manifest } = configuredKind(config).etcdTarget;
   const lost = new LostDataFence({
     ...base,
     agent: config.agent.name,
@@ -147,7 +145,7 @@ function watchLostData(
       const asking = planner({ ...base, config, call: fencing.methods.call });
       return (await collectFacts(asking, asking.agents, signal)).facts;
     },
-    hasManifest: manifest === undefined ? undefined : () => hasManifest(new ManifestFile(manifest, log)),
+    kubelet: configuredKind(config).kubelet,
   });
   const check = async (signal: AbortSignal): Promise<number> => {
     const waitMs = await lost.reconcile(signal);
@@ -161,11 +159,6 @@ function watchLostData(
       return { ...fencing.fence.view, isStray: lost.isStray };
     },
   };
-}
-
-/** Looks twice, because the supervisor can move the manifest meanwhile. */
-async function hasManifest(file: ManifestFile): Promise<boolean> {
-  return ((await file.read()) ?? (await file.read())) !== undefined;
 }
 
 function joinMethods(

@@ -23,11 +23,11 @@ interface StartGuardParts {
 }
 
 /** Opens the parts that prevent a start of etcd on missing or foreign data. */
-export function openStartGuard(
+export async function openStartGuard(
   { config, environment }: Pick<AgentOptions, 'config' | 'environment'>,
   history: HistoryStore,
   catalog: Catalog,
-): StartGuardParts {
+): Promise<StartGuardParts> {
   const { agent, etcd, mesh } = config;
   const { stateDir } = agent;
   const { emptyStartPermitDir, etcdTarget } = configuredKind(config);
@@ -37,6 +37,8 @@ export function openStartGuard(
     cacheDir: environment.cacheDirectory,
     runtimeDir: emptyStartPermitDir,
   });
+  // A removal of the package deletes the marks. The cluster can have been set up anew since then.
+  if (ownLog !== undefined && (await startMarks.evidenceOfData()) === undefined) await ownLog.forget();
   const emptyStart = new EmptyStartGuard({
     directories: etcd,
     memberName: etcd.memberName,

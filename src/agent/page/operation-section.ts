@@ -39,7 +39,7 @@ function causeText({ code }: NonNullable<OperationView['failure']>): Element {
 }
 
 function lacksApiServer({ hosts }: OperationView): boolean {
-  return hosts.some(({ apiServerProblem }) => apiServerProblem !== undefined);
+  return hosts.some((host) => (host.apiServerProblem ?? host.endpointProblem) !== undefined);
 }
 
 function outcomeOf(view: OperationView): string {
@@ -48,6 +48,8 @@ function outcomeOf(view: OperationView): string {
   if (phase === 'rolled-back') return 'rolled back: the old data is in use again';
   if (phase === 'released') return 'continued without this host';
   if (undoneBy !== undefined) return 'finished, and was undone later';
+  if (view.hosts.some(({ endpointProblem }) => endpointProblem !== undefined))
+    return 'finished, but controlPlaneEndpoint did not answer';
   return lacksApiServer(view) ? 'finished, but a Kubernetes API server did not become ready' : 'finished';
 }
 

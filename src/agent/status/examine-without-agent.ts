@@ -4,7 +4,7 @@ import { longestWaitOf } from '../../backup/schedule/cron-ticker.ts';
 import { systemCodeOf } from '../../base/agent-error.ts';
 import { systemClock } from '../../base/clock.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
-import type { Log } from '../../base/log/log.ts';
+import { NO_LOG } from '../../base/log/log.ts';
 import { readRelease } from '../../base/release.ts';
 import { connectEtcd } from '../../etcd/client/client.ts';
 import type { HostReport } from '../../formats/doctor-report.ts';
@@ -97,12 +97,3 @@ async function storedSnapshots(config: Config): Promise<SnapshotManifest[]> {
     nowMs: systemClock.now(),
   });
 }
-
-/** The supervisor requires a log. The checks write nothing to it. */
-const NO_LOG: Log = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-  with: () => NO_LOG,
-};

@@ -18,6 +18,7 @@ import type { StoredPieces } from './stored-pieces.ts';
 export interface ArchiveOptions extends KeeperOptions, MemberAccess {
   readonly walDir: string;
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
+  readonly isOnlyMember?: () => boolean;
   readonly pass: PassPoint;
   readonly clock: Clock;
   readonly log: Log;
@@ -66,6 +67,7 @@ export class Archive implements LogArchive {
       clock,
       bases,
       isStray,
+      isOnlyMember: () => options.isOnlyMember?.() ?? false,
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
       etcdVersion: () => this.#member.version,
       lineage,
@@ -153,6 +155,7 @@ export class Archive implements LogArchive {
     this.#closing.abort();
     await this.#running;
     await this.#looks.run(() => this.#writer.close()).catch(() => undefined);
+    this.#follower.pause();
   }
 
   /** Runs one look, records its result in `state`, and removes old pieces. Never rejects. */

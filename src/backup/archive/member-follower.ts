@@ -8,6 +8,8 @@ export interface FollowerParts extends BeginParts {
   readonly member: AskedMember;
   /** Whether this host is a stray. It gets no pieces: a later log could seem to continue them. */
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
+  /** Whether no other member has the log. It is then also followed after a removal of its files. */
+  readonly isOnlyMember: () => boolean;
   readonly onOtherHistory: (ended: ChainId) => void;
 }
 
@@ -73,11 +75,13 @@ export class MemberFollower {
 
   /** Drops the last answer of the member, because its files can be replaced meanwhile. */
   pause(): void {
+    this.following?.cursor.release();
     this.#asked = undefined;
   }
 
   /** Drops the position in the log, so that the next look finds it again from the files. */
   forget(): void {
+    this.following?.cursor.release();
     [this.following, this.#asked, this.#leadingTerm] = [undefined, undefined, undefined];
   }
 
@@ -157,19 +161,22 @@ export class MemberFollower {
       isAtEnd = step === 'end';
       limitGarbage();
     }
-    // The applied index tells which entries are committed. The commit index is not safe: etcd
-    // reports it before it has written the entries, and with the term of the applied ones.
-    if (status !== undefined)
-      cursor.entries.applied({ index: status.raftAppliedIndex, term: status.raftTerm });
+    const committed = committedEntryOf(cursor, status);
+    if (committed !== undefined) cursor.entries.applied(committed);
     const fits = await appender.add(cursor.entries.take());
     return fits && !(standing === 'current' && endsTooEarly(following, status)) ? 'copied' : 'other history';
   }
 
   async #finish(
-    { appender }: Following,
-    { status, startedMs, standing }: Answered,
+    { cursor, appender }: Following,
+    { status: answer, startedMs, standing }: Answered,
     signal: AbortSignal,
   ): Promise<string | undefined> {
+    // A cluster that was founded again answers with the old IDs.
+    const status = cursor.removal === 'replaced' ? undefined : answer;
+    // An open file would keep the operator from unmounting the disk of a stopped etcd.
+    if (status !== undefined && this.#parts.isOnlyMember()) await cursor.hold();
+    else cursor.release();
     const index = appender.unmarkedIndex;
     if (index !== undefined) {
       const atMs = this.#parts.clock.now();
@@ -200,6 +207,17 @@ export class MemberFollower {
       );
     return atMost;
   }
+}
+
+function committedEntryOf(
+  { removal, entries }: Following['cursor'],
+  status: MemberStatus | undefined,
+): { readonly index: number; readonly term: number } | undefined {
+  // The only member commits each entry that it writes, and it cannot be asked after its loss.
+  if (removal !== undefined) return entries.last;
+  // The applied index tells which entries are committed. The commit index is not safe: etcd
+  // reports it before it has written the entries, and with the term of the applied ones.
+  return status && { index: status.raftAppliedIndex, term: status.raftTerm };
 }
 
 /** Whether the log of a member that has all committed entries ends before the pieces do. */

@@ -10,3 +10,12 @@ export interface Log {
   /** Returns a log that adds these fields to every line. */
   with(fields: LogFields): Log;
 }
+
+/** For a command that uses a part of the agent. */
+export const NO_LOG: Log = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: () => undefined,
+  with: () => NO_LOG,
+};

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
-import { link, lstat, mkdir, open, readdir, readlink, rm, type FileHandle } from 'node:fs/promises';
+import { link, lstat, mkdir, open, readdir, readlink, rm, symlink, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { PARTIAL_SUFFIX, syncDirectory } from '../../base/files/durable-file.ts';
@@ -61,6 +61,17 @@ export async function createFile(
     await rm(partial, { force: true });
     await syncDirectory(within(directory, '.'));
   }
+}
+
+/** Creates a link to a directory beside it, and that directory, unless the name is taken. Throws as `createFile`. */
+export async function createLink(path: string, name: string): Promise<boolean> {
+  await (await openDirectory(resolve(dirname(path), name), 0o755))?.close();
+  await using directory = await openDirectory(dirname(path));
+  if (directory === undefined) throw removedMeanwhile(dirname(path));
+  if ((await ifPresent(lstat(within(directory, basename(path))))) !== undefined) return false;
+  await symlink(name, within(directory, basename(path)));
+  await syncDirectory(within(directory, '.'));
+  return true;
 }
 
 /** Creates a directory that only this user can read, unless it exists. Throws as `createFile`. */

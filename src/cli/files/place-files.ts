@@ -1,4 +1,7 @@
 import { basename, dirname, join } from 'node:path';
+import { parseKubernetesFile } from '../../host/config/etcd-config-file.ts';
+import { isAddedPod, ownPathsOf } from '../../host/discovery/added-pods.ts';
+import { podOf, type PodManifest } from '../../host/discovery/pod-manifest.ts';
 
 export interface StoredFile {
   readonly path: string;
@@ -13,6 +16,8 @@ export interface StoredFile {
 export interface PlacedFile extends StoredFile {
   /** Where the file goes instead of `path`, because it belongs to one host. */
   readonly asidePath?: string;
+  /** It belongs to a static pod that kubeadm does not make, so the operator must put it in place. */
+  readonly ofAddedPod?: 'manifest' | 'configuration';
 }
 
 /** Neither kubeadm nor the kubelet looks into this directory. */
@@ -28,8 +33,8 @@ const KUBEADM_CONFIG = 'kubeadm-config.yaml';
 const OF_ONE_NODE = [
   /^manifests\//,
   /^(admin|super-admin|kubelet|bootstrap-kubelet|controller-manager|scheduler)\.conf$/,
-  /^pki\/(apiserver|apiserver-etcd-client|apiserver-kubelet-client|front-proxy-client)\.(crt|key)$/,
-  /^pki\/etcd\/(server|peer|healthcheck-client)\.(crt|key)$/,
+  /^(pki|ssl)\/(apiserver|apiserver-etcd-client|apiserver-kubelet-client|front-proxy-client)\.(crt|key)$/,
+  /^(pki|ssl)\/etcd\/(server|peer|healthcheck-client)\.(crt|key)$/,
 ];
 /** In YAML or JSON. The kubelet can read static pods from any directory. */
 const POD = /^kind:\s*["']?Pod["']?\s*(#.*)?$|^\s*\{[^{]*"kind"\s*:\s*"Pod"/m;
@@ -44,12 +49,52 @@ export function kubeadmConfigPath(files: readonly Pick<StoredFile, 'path'>[]): s
 /** Decides where each file goes. No two go to the same place. */
 export function placeFiles(files: readonly StoredFile[]): PlacedFile[] {
   const made = files.filter(({ isFromData }) => isFromData).map(({ path }) => path);
+  const added = filesOfAddedPods(files);
   const placed = files.map((file): PlacedFile => {
     const asidePath = file.isFromData ? undefined : asidePathOf(file, made.includes(file.path));
+    const ofAddedPod = added.get(file);
+    if (ofAddedPod !== undefined)
+      return { ...file, ofAddedPod, asidePath: asidePath ?? asideOfAddedPod(file) };
     return asidePath === undefined ? file : { ...file, asidePath };
   });
   // A snapshot can include what an earlier recovery put aside.
   return placed.filter(({ path }) => !placed.some(({ asidePath }) => asidePath === path));
+}
+
+/** A file that the control plane also mounts must be in its place for `kubeadm init`. */
+function filesOfAddedPods(files: readonly StoredFile[]): Map<StoredFile, PlacedFile['ofAddedPod']> {
+  const inPlace = files.filter(({ path, isFromData }) => isFromData !== true && !path.includes(`/${ASIDE}/`));
+  const pods = inPlace.flatMap((file) => podIn(file) ?? []);
+  const added = pods.filter(isAddedPod);
+  const own = added.flatMap(ownPathsOf);
+  const shared = pods.filter((pod) => !added.includes(pod)).flatMap(ownPathsOf);
+  const configurations = inPlace.filter(({ path }) => isCoveredBy(own, path) && !isCoveredBy(shared, path));
+  return new Map([
+    ...configurations.map((file) => [file, 'configuration'] as const),
+    ...added.map(({ file }) => [file, 'manifest'] as const),
+  ]);
+}
+
+function podIn(file: StoredFile): (PodManifest & { readonly file: StoredFile }) | undefined {
+  if (!POD.test(file.content.toString('latin1'))) return undefined;
+  try {
+    const pod = podOf(parseKubernetesFile(file.content.toString(), file.path));
+    return pod !== undefined && pod.containers.length > 0 ? { ...pod, file } : undefined;
+  } catch {
+    // The kubelet starts no pod from it either.
+    return undefined;
+  }
+}
+
+function asideOfAddedPod({ path }: StoredFile): string {
+  const [, kubernetes = '/etc/kubernetes', name = path] = KUBERNETES_DIRECTORY.exec(path) ?? [];
+  return join(kubernetes, ASIDE, name);
+}
+
+/** Kubespray keeps the keys in `ssl`, and `pki` is a link to it. Returns the path of that link. */
+export function pkiLinkOf(files: readonly Pick<StoredFile, 'path'>[]): string | undefined {
+  const authority = files.find(({ path }) => path.endsWith('/etc/kubernetes/ssl/ca.crt'));
+  return authority && join(authority.path, '../../pki');
 }
 
 function asidePathOf({ path, content }: StoredFile, isReplaced: boolean): string | undefined {

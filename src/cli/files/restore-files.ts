@@ -4,9 +4,9 @@ import { shellWord } from '../../base/shell-word.ts';
 import type { Session } from '../session.ts';
 import { fileWarnings, headingOf, problemOf, rowOf } from './file-rows.ts';
 import { findFiles, type FoundFiles, type SourceOptions } from './find-files.ts';
-import { compareContent, createFile, createPrivateDirectory } from './host-files.ts';
-import { isCoveredBy, modeToWrite, placeFiles, type PlacedFile } from './place-files.ts';
-import { restoredText, type RestoredFile } from './restored-text.ts';
+import { compareContent, createFile, createLink, createPrivateDirectory } from './host-files.ts';
+import { isCoveredBy, modeToWrite, pkiLinkOf, placeFiles, type PlacedFile } from './place-files.ts';
+import { restoredText, type Restored, type RestoredFile } from './restored-text.ts';
 
 export interface RestoreFilesOptions extends SourceOptions {
   readonly dryRun?: boolean;
@@ -39,15 +39,44 @@ export async function restoreFiles(
   // The agent's user and its peers can write a snapshot on this host. They must not choose what root creates.
   const include = kit === undefined && root === '/' ? await includedHere(session, found) : undefined;
   if (!dryRun) await createPrivateDirectory(root);
-  const files: RestoredFile[] = [];
-  for (const file of placeFiles(found.files)) files.push(await restoreFile(file, { root, dryRun, include }));
+  const { files, ...more } = await restoreAll(found, { root, dryRun, include });
   const isComplete = hasAll(found, files);
   const next = isComplete ? await nextCommands(found, { root, dryRun }) : [];
   session.print(
-    { ...found, dryRun, complete: isComplete, files, warnings: fileWarnings(found), next },
-    () => [headingOf(found, clock.now()), ...restoredText(found, { files, next, root, userId })],
+    { ...found, dryRun, complete: isComplete, files, ...more, warnings: fileWarnings(found), next },
+    () => [headingOf(found, clock.now()), ...restoredText(found, { files, ...more, next, root, userId })],
   );
   return isComplete ? 0 : 1;
+}
+
+async function restoreAll(
+  found: FoundFiles,
+  restoring: Restoring,
+): Promise<Pick<Restored, 'files' | 'links' | 'placeCommands'>> {
+  // The link comes first, because flags can name files through it.
+  const links = await restoreLinks(found, restoring);
+  const files: RestoredFile[] = [];
+  const commands = { configuration: [] as string[], manifest: [] as string[] };
+  for (const file of placeFiles(found.files)) {
+    const restored = await restoreFile(file, restoring);
+    files.push(restored);
+    if (file.ofAddedPod !== undefined && restored.isAside && ['written', 'equal'].includes(restored.state))
+      commands[file.ofAddedPod].push(placeCommand(restored));
+  }
+  return { files, links, placeCommands: [...commands.configuration, ...commands.manifest] };
+}
+
+async function restoreLinks({ files }: FoundFiles, { root, dryRun, include }: Restoring): Promise<string[]> {
+  const link = pkiLinkOf(files.filter(({ path }) => include === undefined || isCoveredBy(include, path)));
+  return link !== undefined && !dryRun && (await createLink(join(root, link), 'ssl'))
+    ? [join(root, link)]
+    : [];
+}
+
+/** The owner counts, because the user of a container has the same number on each node. */
+function placeCommand({ target, path, mode, uid, gid }: RestoredFile): string {
+  const owner = uid === 0 && gid === 0 ? '' : ` -o ${uid} -g ${gid}`;
+  return `install -D -m ${mode}${owner} ${shellWord(target)} ${shellWord(path)}`;
 }
 
 function hasAll({ kubeadmConfig }: FoundFiles, files: readonly RestoredFile[]): boolean {

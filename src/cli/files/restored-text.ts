@@ -13,7 +13,11 @@ export interface RestoredFile extends FileRow {
   readonly problem?: string;
 }
 
-interface Restored {
+export interface Restored {
+  /** The links from `pki` to `ssl` that the command has made. */
+  readonly links: readonly string[];
+  /** The commands that put the files of added static pods in their places. */
+  readonly placeCommands: readonly string[];
   readonly files: readonly RestoredFile[];
   readonly next: readonly string[];
   readonly root: string;
@@ -22,22 +26,34 @@ interface Restored {
 
 /** Formats the result of `snapshot restore-files`. */
 export function restoredText(found: FoundFiles, restored: Restored): string[] {
-  const { files, next } = restored;
+  const { files, links, next } = restored;
   const rows = files.map(({ state, target }) => [state === 'absent' ? 'would write' : state, target]);
   const paragraphs = [fileWarnings(found), ...notesOn(restored), ...problemsIn(restored), nextText(next)];
   return [
-    ...indent(formatTable([{ header: 'RESULT' }, { header: 'PATH' }], rows)),
+    ...indent(
+      formatTable(
+        [{ header: 'RESULT' }, { header: 'PATH' }],
+        [...rows, ...links.map((link) => ['linked', `${link} -> ssl`])],
+      ),
+    ),
     ...paragraphs.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])),
   ];
 }
 
-function notesOn({ files, userId }: Restored): string[][] {
+function notesOn({ files, placeCommands, userId }: Restored): string[][] {
   const aside = [
-    'The files in from-snapshot/ belong to one host, so they are not in their own place: the kubelet would start a manifest at once, and kubeadm would refuse to run. kubeadm makes new ones. Copy only what you added by hand, such as a static pod or an option.',
+    'The files in from-snapshot/ belong to one host, so they are not in their own place: the kubelet would start a manifest at once, and kubeadm would refuse to run. kubeadm makes new ones. Copy only what you added by hand, such as an option.',
   ];
   const ofOthers = files.filter(({ state, uid }) => state === 'written' && uid !== 0 && uid !== userId);
   return [
     files.some(({ isAside }) => isAside) ? aside : [],
+    section(
+      'kubeadm does not make the static pods below. First check their files: the addresses and the interface must fit this node, and the old nodes must be off. A copy for staging must not claim the address of production. Then run this, before kubeadm:',
+      placeCommands,
+      ...(placeCommands.some((command) => command.includes('kube-vip'))
+        ? ['From Kubernetes 1.29 on, kube-vip must mount super-admin.conf until `kubeadm init` has ended.']
+        : []),
+    ),
     section(
       'These files had another owner and mode. A user can have another number here, so set them yourself:',
       ofOthers.map(({ target, uid, gid, mode }) => `${target} (${uid}:${gid}, ${mode})`),

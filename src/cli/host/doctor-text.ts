@@ -12,12 +12,16 @@ interface HostCheck extends DoctorCheck {
 
 type Group<T> = readonly [T, ...T[]];
 
-/** Lists the hosts, what is not ok on them, and the counts. The worst comes first, and each advice stands once. */
+/** Lists the hosts, what is not ok or has advice, and the counts. The worst comes first, and each advice stands once. */
 export function doctorText({ hosts }: DoctorReport, paint: Paint): string[] {
   const checks = hosts.flatMap(({ agent, checks }) => checks.map((check) => ({ ...check, agent })));
   const having = (wanted: CheckStatus): HostCheck[] => checks.filter(({ status }) => status === wanted);
   const skipped = having('skipped');
-  const shown = [...having('fail'), ...having('warn'), ...skipped.filter(({ hint }) => hint !== undefined)];
+  const shown = [
+    ...having('fail'),
+    ...having('warn'),
+    ...[...skipped, ...having('ok')].filter(({ hint }) => hint !== undefined),
+  ];
   const rows = groupBy(shown, (check) =>
     [check.status, check.id, ...adviceLines(check, paint)].join('\n'),
   ).flatMap((group) => problemRows(group, hosts.length));

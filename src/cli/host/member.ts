@@ -1,6 +1,8 @@
 import type { Command } from 'commander';
+import { NO_LOG } from '../../base/log/log.ts';
 import type { AgentStatus, ControlResult, JoinResult } from '../../formats/control.ts';
 import type { JoinDecision, JoinPlan } from '../../formats/membership.ts';
+import { NEW_CLUSTER_COMMAND, STATUS_COMMAND } from '../../health/advice/commands.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -75,6 +77,29 @@ export function addMemberCommands(program: Command, run: RunInSession): void {
     .action((name: string, options: ForgetOptions, command: Command) =>
       run(command, (session) => forgetAgent(session, name, options)),
     );
+  member
+    .command('check-data')
+    .description("Fence this node if it has lost the data of etcd; the kubelet's unit runs this")
+    .action((_options: unknown, command: Command) => run(command, checkData));
+}
+
+async function checkData(session: Session): Promise<number> {
+  const { checkBeforeKubelet } = await import('../../recovery/start-guard/check-before-kubelet.ts');
+  const { clock } = session.surroundings;
+  const fenced = await checkBeforeKubelet(
+    await session.readConfig(),
+    { clock, log: NO_LOG },
+    new AbortController().signal,
+  );
+  session.print({ fenced }, () =>
+    fenced
+      ? [
+          'This node has lost the data of etcd, so etcd and the control plane stay stopped.',
+          `Next: \`${STATUS_COMMAND}\` (for a new cluster: \`${NEW_CLUSTER_COMMAND}\`)`,
+        ]
+      : ['This node needs no fence against lost data.'],
+  );
+  return fenced ? 1 : 0;
 }
 
 async function startMember(session: Session, { newCluster = false, yes }: StartOptions): Promise<number> {

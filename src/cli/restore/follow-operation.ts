@@ -63,7 +63,7 @@ export async function followOperation<M extends FollowMethod>(
     const nowMs = session.surroundings.clock.now();
     const next = [...(await takeOverCommands(session, final)), ...final.next];
     session.print({ ...final, next }, (view, paint) => operationText(view, nowMs, paint));
-    if (final.hosts.some(({ apiServerProblem }) => apiServerProblem !== undefined))
+    if (final.hosts.some((host) => (host.apiServerProblem ?? host.endpointProblem) !== undefined))
       return exitStatusOfError('RESTORE_STEP_FAILED');
     return wanted === undefined ? exitStatusOfPhase(final.phase) : exitStatusOfWanted(final.phase, wanted);
   } catch (error) {

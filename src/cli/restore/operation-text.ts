@@ -42,16 +42,26 @@ function outcomeFields(view: OperationView): Field[] {
   ];
 }
 
+const API_PROBLEMS = [
+  {
+    field: 'apiServerProblem',
+    heading: 'etcd works, but the Kubernetes API server did not become ready:',
+    advice: 'Its log is in /var/log/pods/kube-system_kube-apiserver-*/ on that host.',
+  },
+  {
+    field: 'endpointProblem',
+    heading: 'etcd and the API server work, but controlPlaneEndpoint did not answer:',
+    advice: 'An undo does not help. Check the name and the load balancer, or restart the pod of kube-vip.',
+  },
+] as const;
+
 function apiServerLines({ hosts }: OperationView, paint: Paint): string[] {
-  const problems = hosts.flatMap(({ agent, apiServerProblem }) =>
-    apiServerProblem === undefined ? [] : messageLines(`${agent}: ${apiServerProblem}`, '  '),
-  );
-  if (problems.length === 0) return [];
-  return [
-    '',
-    paint('red', 'etcd works, but the Kubernetes API server did not become ready:'),
-    ...indent([...problems, 'Its log is in /var/log/pods/kube-system_kube-apiserver-*/ on that host.']),
-  ];
+  return API_PROBLEMS.flatMap(({ field, heading, advice }) => {
+    const problems = hosts.flatMap(({ agent, [field]: problem }) =>
+      problem === undefined ? [] : messageLines(`${agent}: ${problem}`, '  '),
+    );
+    return problems.length === 0 ? [] : ['', paint('red', heading), ...indent([...problems, advice])];
+  });
 }
 
 /** Codes without a specific next step. */

@@ -1,6 +1,6 @@
 /** The programs of the commands that the agent recommends. Not `etcd`: many sentences begin with it. */
 const PROGRAMS =
-  'lifeboat|etcdctl|etcdutl|systemctl|journalctl|sudo|curl|openssl|age|apt|npm|chmod|chown|mkdir|cp|mv|rm|scp|ls|cat|tail|df|du';
+  'lifeboat|etcdctl|etcdutl|systemctl|journalctl|sudo|curl|openssl|age|apt|npm|chmod|chown|mkdir|install(?= -D)|cp|mv|rm|scp|ls|cat|tail|df|du';
 
 const QUOTED = String.raw`'[^']*'|"[^"]*"|\\.`;
 /** A program, a variable before one, or a path with an option. */

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
+import { allBytesIn, idIn, parseProtobuf } from '../../base/protobuf-message.ts';
 import { LogSummary, type LogFollower } from './log-summary.ts';
 import type { RaftEntry, SnapshotMark } from './record-data.ts';
 import { RecordReader } from './record-reader.ts';
-import { openSegment } from './segment-file.ts';
+import { withSegment } from './segment-file.ts';
 import { listSegments } from './segments.ts';
+import { HEADER } from './write-kind.ts';
 
 /** The oldest part of a log. */
 export interface LogBeginning {
@@ -53,18 +55,39 @@ export async function readOrigin(
 }
 
 /**
- * Whether the log still has its beginning, and began without data. A restore writes a snapshot before the first request.
+ * Reads the first request of a log that began on an empty disk, also if its commit is not in the
+ * file. Returns `undefined` for any other log, and no fields while there is no request.
  *
  * @throws {AgentError} As `readLogBeginning`.
  */
-export async function beginsOnEmptyDisk(directory: string, signal: AbortSignal): Promise<boolean> {
+export async function readFounding(
+  directory: string,
+  signal: AbortSignal,
+): Promise<{ readonly origin?: string | undefined; readonly requestId?: string | undefined } | undefined> {
   const [oldest] = await listSegments(directory);
-  return oldest?.sequence === 0 && !(await readFirstRequest(oldest.path, signal)).followsSnapshot;
+  if (oldest?.sequence !== 0) return undefined;
+  const first = await readFirstRequest(oldest.path, signal);
+  first.commit(Infinity);
+  return first.followsSnapshot ? undefined : { origin: first.origin, requestId: first.requestId };
+}
+
+/**
+ * Whether the etcd that made a request had started after a time. An ID has 16 bits of the member,
+ * the low 40 bits of that start in milliseconds, and a counter (etcd: pkg/idutil/id.go).
+ */
+export function isRequestAfter(requestId: string, atMs: number): boolean {
+  return BigInt.asIntN(40, (BigInt(`0x${requestId}`) >> 8n) - BigInt(atMs)) > 0n;
+}
+
+/** A request of the v2 API has its ID in field 1. The others have it there in their header. */
+function requestIdOf(request: Buffer): string | undefined {
+  const [header] = allBytesIn(request, HEADER) ?? [];
+  const message = parseProtobuf(header === undefined ? request : request.subarray(header.start, header.end));
+  return message && idIn(message, 1);
 }
 
 async function readFirstRequest(segment: string, signal: AbortSignal): Promise<FirstRequest> {
-  const file = await openSegment(segment, signal);
-  try {
+  return await withSegment(segment, signal, async (file) => {
     const reader = new RecordReader(file, { sum: undefined });
     const first = new FirstRequest();
     const summary = new LogSummary(0, first);
@@ -73,15 +96,14 @@ async function readFirstRequest(segment: string, signal: AbortSignal): Promise<F
       if (found.kind !== 'record' || summary.add(found.record) !== undefined) break;
     }
     return first;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 class FirstRequest implements LogFollower {
   isDecided = false;
   followsSnapshot = false;
   origin: string | undefined;
+  requestId: string | undefined;
   #request: { readonly index: number; readonly hash: string } | undefined;
   #lastIndex = 0;
 
@@ -92,6 +114,7 @@ class FirstRequest implements LogFollower {
     if (this.#request !== undefined || changesMembers || payload.sizeBytes === 0) return;
     const hash = createHash('sha256').update(payload.bytes.subarray(0, HASHED_BYTES)).digest('hex');
     this.#request = { index, hash };
+    this.requestId = requestIdOf(payload.bytes);
   }
 
   discardFrom(index: number): void {

@@ -1,7 +1,7 @@
 import { LogSummary } from './log-summary.ts';
 import { parseState, type LogIdentity } from './record-data.ts';
 import { RecordReader } from './record-reader.ts';
-import { openSegment, WINDOW_BYTES } from './segment-file.ts';
+import { withSegment } from './segment-file.ts';
 import { listSegments } from './segments.ts';
 
 /** How the oldest segment of a log came to be. */
@@ -17,9 +17,6 @@ export interface LogStart extends LogIdentity {
   readonly term: number | undefined;
 }
 
-/** The agent of a static pod reads the start every second, so the reads share a buffer. */
-let spareWindow: Buffer | undefined;
-
 /**
  * Reads the first records of a log. Returns `undefined` if they do not name the member.
  *
@@ -28,19 +25,13 @@ let spareWindow: Buffer | undefined;
 export async function readLogStart(directory: string, signal: AbortSignal): Promise<LogStart | undefined> {
   const [oldest, next] = await listSegments(directory);
   if (oldest === undefined) return undefined;
-  const window = spareWindow ?? Buffer.allocUnsafeSlow(WINDOW_BYTES);
-  spareWindow = undefined;
-  const file = await openSegment(oldest.path, signal, window);
-  try {
+  return await withSegment(oldest.path, signal, async (file) => {
     const summary = new LogSummary(0);
     const { term, isAtEnd } = await readUntilFilled(new RecordReader(file, { sum: undefined }), summary);
     const isFirstSegment = oldest.sequence === 0;
     const isBlank = isFirstSegment && next === undefined && isAtEnd && !isFilled(summary);
     return summary.identity && { ...summary.identity, isFirstSegment, isBlank, term };
-  } finally {
-    spareWindow = window;
-    await file.close();
-  }
+  });
 }
 
 async function readUntilFilled(

@@ -126,3 +126,22 @@ export async function openSegment(
     throw unreadableWal(path, cause);
   }
 }
+
+let spareWindow: Buffer | undefined;
+
+/** Reads a segment with a shared buffer, because the agent of a static pod does so every second. */
+export async function withSegment<T>(
+  path: string,
+  signal: AbortSignal,
+  read: (file: SegmentFile) => Promise<T>,
+): Promise<T> {
+  const window = spareWindow ?? Buffer.allocUnsafeSlow(WINDOW_BYTES);
+  spareWindow = undefined;
+  const file = await openSegment(path, signal, window);
+  try {
+    return await read(file);
+  } finally {
+    spareWindow = window;
+    await file.close();
+  }
+}

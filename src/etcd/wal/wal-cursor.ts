@@ -1,16 +1,18 @@
 import { constants } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { open, type FileHandle } from 'node:fs/promises';
 import { lookAt } from '../../base/directory-access.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { CommittedEntries } from './committed-entries.ts';
 import { parseCommit, parseEntry, parseSnapshot } from './record-data.ts';
 import { RecordReader, type ChecksumChain, type Reading, type WalRecord } from './record-reader.ts';
 import { FRAME_LENGTH_BYTES } from './record.ts';
-import { openSegment, WINDOW_BYTES, type SegmentFile } from './segment-file.ts';
+import { openSegment, SegmentFile, WINDOW_BYTES } from './segment-file.ts';
 import { listSegments, type Segment } from './segments.ts';
+import { hasLog } from './wal-entries.ts';
 
 /** Enough for the checksum in a state record, which ends most writes. */
 const SEEN_BYTES = 64;
+const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /**
  * - `more`: call `read` again.
@@ -20,13 +22,16 @@ const SEEN_BYTES = 64;
 export type CursorStep = 'more' | 'end' | 'lost';
 
 /**
- * Reads a log while etcd writes it, each record once. Holds no file open between two calls. After an error, a cursor
+ * Reads a log while etcd writes it, each record once. Only `hold` keeps a file open. After an error, a cursor
  * must not be used again.
  *
  * The methods throw `WAL_UNREADABLE`, `WAL_DAMAGED`, `DIRECTORY_UNRESPONSIVE` or `CANCELLED`.
  */
 export class WalCursor {
   readonly entries: CommittedEntries;
+  /** Set if the last read was from the held file: the directory has no log, or another one. */
+  removal: 'removed' | 'replaced' | undefined;
+  #held: { readonly path: string; readonly file: FileHandle } | undefined;
   readonly #directory: string;
   readonly #window = Buffer.allocUnsafeSlow(WINDOW_BYTES);
   readonly #chain: ChecksumChain = { sum: undefined };
@@ -48,9 +53,8 @@ export class WalCursor {
   /** Whether `read` can find something. Reads a few bytes. */
   async hasNews(): Promise<boolean> {
     const expected = Buffer.concat([this.#seen, Buffer.alloc(FRAME_LENGTH_BYTES)]);
-    const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = constants;
     return await lookAt(this.#directory, async () => {
-      const file = await ifPresent(open(this.#segment.path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
+      const file = await ifPresent(open(this.#segment.path, READ_FLAGS));
       if (file === undefined) return true;
       try {
         const { bytesRead } = await file.read(
@@ -67,23 +71,51 @@ export class WalCursor {
     });
   }
 
+  /** Keeps the segment open until `release`, because etcd still writes to it after its removal. */
+  async hold(): Promise<void> {
+    const { path } = this.#segment;
+    if (this.#held?.path === path) return;
+    const file = await lookAt(this.#directory, () => ifPresent(open(path, READ_FLAGS)));
+    this.release();
+    this.#held = file && { path, file };
+  }
+
+  release(): void {
+    void this.#held?.file.close().catch(() => undefined);
+    this.#held = undefined;
+  }
+
   /** Passes about 1 MiB of records to `entries`. */
   async read(signal: AbortSignal): Promise<CursorStep> {
     return await lookAt(this.#directory, async () => {
-      // Listed first: a segment is complete if it had a successor before the read.
-      const segments = await listSegments(this.#directory);
-      const position = segments.findIndex(({ path }) => path === this.#segment.path);
-      if (position < 0) return 'lost';
-      const file = await openSegment(this.#segment.path, signal, this.#window);
-      try {
-        if (!(await this.#bytesBefore(file)).equals(this.#seen)) return 'lost';
-        const stop = await this.#readRecords(file);
-        if (this.entries.isRewritten) return 'lost';
-        return stop === 'record' ? 'more' : this.#leave(stop, segments[position + 1]);
-      } finally {
-        await file.close();
-      }
+      const held = this.#held?.path === this.#segment.path ? this.#held : undefined;
+      const isRemoved = held !== undefined && !(await hasLog(this.#directory));
+      const step = isRemoved ? 'lost' : await this.#readListed(signal);
+      this.removal = undefined;
+      if (step !== 'lost' || held === undefined) return step;
+      this.removal = isRemoved ? 'removed' : 'replaced';
+      return await this.#readFile(new SegmentFile(held.path, held.file, signal, this.#window), undefined);
     });
+  }
+
+  async #readListed(signal: AbortSignal): Promise<CursorStep> {
+    // Listed first: a segment is complete if it had a successor before the read.
+    const segments = await listSegments(this.#directory);
+    const position = segments.findIndex(({ path }) => path === this.#segment.path);
+    if (position < 0) return 'lost';
+    const file = await openSegment(this.#segment.path, signal, this.#window);
+    try {
+      return await this.#readFile(file, segments[position + 1]);
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #readFile(file: SegmentFile, next: Segment | undefined): Promise<CursorStep> {
+    if (!(await this.#bytesBefore(file)).equals(this.#seen)) return 'lost';
+    const stop = await this.#readRecords(file);
+    if (this.entries.isRewritten) return 'lost';
+    return stop === 'record' ? 'more' : this.#leave(stop, next);
   }
 
   async #readRecords(file: SegmentFile): Promise<Reading['kind']> {

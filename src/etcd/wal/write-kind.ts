@@ -14,7 +14,7 @@ export type WriteKind = 'put' | 'maybe' | 'none' | 'restriction';
 /** etcd: api/etcdserverpb/raft_internal.proto, InternalRaftRequest. */
 const REQUEST_ID = 1;
 const PUT = 4;
-const HEADER = 100;
+export const HEADER = 100;
 /** Alarms and the activation of authentication. */
 const RESTRICTIONS: readonly number[] = [10, 1000];
 /** Requests of the v2 API, range, compaction, lease grant, and lease checkpoint. */

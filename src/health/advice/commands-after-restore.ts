@@ -56,10 +56,10 @@ function canUndo({ decided, measured }: Pick<OperationPlan, 'decided' | 'measure
   const { hosts, without, supersedes } = decided;
   const members = Math.min(supersedes?.memberIds?.length ?? Infinity, hosts.length + without.length);
   // An etcd that fails without data leaves files, but no revision.
-  const unreadable = measured.hosts
-    .filter(({ revision }) => revision === undefined)
+  const unusable = measured.hosts
+    .filter(({ revision, isStray }) => revision === undefined || isStray === true)
     .map(({ agent }) => agent);
-  const withData = hosts.filter(({ agent, found }) => found !== 'absent' && !unreadable.includes(agent));
+  const withData = hosts.filter(({ agent, found }) => found !== 'absent' && !unusable.includes(agent));
   return withData.length >= majorityOf(members);
 }
 

@@ -6,9 +6,9 @@ import type { EtcdAccess } from '../../formats/host-vitals.ts';
  * file, so that it is neither printed nor in the list of processes.
  */
 export function etcdctlCommand(access: EtcdAccess, ...args: readonly string[]): string {
-  const { endpoint, tls, auth } = access;
+  const { endpoint, tls, auth, etcdctl = 'etcdctl' } = access;
   const words = [
-    ...['etcdctl', '--endpoints', endpoint, ...certificateFlags(access)],
+    ...[etcdctl, '--endpoints', endpoint, ...certificateFlags(access)],
     // etcdctl has no flag for the name in the certificate. The endpoint is on the same host.
     ...(tls?.serverName === undefined ? [] : ['--insecure-skip-tls-verify']),
     ...(auth === undefined ? [] : ['--user', auth.user]),

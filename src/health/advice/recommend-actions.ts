@@ -122,10 +122,10 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
 /** An etcd whose files were removed serves until it exits. The quorum can end with it. */
 function saveBeforeExit(serving: readonly HostEvidence[]): Advice[] {
   const wiped = serving.filter(({ isWiped }) => isWiped === true);
-  const intact = serving.find((host) => !wiped.includes(host));
-  if (wiped.length === 0 || intact === undefined) return [];
+  const source = serving.find((host) => !wiped.includes(host)) ?? wiped[0];
+  if (wiped.length === 0 || source === undefined) return [];
   const what = `take a snapshot now: etcd on ${names(wiped)} still runs, but its files are gone, so it can fail at any moment`;
-  return [{ action: 'restore', hosts: [intact.agent], what, command: { name: 'snapshot save' } }];
+  return [{ action: 'restore', hosts: [source.agent], what, command: { name: 'snapshot save' } }];
 }
 
 function repairMember(host: HostEvidence, assessment: ClusterAssessment): Advice {

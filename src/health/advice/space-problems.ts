@@ -72,7 +72,7 @@ export function unknownQuota(agent: string, why: string, step: RepairStep): Know
   };
 }
 
-function isNearlyFull(member: MemberVitals): boolean {
+export function isNearlyFull(member: MemberVitals): boolean {
   return isFull(member) || member.sizeBytes >= NEARLY_FULL * (member.quotaBytes ?? Infinity);
 }
 
@@ -101,9 +101,9 @@ function repair(facts: ProblemFacts, isAlarmed: boolean): RepairStep[] {
     'Discard the old versions of all keys. If etcd says that they are already compacted, continue',
     ...[PATIENTLY, 'compact', '--physical', String(serving.member.revision)],
   );
-  // `--cluster` needs the advertised URLs, which another host cannot always reach.
+  // The advertised URLs are the last choice, because another host cannot always reach them.
   const defragment = isEachKnown
-    ? crowded.map((host) =>
+    ? leaderLast(crowded, ({ member }) => member.memberId === serving.member.leaderId).map((host) =>
         etcdctlStep(
           host,
           'Shrink the database file. The member does not answer meanwhile',
@@ -111,14 +111,22 @@ function repair(facts: ProblemFacts, isAlarmed: boolean): RepairStep[] {
           'defrag',
         ),
       )
-    : [
-        etcdctlStep(
-          serving,
-          'Shrink the database file of each member, one after the other',
-          PATIENTLY,
-          'defrag',
-          '--cluster',
-        ),
-      ];
+    : [defragmentAll(serving)];
   return [compact, ...defragment, ...disarm, MORE_ROOM];
+}
+
+function defragmentAll(host: HostWithMember): RepairStep {
+  const what = 'Shrink the database file of each member, one after the other';
+  const { members = [], leaderId } = host.member;
+  const urls = leaderLast(members, ({ id }) => id === leaderId).flatMap(
+    ({ clientUrls }) => clientUrls?.[0] ?? [],
+  );
+  return urls.length === 0
+    ? etcdctlStep(host, what, PATIENTLY, 'defrag', '--cluster')
+    : etcdctlStep({ ...host, access: { ...host.access, endpoint: urls.join() } }, what, PATIENTLY, 'defrag');
+}
+
+/** The pause of the leader can cause an election. The other members have room again by then. */
+function leaderLast<T>(members: readonly T[], isLeader: (member: T) => boolean): T[] {
+  return members.toSorted((a, b) => Number(isLeader(a)) - Number(isLeader(b)));
 }

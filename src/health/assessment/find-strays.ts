@@ -6,7 +6,7 @@ import { hasWrites } from './member-logs.ts';
 
 // A stray is a host that lost its data, after which its etcd founded a cluster of one member: kubeadm gives the first
 // node such an `--initial-cluster`. That cluster can have the IDs of the real one, and an API server writes to it at once.
-// So neither IDs nor writes show the accident. The member lists do.
+// So neither IDs nor writes show the accident. The member lists do, or the agent's record of the earlier log.
 
 /** Whether a member list has this host beside other members. */
 export function listsAmongOthers(
@@ -18,11 +18,16 @@ export function listsAmongOthers(
   return members.length > 1 && members.some((one) => one.name !== '' && homeOf(one, hosts) === host);
 }
 
-/** Returns the hosts that know a stray as a member of a larger cluster, itself included. None for any other host. */
+/** Returns the hosts that know the earlier cluster of a stray, itself included. None for any other host. */
 export function witnessesAgainst(host: HostEvidence, hosts: readonly HostEvidence[]): HostEvidence[] {
   if (host.data?.isFoundedAlone !== true) return [];
-  return hosts.filter(({ etcd, knownMembers }) =>
-    [etcd?.members ?? [], knownMembers].some((members) => listsAmongOthers(members, host, hosts)),
+  const { isFoundedAgain = false } = host.data;
+  return hosts.filter(
+    (other) =>
+      (isFoundedAgain && other === host) ||
+      [other.etcd?.members ?? [], other.knownMembers].some((members) =>
+        listsAmongOthers(members, host, hosts),
+      ),
   );
 }
 
@@ -45,13 +50,15 @@ export function withStraysWiped(evidence: ClusterEvidence): ClusterEvidence {
     const { etcd: _etcd, memberId: _memberId, clusterId, data, ...rest } = host;
     if (data === undefined || witnessesAgainst(host, hosts).length === 0) return host;
     // Without another source, a restore must still name a cluster that it replaces.
-    const isOnlySource = hosts.every((other) => other === host || other.clusterId === undefined);
+    const isOnlySource = hosts.every(
+      (other) => other.clusterId === undefined || witnessesAgainst(other, hosts).length > 0,
+    );
     return {
       ...rest,
       found: 'stopped',
       isWiped: true,
       isLogMissing: true,
-      ...(isOnlySource ? { clusterId } : {}),
+      ...(isOnlySource ? { clusterId: host.histories?.present.clusterId ?? clusterId } : {}),
       stray: { revision: data.revision, hasWrites: hasWrites(data) },
     };
   };

@@ -8,7 +8,7 @@ import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 import { earlySteps } from './early-checks.ts';
 import { etcdSteps } from './etcd-checks.ts';
 import { peerSteps } from './peer-checks.ts';
-import { parkedStep } from './pod-checks.ts';
+import { podSteps } from './pod-checks.ts';
 import { problemSteps } from './problem-checks.ts';
 
 /** Longer than every timeout inside a step. A step that reaches it is reported as unknown. */
@@ -24,7 +24,7 @@ export async function examineHost(context: DoctorContext, signal: AbortSignal): 
   const steps = [
     ...agentSteps(context),
     ...etcdSteps(context, etcd),
-    parkedStep(context),
+    ...podSteps(context),
     ...problemSteps(context, etcd),
     ...earlySteps({ ...context, ...agent }),
     ...peerSteps(context),

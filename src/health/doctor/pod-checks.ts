@@ -1,16 +1,23 @@
-import { dirname } from 'node:path';
-import { pathExists } from '../../base/files/directories.ts';
-import { walDirOf } from '../../etcd/data-directory/paths.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+import { basename, dirname, join } from 'node:path';
+import { namesIn, pathExists } from '../../base/files/directories.ts';
+import { freeSpaceBytes } from '../../base/free-space.ts';
+import { listSetAside } from '../../etcd/data-directory/list-set-aside.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { findNeededFiles } from '../../host/discovery/control-plane-files.ts';
-import { clusterOfEmptyStart } from '../../host/discovery/empty-start.ts';
-import { etcdOfManifest } from '../../host/discovery/pod-etcd.ts';
+import { findKeptEtcdctl } from '../../host/discovery/kept-program.ts';
 import { otherEtcdManifests, parkedManifestsIn } from '../../host/discovery/static-pods.ts';
+import { kubeletDropInPath } from '../../host/install/host-files.ts';
 import { commonOptions } from '../../host/supervisor-kinds/common-options.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { skipped, type Check, type CheckId } from './checks/check.ts';
-import { checkFounding, checkNeededFiles, checkOtherManifests, checkParked } from './checks/pod.ts';
+import { etcdctlCommand } from '../advice/etcdctl-command.ts';
+import { ok, skipped, type Check, type CheckId } from './checks/check.ts';
+import {
+  checkFounding,
+  checkNeededFiles,
+  checkOtherManifests,
+  checkParked,
+  checkUpgradeCopies,
+} from './checks/pod.ts';
 import type { CheckGroup, DoctorContext } from './context.ts';
 
 type PodConfig = Pick<Config, 'agent' | 'etcd' | 'supervisor' | 'snapshots'>;
@@ -21,13 +28,9 @@ export function earlyPodSteps(config: PodConfig): CheckGroup[] {
     podStep('pod.manifest', config, async (manifest) =>
       checkOtherManifests(manifest, await otherEtcdManifests(manifest)),
     ),
-    podStep('pod.founding', config, async (manifest, signal) => {
-      const founded = clusterOfEmptyStart(await etcdOfManifest(manifest));
-      const identity =
-        founded === undefined
-          ? undefined
-          : await readLogIdentity(walDirOf(config.etcd), signal).catch(() => undefined);
-      return checkFounding({ manifest, founded, present: identity?.clusterId });
+    podStep('pod.founding', config, async () => {
+      const dropIn = kubeletDropInPath(configuredKind(config).kubelet?.unit ?? '');
+      return checkFounding(dropIn, await pathExists(dropIn));
     }),
     podStep('pod.files', config, async (manifest) =>
       checkNeededFiles(await findNeededFiles(manifest), config.snapshots.include),
@@ -35,7 +38,35 @@ export function earlyPodSteps(config: PodConfig): CheckGroup[] {
   ];
 }
 
-export function parkedStep({ config, agent }: DoctorContext): CheckGroup {
+/** The other checks of a static pod. */
+export function podSteps(context: DoctorContext): CheckGroup[] {
+  const { config } = context;
+  return [
+    parkedStep(context),
+    podStep('pod.etcdctl', config, async () => {
+      const etcdctl = await findKeptEtcdctl(config.agent.stateDir);
+      return etcdctl === undefined
+        ? skipped('pod.etcdctl', 'the agent has no copy of etcdctl')
+        : ok('pod.etcdctl', `for etcdctl, type \`${etcdctlCommand({ ...config.etcd, etcdctl })}\``);
+    }),
+    podStep('pod.upgrade', config, async (manifest, signal) => {
+      const { dataDir } = config.etcd;
+      const backupDir = join(manifest, '../../tmp');
+      const backups = (await namesIn(backupDir)).filter((name) => name.startsWith('kubeadm-backup-etcd-'));
+      return checkUpgradeCopies({
+        setAside: await listSetAside([dataDir], signal),
+        backupDir,
+        freeBytes: await freeSpaceBytes(backupDir),
+        copied: await listSetAside(
+          backups.map((name) => join(backupDir, name, basename(dataDir))),
+          signal,
+        ),
+      });
+    }),
+  ];
+}
+
+function parkedStep({ config, agent }: DoctorContext): CheckGroup {
   return podStep('pod.parked', config, async (manifest) => {
     // A hold can begin or end while the directory is read.
     const isHeld = (): Promise<boolean> => pathExists(commonOptions(config).holdFile);

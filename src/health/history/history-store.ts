@@ -92,7 +92,7 @@ export class HistoryStore {
   /**
    * Stores the start of the member's log, to tell it from one that a leader filled after a loss.
    */
-  async recordLogStart(logStart: NonNullable<LineageRecord['logStart']>): Promise<void> {
+  async recordLogStart(logStart: LineageRecord['logStart']): Promise<void> {
     await this.#change((record) =>
       JSON.stringify(record.logStart) === JSON.stringify(logStart) ? record : { ...record, logStart },
     );

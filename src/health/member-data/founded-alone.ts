@@ -4,9 +4,11 @@ import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
 import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import { readMembership } from '../../etcd/mvcc/membership.ts';
-import { beginsOnEmptyDisk } from '../../etcd/wal/read-beginning.ts';
+import { isRequestAfter, readFounding } from '../../etcd/wal/read-beginning.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { StoredMember } from '../../formats/etcd-member.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
+import { findLogStart } from './refilled-log.ts';
 
 export interface OwnMember {
   readonly memberName: string;
@@ -30,11 +32,30 @@ export async function isFoundedAlone(
     if (!mayBeOwn(member, own)) return false;
     // A new member that replays the log of its cluster also passes through a list of one.
     if (member.id !== (await readLogIdentity(files.wal, signal)).memberId) return false;
-    return !(await pathExists(markOf(files))) && (await beginsOnEmptyDisk(files.wal, signal));
+    return !(await pathExists(markOf(files))) && (await readFounding(files.wal, signal)) !== undefined;
   } catch {
     signal.throwIfAborted();
     return false;
   }
+}
+
+/**
+ * Whether etcd founded this log on an empty disk after the agent had recorded another one. Data
+ * that was put back began earlier, and restored data begins with a snapshot.
+ */
+export async function isFoundedAgain(
+  walDir: string,
+  { logStart: known }: Pick<LineageRecord, 'logStart'>,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (known?.seenAt === undefined || (await findLogStart(walDir, signal))?.term !== 1) return false;
+  const found = await readFounding(walDir, signal).catch(() => undefined);
+  if (found === undefined) return false;
+  const { origin, requestId } = found;
+  if (origin === undefined) return true;
+  return (
+    origin !== known.origin && requestId !== undefined && isRequestAfter(requestId, Date.parse(known.seenAt))
+  );
 }
 
 /** False for data that was copied from elsewhere. etcd can spell the host of its URL differently than the agent. */

@@ -6,11 +6,13 @@ import { idToHex } from '../../etcd/client/wire-numbers.ts';
 import type { FenceStatus } from '../../formats/control.ts';
 import type { HostVitals, MemberVitals } from '../../formats/host-vitals.ts';
 import type { Config } from '../../host/config/config-schema.ts';
+import { findKeptEtcdctl } from '../../host/discovery/kept-program.ts';
+import { isNearlyFull } from '../advice/space-problems.ts';
 import type { MemberReading } from './read-member.ts';
 
 /** Where the vitals of a host come from. Only a running agent knows the optional ones. */
 export interface VitalsSources {
-  readonly config: Pick<Config, 'etcd' | 'snapshots'>;
+  readonly config: Pick<Config, 'agent' | 'etcd' | 'snapshots'>;
   readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'quotaBytes'>;
   readonly audit?: HostVitals['audit'];
   readonly disagreement?: HostVitals['disagreement'];
@@ -32,7 +34,7 @@ export async function readVitals(
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
   return {
-    access: await accessOf(config.etcd),
+    access: { ...(await accessOf(config.etcd)), etcdctl: await findKeptEtcdctl(config.agent.stateDir) },
     member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
     disagreement,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
@@ -69,15 +71,14 @@ async function readMemberVitals(
   signal: AbortSignal,
 ): Promise<MemberVitals> {
   const alarms = alarmsIn(status.errors);
-  const needsMembers = isDisputed || alarms.some(({ alarm }) => alarm !== 'NOSPACE');
-  const [quota, listed] = await Promise.all([
-    etcd.quotaBytes(signal).then(
-      (quotaBytes) => ({ quotaBytes }),
-      (error: unknown) => ({ quotaProblem: messageOf(error) }),
-    ),
-    needsMembers ? readMembers(etcd, signal).catch(() => undefined) : undefined,
-  ]);
-  return { ...member, sizeBytes: status.dbSizeBytes, ...quota, alarms, members: listed?.members };
+  const quota = await etcd.quotaBytes(signal).then(
+    (quotaBytes) => ({ quotaBytes }),
+    (error: unknown) => ({ quotaProblem: messageOf(error) }),
+  );
+  const vitals = { ...member, leaderId: status.leaderId, sizeBytes: status.dbSizeBytes, ...quota, alarms };
+  const needsMembers = isDisputed || alarms.length > 0 || isNearlyFull(vitals);
+  const listed = needsMembers ? await readMembers(etcd, signal).catch(() => undefined) : undefined;
+  return { ...vitals, members: listed?.members };
 }
 
 /**

@@ -1,7 +1,10 @@
 import { stat } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
+import { namesIn } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { isIncludablePath, MAX_INCLUDED_FILE_BYTES } from '../../formats/included-files.ts';
 import { parseKubernetesFile } from '../config/etcd-config-file.ts';
+import { CONTROL_PLANE_PROGRAMS, isAddedPod, ownPathsOf } from './added-pods.ts';
 import { listLongFlags } from './launch.ts';
 import { etcdContainerOf, hostPathOf, type PodContainer } from './pod-manifest.ts';
 import { listStaticPods, type StaticPod } from './static-pods.ts';
@@ -14,7 +17,6 @@ export interface NeededFile {
   readonly namedBy: string;
 }
 
-const PROGRAMS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'];
 /** kubeadm makes these from the CAs, for each node. Logs are no settings. */
 const NOT_NEEDED =
   /^(tls-(cert|private-key)-file|etcd-(cert|key)file|(kubelet|proxy)-client-.*|(authentication-|authorization-)?kubeconfig|.*log-(path|file|dir))$/;
@@ -27,26 +29,30 @@ const OF_SYSTEM = /^\/(etc\/(ssl\/certs|pki\/(tls\/certs|ca-trust))|usr\/share)\
 
 /**
  * Returns the existing files that the flags of the control plane name, and the keys of its CAs. An external CA has no key
- * on the host.
+ * on the host. Also returns the manifests and the own files of added pods.
  *
  * @param manifest - That of etcd. The other pods are beside it, parked or not.
  * @throws {AgentError} `FILE_UNREADABLE` for the directory.
  */
 export async function findNeededFiles(manifest: string): Promise<NeededFile[]> {
   const found = new Map<string, string>();
-  for (const pod of await podsBeside(manifest)) {
+  const pods = await podsBeside(manifest);
+  for (const pod of pods) {
     const etcd = etcdContainerOf(pod);
     for (const container of pod.containers) {
       const program = container === etcd ? 'etcd' : basename(container.argv[0] ?? '');
       for (const [flag, value] of listLongFlags(container.argv)) {
         const isNeeded =
-          program === 'etcd' ? CA_OF_ETCD.test(flag) : PROGRAMS.includes(program) && !NOT_NEEDED.test(flag);
+          program === 'etcd'
+            ? CA_OF_ETCD.test(flag)
+            : CONTROL_PLANE_PROGRAMS.includes(program) && !NOT_NEEDED.test(flag);
         const add = { container, found, namedBy: `--${flag} of ${program}` };
         // Some flags take a list, such as `a.crt,a.key:name`.
         if (isNeeded) for (const path of value.split(/[,:](?!\/\/)/)) await addFile(path, flag, add);
       }
     }
   }
+  for (const pod of pods.filter(isAddedPod)) await addOwnFiles(pod, found);
   return [...found].map(([path, namedBy]) => ({ path, namedBy })).sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
@@ -61,6 +67,26 @@ async function podsBeside(manifest: string): Promise<StaticPod[]> {
       pod.manifest === manifest ||
       (/\.(ya?ml|json)$/.test(pod.manifest) && etcdContainerOf(pod) === undefined),
   );
+}
+
+/** A directory with more files has data. */
+const MAX_OWN_FILES = 32;
+
+async function addOwnFiles(pod: StaticPod, found: Map<string, string>): Promise<void> {
+  for (const own of [pod.manifest, ...ownPathsOf(pod)]) {
+    // Elsewhere, a directory has the sockets or the data of the pod.
+    const files = await smallFilesAt(own, own.includes('/etc/') ? 2 : 0);
+    if (files.length <= MAX_OWN_FILES)
+      for (const path of files) found.set(path, found.get(path) ?? `the static pod ${pod.name}`);
+  }
+}
+
+async function smallFilesAt(path: string, depth: number): Promise<string[]> {
+  const found = await stat(path).catch(() => undefined);
+  if (found?.isFile() === true)
+    return found.size <= MAX_INCLUDED_FILE_BYTES && isIncludablePath(path) ? [path] : [];
+  const names = depth > 0 ? await namesIn(path).catch(() => []) : [];
+  return (await Promise.all(names.map((name) => smallFilesAt(resolve(path, name), depth - 1)))).flat();
 }
 
 interface Search {

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { chmod, copyFile, mkdir, open, rm, stat } from 'node:fs/promises';
+import { chmod, copyFile, lstat, mkdir, open, readlink, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { namesIn } from '../../base/files/directories.ts';
 import { PARTIAL_SUFFIX, renameDurably, syncDirectory } from '../../base/files/durable-file.ts';
+import { ifPresent } from '../../base/files/if-present.ts';
 import { runCommand } from '../../base/run-command.ts';
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import { processesUsing } from '../procfs/open-files.ts';
@@ -35,7 +36,7 @@ const VERSION_TIMEOUT_MS = 30_000;
 /** An upgrade of Kubernetes that fails returns to the version before. */
 const KEPT_VERSIONS = 2;
 
-/** Each version of etcd has a directory there, with the file `etcd`. */
+/** Each version of etcd has a directory there, with the files `etcd` and `etcdctl`. */
 export function programsDirOf(stateDir: string): string {
   return join(stateDir, 'etcd-programs');
 }
@@ -59,7 +60,7 @@ export async function keepEtcdProgram(pod: ProgramOfPod, signal: AbortSignal): P
   const running = await copyOfRunning(pod, signal).catch(note);
   const isWanted = wanted === undefined || wanted === running?.version;
   if (running !== undefined && isWanted) return running;
-  const mountPoint = join(directory, `image-${process.pid}-${randomUUID()}`);
+  const mountPoint = mountPointIn(directory);
   const copy = (path: string): Promise<KeptProgram> => copyProgram(path, directory, signal);
   const found =
     (await withProgramOfImage({ image: pod.image, mountPoint }, copy, signal).catch(note)) ??
@@ -77,10 +78,57 @@ export function versionOfImage(image: string): string | undefined {
   return /:v?(\d+\.\d+\.\d+)[^:/]*$/.exec(image.replace(/@.*/, ''))?.[1];
 }
 
-async function copyOfRunning(
-  { stateDir, dataDir, listPids }: ProgramOfPod,
-  signal: AbortSignal,
-): Promise<KeptProgram> {
+/**
+ * Keeps the etcdctl of the image beside the copy of its etcd, because kubeadm installs none.
+ *
+ * @throws {AgentError} As `keepEtcdProgram` and `withProgramOfImage`. Also the file system's error.
+ */
+export async function keepEtcdctl(pod: ProgramOfPod, signal: AbortSignal): Promise<void> {
+  const directory = programsDirOf(pod.stateDir);
+  const path = `${(await keepEtcdProgram(pod, signal)).path}ctl`;
+  if ((await changedAtMs(path)) > 0) return;
+  const copyBeside = async (etcd: string): Promise<void> => {
+    const source = join(dirname(etcd), 'etcdctl');
+    // An absolute link would lead to a file of the host.
+    if ((await ifPresent(lstat(source)))?.isFile() !== true) throw new Error(`${pod.image} has no etcdctl`);
+    const partial = partialIn(directory);
+    try {
+      await copyDurably(source, partial);
+      await renameDurably(partial, path);
+    } finally {
+      await rm(partial, { force: true });
+    }
+  };
+  await findRunning(pod).then(
+    async (pid) => {
+      await copyBeside(join(`/proc/${pid}/root`, await readlink(`/proc/${pid}/exe`)));
+    },
+    () => withProgramOfImage({ image: pod.image, mountPoint: mountPointIn(directory) }, copyBeside, signal),
+  );
+}
+
+/** Returns the path of the newest etcdctl that `keepEtcdctl` has kept. */
+export async function findKeptEtcdctl(stateDir: string): Promise<string | undefined> {
+  for (const version of await versionsIn(programsDirOf(stateDir))) {
+    const path = join(programsDirOf(stateDir), version, 'etcdctl');
+    if ((await changedAtMs(path)) > 0) return path;
+  }
+  return undefined;
+}
+
+function partialIn(directory: string): string {
+  return join(directory, `etcd-${process.pid}-${randomUUID()}${PARTIAL_SUFFIX}`);
+}
+
+function mountPointIn(directory: string): string {
+  return join(directory, `image-${process.pid}-${randomUUID()}`);
+}
+
+async function copyOfRunning(pod: ProgramOfPod, signal: AbortSignal): Promise<KeptProgram> {
+  return await copyProgram(`/proc/${await findRunning(pod)}/exe`, programsDirOf(pod.stateDir), signal);
+}
+
+async function findRunning({ dataDir, listPids }: ProgramOfPod): Promise<number> {
   const [users, named, ofPod] = [
     await processesUsing([memberDirOf(dataDir)]),
     await listEtcds(),
@@ -91,7 +139,7 @@ async function copyOfRunning(
   const uid = (await readEtcdProcess(pid))?.uid;
   // The agent runs the copy with its own rights.
   if (uid !== 0 && uid !== process.geteuid?.()) throw new Error(`process ${pid} belongs to another user`);
-  return await copyProgram(`/proc/${pid}/exe`, programsDirOf(stateDir), signal);
+  return pid;
 }
 
 async function copyProgram(source: string, directory: string, signal: AbortSignal): Promise<KeptProgram> {
@@ -100,7 +148,7 @@ async function copyProgram(source: string, directory: string, signal: AbortSigna
   const kept = await workingCopy(directory, version, signal);
   if (kept !== undefined) return kept;
   const path = join(directory, version, 'etcd');
-  const partial = join(directory, `etcd-${process.pid}-${randomUUID()}${PARTIAL_SUFFIX}`);
+  const partial = partialIn(directory);
   await mkdir(directory, { recursive: true, mode: 0o700 });
   try {
     await copyDurably(source, partial);

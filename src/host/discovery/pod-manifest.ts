@@ -19,6 +19,8 @@ export interface PodContainer {
   /** The variables whose values only the kubelet knows. */
   readonly unreadVariables: readonly string[];
   readonly workingDirectory: string;
+  /** `runAsUser` and `runAsGroup` of the container, or else of its pod. Missing for root. */
+  readonly user?: { readonly uid: number; readonly gid: number };
   /** `hostPath` includes the subPath. It is `undefined` for other kinds of volumes. */
   readonly mounts: readonly { readonly mountPoint: string; readonly hostPath: string | undefined }[];
 }
@@ -30,12 +32,17 @@ export function podOf(content: unknown): PodManifest | undefined {
   const { kind, metadata, spec } = fieldsOf(content);
   if (kind !== 'Pod') return undefined;
   const { name, namespace } = fieldsOf(metadata);
-  const { containers, volumes, hostNetwork } = fieldsOf(spec);
+  const { containers, volumes, hostNetwork, securityContext } = fieldsOf(spec);
   return {
     name: textOf(name) ?? '',
     namespace: textOf(namespace) ?? 'default',
     hostNetwork: hostNetwork === true,
-    containers: listOf(containers).map((one) => containerOf(fieldsOf(one), listOf(volumes).map(fieldsOf))),
+    containers: listOf(containers)
+      .map(fieldsOf)
+      .map((one) => ({
+        ...containerOf(one, listOf(volumes).map(fieldsOf)),
+        ...userOf({ ...fieldsOf(securityContext), ...fieldsOf(one['securityContext']) }),
+      })),
   };
 }
 
@@ -79,6 +86,11 @@ function containerOf(fields: Fields, volumes: readonly Fields[]): PodContainer {
     workingDirectory: textOf(fields['workingDir']) ?? '/',
     mounts: listOf(fields['volumeMounts']).map((mount) => mountOf(fieldsOf(mount), volumes, environment)),
   };
+}
+
+function userOf({ runAsUser, runAsGroup }: Fields): Pick<PodContainer, 'user'> {
+  const [uid, gid] = [Number(textOf(runAsUser)), Number(textOf(runAsGroup) ?? 0)];
+  return uid > 0 ? { user: { uid, gid } } : {};
 }
 
 /** A value can name the variables before it. A static pod cannot refer to ConfigMaps or Secrets, so `envFrom` is not read. */

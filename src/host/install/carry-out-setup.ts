@@ -6,7 +6,7 @@ import { removeDurably, writeTextDurably } from '../../base/files/durable-file.t
 import { runCommand } from '../../base/run-command.ts';
 import type { AgentAccount } from './agent-account.ts';
 import { makeConfigDirectory, writeInstallation } from './install.ts';
-import { setupChangesAnything, setupInstalls, type SetupPlan } from './plan-setup.ts';
+import { setupChangesAgent, setupInstalls, type SetupPlan } from './plan-setup.ts';
 import { runningAgents, systemctl } from './service-manager.ts';
 import { makeDirectory, writeInstallFile } from './write-install-file.ts';
 
@@ -39,7 +39,7 @@ export async function carryOutSetup(
   await writeFiles(plan, release, signal);
   if (plan.changesUser) await handOverState(plan.agentUnit, signal);
   const isPrepared = await beforeStart();
-  const isChange = setupChangesAnything(plan) || wasInterrupted || isPrepared;
+  const isChange = setupChangesAgent(plan) || wasInterrupted || isPrepared;
   const outcome = await startAgent(plan.agentUnit, isChange, signal);
   const hasNewProgram = setupInstalls(plan) || (wasInterrupted && plan.installation !== undefined);
   if (hasNewProgram) await restartOtherAgents(plan.agentUnit, signal);

@@ -15,8 +15,8 @@ export interface HostNeeds extends HostAbilities {
   readonly user: string;
   /** The operator runs the agent as root. Otherwise it runs as the user of etcd. */
   readonly isRootByChoice: boolean;
-  /** The kubelet runs etcd. */
-  readonly isStaticPod?: boolean;
+  /** Set if the kubelet runs etcd. `lifeboat` is the command with its configuration. */
+  readonly kubelet?: { readonly unit: string; readonly lifeboat: readonly string[] } | undefined;
   readonly controlSocket: string;
   /** The files that an earlier run wrote. */
   readonly existing: readonly string[];
@@ -50,11 +50,13 @@ const CAPABILITIES_FOR_OTHER_USER = 'CAP_KILL CAP_SETUID CAP_SETGID';
 export function hostFiles(needs: HostNeeds, templates: UnitTemplates): InstallFile[] {
   const helper = helperFiles(needs);
   const rights = helper.length > 0 ? helper : polkitRule(needs, templates);
-  return [...agentDropIn(needs), ...holdDropIn(needs, templates), ...rights].map(({ path, text }) => ({
-    path,
-    mode: 0o644,
-    content: { text },
-  }));
+  return [...agentDropIn(needs), ...holdDropIn(needs, templates), ...kubeletDropIn(needs), ...rights].map(
+    ({ path, text }) => ({
+      path,
+      mode: 0o644,
+      content: { text },
+    }),
+  );
 }
 
 interface TextFile {
@@ -71,7 +73,7 @@ function agentDropIn(needs: HostNeeds): TextFile[] {
   const path = agentDropInPath(needs.agentUnit);
   const writable = writableRoots(needs.directories).filter((directory) => directory !== PACKAGED_DATA);
   const settings = [
-    ...(needs.isStaticPod === true
+    ...(needs.kubelet !== undefined
       ? staticPodSettings(needs)
       : [...userSettings(needs), ...pathSettings(writable)]),
     ...(needs.hasReliableNotify ? [] : settingsWithoutNotify(needs.controlSocket)),
@@ -85,6 +87,28 @@ function agentDropIn(needs: HostNeeds): TextFile[] {
   // An earlier file loses the settings that the host no longer needs.
   if (lines.length === 0 && !needs.existing.includes(path)) return [];
   return [{ path, text: HEAD + lines.map((line) => `${line}\n`).join('') }];
+}
+
+/** Returns the path of the drop-in that runs `member check-data` before the kubelet. */
+export function kubeletDropInPath(unit: string): string {
+  return `/etc/systemd/system/${unit}.d/50-lifeboat-hold.conf`;
+}
+
+function kubeletDropIn({ kubelet }: HostNeeds): TextFile[] {
+  if (kubelet === undefined) return [];
+  const lines = [
+    '# Parks the manifests of the control plane if this node has lost the data of etcd.',
+    '# The kubelet starts in any case: also if the check fails, hangs or is not installed.',
+    '[Service]',
+    // With KILL, timeout(1) ends itself too, and does not wait for a process that a disk blocks.
+    `ExecStartPre=-/usr/bin/timeout -s KILL 30 ${kubelet.lifeboat.map(unitWord).join(' ')} member check-data`,
+  ];
+  return [{ path: kubeletDropInPath(kubelet.unit), text: `${HEAD}${lines.join('\n')}\n` }];
+}
+
+/** A word of a command in a unit file. */
+function unitWord(word: string): string {
+  return `"${word.replaceAll(/["\\]/g, '\\$&').replaceAll(/[%$]/g, '$&$&')}"`;
 }
 
 function pathSettings(writable: readonly string[]): string[] {
@@ -123,7 +147,7 @@ function userSettings({ user, isRootByChoice }: HostNeeds): string[] {
 
 /** A lost notification would fail the start, or let the watchdog kill a healthy agent during a restore. */
 function settingsWithoutNotify(controlSocket: string): string[] {
-  const socket = `"${controlSocket.replaceAll(/["\\]/g, '\\$&').replaceAll(/[%$]/g, '$&$&')}"`;
+  const socket = unitWord(controlSocket);
   return [
     '# systemd before 246 loses notifications. The agent is ready when its socket exists, and has no watchdog.',
     'Type=simple',

@@ -51,3 +51,8 @@ export async function readNpmPackage(root: string): Promise<Distribution> {
 function inDocuments(path: string): string {
   return `share/doc/etcd-lifeboat/${path}`;
 }
+
+/** Returns the prefix of the installation that systemd runs for this program. */
+export function prefixOf(programFile: string): string {
+  return npmPackageOf(programFile) === undefined ? dirname(dirname(dirname(programFile))) : NPM_COPY_PREFIX;
+}

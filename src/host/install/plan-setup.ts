@@ -11,9 +11,9 @@ import { accountOfEtcd, canRead, ROOT, runsAsRootByChoice, type AgentAccount } f
 import { compareFile, type FileChange } from './compare-file.ts';
 import { findFilesOfInit } from './files-of-init.ts';
 import { findAbilities } from './host-abilities.ts';
-import { hostFiles, isBelow, writableRoots } from './host-files.ts';
+import { hostFiles, isBelow, kubeletDropInPath, writableRoots } from './host-files.ts';
 import type { InstallFile } from './install-layout.ts';
-import { npmPackageOf } from './npm-package.ts';
+import { npmPackageOf, prefixOf } from './npm-package.ts';
 import { changesAnything } from './plan-install.ts';
 import { planNpmInstall, type NpmInstall } from './plan-npm-install.ts';
 import { readTemplates } from './read-distribution.ts';
@@ -43,6 +43,7 @@ export interface SetupPlan extends NpmInstall {
   /** The state directory belongs to another user than `account`. */
   readonly changesUser: boolean;
   readonly agentUnit: string;
+  readonly kubeletDropIn?: string | undefined;
   /** Nothing may show the content of a file with `isSecret`. */
   readonly files: readonly (InstallFile & { readonly change: FileChange; readonly isSecret?: boolean })[];
   /** Directories of etcd that do not exist yet. */
@@ -63,7 +64,7 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const agentUnit = agentUnitOf(configFile);
   const isRootByChoice = (await hasSystemd()) && (await runsAsRootByChoice(agentUnit, signal));
   const account = isRootByChoice ? ROOT : etcdAccount;
-  const { agentNeeds, etcdTarget } = configuredKind(config);
+  const { agentNeeds, kubelet } = configuredKind(config);
   const { etcdUnit, directories: ofSupervisor } = agentNeeds;
   const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
   if (etcdUnit !== undefined) await requireBus(account);
@@ -74,7 +75,10 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
     isRootByChoice,
     directories,
     ...(await findAbilities(signal)),
-    isStaticPod: etcdTarget.manifest !== undefined,
+    kubelet: kubelet && {
+      unit: kubelet.unit,
+      lifeboat: [`${prefixOf(programFile)}/bin/lifeboat`, '--config', configFile],
+    },
     controlSocket: config.agent.controlSocket,
     existing: await findFilesOfInit(),
   };
@@ -93,6 +97,7 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
     account,
     etcdAccount,
     agentUnit,
+    kubeletDropIn: kubelet && kubeletDropInPath(kubelet.unit),
     files,
     missingDirectories,
     changesUser: await belongsToOther(config.agent.stateDir, account),
@@ -111,6 +116,14 @@ export function setupChangesAnything(plan: SetupPlan): boolean {
     missingDirectories.length > 0 ||
     unreadable.length > 0
   );
+}
+
+/** Reports whether the agent must start again. It does not read the drop-in of the kubelet. */
+export function setupChangesAgent(plan: SetupPlan): boolean {
+  return setupChangesAnything({
+    ...plan,
+    files: plan.files.filter(({ path }) => path !== plan.kubeletDropIn),
+  });
 }
 
 /** Reports whether the plan installs or upgrades the program. */

@@ -1,7 +1,7 @@
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
-import { pathExists, namesIn } from '../../base/files/directories.ts';
+import { namesIn, pathExists } from '../../base/files/directories.ts';
 import { removeDurably } from '../../base/files/durable-file.ts';
 import type { InstalledRecord } from '../../formats/installed-record.ts';
 import { readKubelet } from '../discovery/kubelet.ts';
@@ -9,7 +9,7 @@ import { parkedManifestsIn } from '../discovery/static-pods.ts';
 import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { findFilesOfInit } from './files-of-init.ts';
 import { COMPILE_CACHE, recordPath } from './install-layout.ts';
-import { NPM_COPY_PREFIX, npmPackageOf } from './npm-package.ts';
+import { npmPackageOf, prefixOf } from './npm-package.ts';
 import { readRecord } from './plan-install.ts';
 import { hasSystemd, runningAgents, systemctl } from './service-manager.ts';
 
@@ -26,7 +26,7 @@ interface Guards {
  */
 export async function checkUninstall(programFile: string, guards: Guards): Promise<InstalledRecord> {
   const isFromNpm = npmPackageOf(programFile) !== undefined;
-  const prefix = isFromNpm ? NPM_COPY_PREFIX : dirname(dirname(dirname(programFile)));
+  const prefix = prefixOf(programFile);
   const record = await readRecord(prefix);
   if (record === undefined) {
     const advice = isFromNpm

@@ -3,6 +3,7 @@ import type { NextStart } from '../discovery/check-next-start.ts';
 import type { EtcdTarget } from '../discovery/find-etcd.ts';
 import type { KeptProgram } from '../discovery/kept-program.ts';
 import type { EtcdLaunch } from '../discovery/launch.ts';
+import type { Fence } from '../supervisor/hold-file.ts';
 import type { Supervisor, SupervisorContext } from '../supervisor/supervisor.ts';
 
 /**
@@ -30,6 +31,8 @@ export interface SupervisorKind {
   readonly stopsControlPlane: boolean;
   /** Where the service manager looks for the permit to start without data. `undefined` if it does not. */
   readonly emptyStartPermitDir: string | undefined;
+  /** `undefined` unless a kubelet starts etcd. */
+  readonly kubelet: KubeletStarts | undefined;
   /** What `lifeboat init` must allow the unit of the agent. */
   readonly agentNeeds: AgentNeeds;
 
@@ -99,6 +102,20 @@ export interface OpenContext extends SupervisorContext {
   readonly refuseStart: () => Promise<string | undefined>;
   /** The caller only asks questions and does not close the supervisor, so nothing may run in the background. */
   readonly isReadOnly?: true;
+}
+
+/** A kubelet starts etcd from a manifest, and asks nobody. */
+export interface KubeletStarts {
+  readonly unit: string;
+  /** Whether the manifest exists, in its place or parked. */
+  hasManifest(): Promise<boolean>;
+  /** Whether the manifest names another data directory that has a log, as after a restore by hand. */
+  usesOtherData(): Promise<boolean>;
+  /**
+   * Parks the manifests under a fence, unless etcd runs. For another process than the agent, while
+   * the kubelet is stopped. Returns whether etcd stays stopped.
+   */
+  fenceBeforeStart(fence: Fence, context: SupervisorContext): Promise<boolean>;
 }
 
 export interface AgentNeeds {

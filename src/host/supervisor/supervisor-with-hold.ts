@@ -9,7 +9,7 @@ import type { SupervisorContext } from './supervisor.ts';
 export abstract class SupervisorWithHold {
   protected readonly context: SupervisorContext;
   protected readonly holdFile: HoldFile;
-  protected readonly queue = new OneAtATime();
+  protected readonly queue: Pick<OneAtATime, 'run' | 'idle'> = new OneAtATime();
 
   constructor(context: SupervisorContext, holdFile: HoldFile) {
     this.context = context;

@@ -47,6 +47,9 @@ export interface ControlPlane {
    * or if the host has no manifest of an API server.
    */
   findNotReady(signal: AbortSignal): Promise<string | undefined>;
+
+  /** Looks once, and returns why no ready API server answers at `controlPlaneEndpoint`. */
+  findDeadEndpoint(signal: AbortSignal): Promise<string | undefined>;
 }
 
 /**

@@ -7,6 +7,7 @@ export function foldApiServer(record: ApiServerRecord, entry: JournalEntry): Api
   if (entry.type !== 'step') return record;
   const { step, outcome, at, reason = 'unknown' } = entry;
   if (step === STEP.hold) return { heldAtMs: Date.parse(at), ...record };
+  if (step === STEP.awaitEndpoint) return foldEndpoint(record, outcome, reason);
   if (step !== STEP.awaitApiServer) return record;
   const { problem: _, ...rest } = record;
   switch (outcome) {
@@ -17,4 +18,12 @@ export function foldApiServer(record: ApiServerRecord, entry: JournalEntry): Api
     case 'failed':
       return { ...rest, problem: reason.slice(0, 8192) };
   }
+}
+
+function foldEndpoint(
+  { endpointProblem: _, ...rest }: ApiServerRecord,
+  outcome: string,
+  reason: string,
+): ApiServerRecord {
+  return outcome === 'failed' ? { ...rest, endpointProblem: reason.slice(0, 8192) } : rest;
 }

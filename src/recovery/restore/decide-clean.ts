@@ -1,18 +1,6 @@
+import type { SetAside } from '../../etcd/data-directory/list-set-aside.ts';
 import type { Generation } from '../../formats/generation.ts';
 import { inHistoryOrder, lastOperationOf } from '../../health/history/history-order.ts';
-
-/** Data that an operation set aside on this host. */
-export interface SetAside {
-  readonly path: string;
-  /** ID of the restore or rejoin that set the data aside. */
-  readonly operation: string;
-  /** `before`: data from before the operation; `restored`: restored data that was rolled back. */
-  readonly kind: 'before' | 'restored';
-  /** Disk usage. */
-  readonly sizeBytes: number;
-  /** Unix time at which the operation was planned. */
-  readonly sinceMs: number;
-}
 
 export interface CleanInput {
   /** Selects only the data of this operation, regardless of its age. */

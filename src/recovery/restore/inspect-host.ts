@@ -14,15 +14,16 @@ import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
+import { isFoundedAgain } from '../../health/member-data/founded-alone.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
 import { findLogStart, isRefilled } from '../../health/member-data/refilled-log.ts';
 import { readListedMember, type ListedMemberReading } from '../../health/survey/read-member.ts';
-import { etcdToRun, type ProgramSources, type EtcdToRun } from '../../host/discovery/etcd-to-run.ts';
+import { etcdToRun, type EtcdToRun, type ProgramSources } from '../../host/discovery/etcd-to-run.ts';
 import type { MemberResponse } from '../../host/discovery/find-differences.ts';
-import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { BootUnit } from '../../host/supervisor-kinds/supervisor-kind.ts';
+import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import { foundState } from './found-state.ts';
-import { readOwnCluster, type ClusterOfHost, findRemarks } from './host-remarks.ts';
+import { findRemarks, readOwnCluster, type ClusterOfHost } from './host-remarks.ts';
 
 /** The configured identity of this host and its etcd. */
 export interface HostIdentity extends ProgramSources {
@@ -177,6 +178,8 @@ async function readData(
   const found = await readMemberData({ files, own: host, verifier, running }, signal);
   const { data } = found;
   if (data === undefined) return found;
+  if (data.isFoundedAlone === true && (await isFoundedAgain(files.wal, history.record, signal)))
+    return { data: { ...data, isFoundedAgain: true } };
   if (isNewLog(data, history.record)) return { data: { ...data, isNewLog: true } };
   const start = history.record.logStart && (await findLogStart(files.wal, signal));
   return isRefilled(start, history.record) ? { data: { ...data, isRefilled: true } } : found;

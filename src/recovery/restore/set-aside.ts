@@ -1,4 +1,4 @@
-import { lstat, mkdir, readdir } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { namesIn, pathExists, removeIfEmpty } from '../../base/files/directories.ts';
 import { removeDurably, renameDurably } from '../../base/files/durable-file.ts';
@@ -7,17 +7,14 @@ import {
   openPrivateDirectory,
   pathThrough,
 } from '../../base/files/private-directory.ts';
+import {
+  diskBytesOf,
+  listSetAside,
+  timeOf,
+  type SetAside,
+} from '../../etcd/data-directory/list-set-aside.ts';
 import { PROBE_NAME } from '../../etcd/data-directory/rename-probe.ts';
-import type { SetAside } from './decide-clean.ts';
 import { protectedPath, STAGING_ROOT } from './layout.ts';
-
-/**
- * The names of set-aside data, for example `member.before-20261123T150000Z-a1b2c3` or
- * `wal.before-rejoin-20261123T150000Z`.
- */
-const NAME = /^(?:member|wal)[.](before|restored)-((?:rejoin-|replace-)?(\d{8}T\d{6})Z(?:-[0-9a-f]{6})?)$/;
-
-const BLOCK_BYTES = 512;
 
 /**
  * Returns all set-aside data in these directories with its size on disk. Reads the size of every
@@ -33,14 +30,10 @@ export async function findSetAside(
 ): Promise<SetAside[]> {
   const found: SetAside[] = [];
   for (const directory of directories) {
-    found.push(...(await findStaging(directory, released, signal)));
-    for (const name of await namesIn(directory)) {
-      const [, kind, operation = '', time = ''] = NAME.exec(name) ?? [];
-      if (kind !== 'before' && kind !== 'restored') continue;
-      const path = join(directory, name);
-      const sizeBytes = await diskBytesOf(path, signal);
-      found.push({ path, operation, kind, sizeBytes, sinceMs: timeOf(time) });
-    }
+    found.push(
+      ...(await findStaging(directory, released, signal)),
+      ...(await listSetAside([directory], signal)),
+    );
   }
   return found;
 }
@@ -77,20 +70,6 @@ export async function removeSetAside(path: string): Promise<void> {
   await removeDurably(removed);
   await closePrivateDirectory(root);
   await removeIfEmpty(root);
-}
-
-async function diskBytesOf(path: string, signal: AbortSignal): Promise<number> {
-  signal.throwIfAborted();
-  const entry = await lstat(path);
-  let sizeBytes = entry.blocks * BLOCK_BYTES;
-  if (!entry.isDirectory()) return sizeBytes;
-  for (const name of await readdir(path)) sizeBytes += await diskBytesOf(join(path, name), signal);
-  return sizeBytes;
-}
-
-/** Converts a time such as `20261123T143000` to milliseconds since the epoch. */
-function timeOf(compact: string): number {
-  return Date.parse(compact.replace(/^(....)(..)(..)T(..)(..)(..)$/, '$1-$2-$3T$4:$5:$6Z'));
 }
 
 /**

@@ -10,6 +10,7 @@ export const STEP = {
   /** Places the hold. See `foldApiServer`, also for `awaitApiServer`. */
   hold: 'hold',
   awaitApiServer: 'await-api-server',
+  awaitEndpoint: 'await-endpoint',
   /** Stops etcd. See `beginsDowntime`. */
   stop: 'stop',
   /** Starts etcd. See `STARTED_ON_NEW_DATA`. */

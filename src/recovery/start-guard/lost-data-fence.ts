@@ -7,6 +7,7 @@ import type { HostEvidence } from '../../health/assessment/evidence.ts';
 import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessment/find-strays.ts';
 import { mayFenceRefilled } from '../../health/assessment/member-logs.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
+import type { KubeletStarts } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';
@@ -22,13 +23,10 @@ interface LostDataOptions {
   readonly emptyStart: Pick<EmptyStartGuard, 'assess'>;
   /** Returns the facts of all hosts that answer. */
   readonly survey: (signal: AbortSignal) => Promise<readonly HostEvidence[]>;
-  /**
-   * Whether the manifest of etcd exists, in its place or parked. Only for a kubelet, which starts etcd without asking the
-   * start guard.
-   */
-  readonly hasManifest?: (() => Promise<boolean>) | undefined;
+  /** Only for a kubelet, which starts etcd without asking the start guard. */
+  readonly kubelet?: Pick<KubeletStarts, 'hasManifest' | 'usesOtherData'> | undefined;
   /** Only for a kubelet. */
-  readonly ownLog?: Pick<OwnLog, 'isBlank' | 'isRefilled' | 'record'> | undefined;
+  readonly ownLog?: Omit<OwnLog, 'removeIfBlank'> | undefined;
   /** Whether a restore or a rejoin is running on this host. */
   readonly isBound: () => boolean;
   readonly audit: Pick<AuditLog, 'append'>;
@@ -64,33 +62,28 @@ export class LostDataFence {
    * @throws {AgentError} The errors of the supervisor. The next call continues the work.
    */
   async reconcile(signal: AbortSignal): Promise<number> {
-    const { emptyStart, stray, ownLog, hasManifest } = this.#options;
-    this.#isStray = await stray.isStray(signal);
+    const { emptyStart, stray, ownLog, kubelet } = this.#options;
+    const isAlone = await stray.isFoundedAlone(signal);
+    this.#isStray = isAlone && (await stray.isStray(signal));
     const start = await emptyStart.assess();
     if (start !== undefined) return await this.#guardEmptyStart(start, signal);
     this.#isSetUpAnew = false;
-    if (await stray.isFoundedAlone(signal)) {
-      await this.#stopIfStray(signal);
-      return USUAL_MS;
-    }
-    if ((await ownLog?.isRefilled(signal)) === true) {
-      await this.#stopRefilled(signal);
-      return USUAL_MS;
-    }
+    const waitMs = kubelet === undefined ? USUAL_MS : KUBELET_MS;
+    if (await this.#stopFoundedAgain(isAlone, signal)) return waitMs;
+    if (await (isAlone ? this.#askAboutStray(signal) : this.#stopRefilled(signal))) return USUAL_MS;
     await this.#lift({ mayStart: true }, signal);
     await ownLog?.record(signal);
-    return hasManifest === undefined ? USUAL_MS : KUBELET_MS;
+    return waitMs;
   }
 
   async #guardEmptyStart(start: EmptyStart, signal: AbortSignal): Promise<number> {
-    const { hasManifest, isBound } = this.#options;
+    const { kubelet, isBound } = this.#options;
     if (isBound()) return KUBELET_MS;
-    this.#isSetUpAnew ||= (await hasManifest?.()) === false;
-    if (start.may === 'yes' || this.#isSetUpAnew) {
+    if ((await this.#noteReset()) || start.may === 'yes') {
       await this.#lift({ mayStart: false }, signal);
       return KUBELET_MS;
     }
-    if (hasManifest === undefined || start.may === 'unknown') return KUBELET_MS;
+    if (kubelet === undefined || start.may === 'unknown') return KUBELET_MS;
     if (await this.#mustKeepRunning(start, signal)) return RACE_MS;
     await this.#keepStopped('this host has lost the data of etcd', signal);
     return KUBELET_MS;
@@ -109,29 +102,58 @@ export class LostDataFence {
     return hasProcess(await supervisor.state(signal));
   }
 
-  async #stopRefilled(signal: AbortSignal): Promise<void> {
-    const { agent, supervisor, survey, isBound } = this.#options;
-    if (isBound()) return;
+  /** Without the record of a log, the check before the kubelet lets `kubeadm init` pass, too. */
+  async #noteReset(): Promise<boolean> {
+    const { kubelet, ownLog } = this.#options;
+    this.#isSetUpAnew ||= (await kubelet?.hasManifest()) === false;
+    if (this.#isSetUpAnew) await ownLog?.forget();
+    return this.#isSetUpAnew;
+  }
+
+  /** The host's own record proves this stray, so no silent peer delays the stop. */
+  async #stopFoundedAgain(isAlone: boolean, signal: AbortSignal): Promise<boolean> {
+    const { ownLog, supervisor } = this.#options;
+    // An etcd that was stopped at once may not have stored its member yet.
+    const isSuspect = isAlone || (await supervisor.fencedBy())?.by === LOST_DATA;
+    if (!isSuspect || (await ownLog?.isFoundedAgain(signal)) !== true) return false;
+    await this.#keepStopped(strayText('this host'), signal);
+    return true;
+  }
+
+  /** Returns whether the log is refilled. */
+  async #stopRefilled(signal: AbortSignal): Promise<boolean> {
+    const { agent, supervisor, ownLog, survey, isBound } = this.#options;
+    if ((await ownLog?.isRefilled(signal)) !== true) return false;
+    if (isBound()) return true;
     const isFenced = (await supervisor.fencedBy()) !== undefined;
     if (isFenced || mayFenceRefilled(agent, await survey(signal)))
       await this.#keepStopped(REFILLED_TEXT, signal);
+    return true;
   }
 
-  async #stopIfStray(signal: AbortSignal): Promise<void> {
+  /** Stops a cluster of one member if the peers prove it a stray. Returns whether it can be one. */
+  async #askAboutStray(signal: AbortSignal): Promise<boolean> {
     const { agent, hostCount, supervisor, stray, survey, isBound } = this.#options;
-    if (hostCount === 1 || isBound()) return;
+    if (hostCount === 1) return this.#isStray;
+    if (isBound()) return true;
     if ((await supervisor.fencedBy()) === undefined || !this.#isStray) {
       const hosts = await survey(signal);
       const own = hosts.find((host) => host.agent === agent);
       const witnesses = own === undefined ? [] : witnessesAgainst(own, hosts);
       if (witnesses.length > 0) stray.confirm();
       this.#isStray = await stray.isStray(signal);
-      if (!this.#isStray || !mayFenceStray(witnesses, hostCount)) return;
+      if (!this.#isStray || !mayFenceStray(witnesses, hostCount)) return true;
     }
     await this.#keepStopped(strayText('this host'), signal);
+    return true;
   }
 
   async #keepStopped(reason: string, signal: AbortSignal): Promise<void> {
+    if ((await this.#options.kubelet?.usesOtherData()) === true) await this.#lift({ mayStart: true }, signal);
+    else await this.#fence(reason, signal);
+  }
+
+  async #fence(reason: string, signal: AbortSignal): Promise<void> {
     const { supervisor, isBound, clock, log } = this.#options;
     const before = await supervisor.fencedBy();
     if (isBound() || (before !== undefined && before.by !== LOST_DATA)) return;

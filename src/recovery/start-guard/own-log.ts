@@ -1,7 +1,11 @@
+import { isDeepStrictEqual } from 'node:util';
+import { systemClock } from '../../base/clock.ts';
 import { memberPathsOf, type DataDirectories, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import { hasBlankLog, removeBlankLog } from '../../etcd/data-directory/wiped.ts';
-import type { LogStart } from '../../etcd/wal/read-start.ts';
+import { readFounding } from '../../etcd/wal/read-beginning.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
+import { isFoundedAgain } from '../../health/member-data/founded-alone.ts';
 import { findLogStart, isRefilled } from '../../health/member-data/refilled-log.ts';
 
 type History = Pick<HistoryStore, 'record' | 'recordLogStart'>;
@@ -32,20 +36,30 @@ export class OwnLog {
     return isRefilled(await findLogStart(this.#files.wal, signal), this.#history.record);
   }
 
-  /** Records the present log as that of this host, unless it is blank or refilled. */
+  async isFoundedAgain(signal: AbortSignal): Promise<boolean> {
+    return await isFoundedAgain(this.#files.wal, this.#history.record, signal);
+  }
+
+  /** Records the present log as that of this host, unless etcd made it by itself after a loss. */
   async record(signal: AbortSignal): Promise<void> {
+    // The start is read first: a log that replaces it meanwhile is then not recorded.
+    const start = await this.#readNewStart(signal);
+    if (start === undefined || (await this.isRefilled(signal)) || (await this.isFoundedAgain(signal))) return;
+    await this.#history.recordLogStart(start);
+  }
+
+  /** The operator wants the present log, or the next one. */
+  async forget(): Promise<void> {
+    await this.#history.recordLogStart(undefined);
+  }
+
+  async #readNewStart(signal: AbortSignal): Promise<LineageRecord['logStart']> {
+    const seenAt = new Date(systemClock.now()).toISOString();
     const start = await findLogStart(this.#files.wal, signal);
-    if (!isRefilled(start, this.#history.record)) await this.#write(start);
-  }
-
-  /** The operator wants a refilled log. */
-  async keep(signal: AbortSignal): Promise<void> {
-    await this.#write(await findLogStart(this.#files.wal, signal));
-  }
-
-  async #write(start: LogStart | undefined): Promise<void> {
-    if (start?.term === undefined || start.isBlank) return;
+    if (start?.term === undefined || start.isBlank) return undefined;
     const { clusterId, memberId, term } = start;
-    await this.#history.recordLogStart({ clusterId, memberId, term });
+    const { origin } = (await readFounding(this.#files.wal, signal).catch(() => undefined)) ?? {};
+    const found = { clusterId, memberId, term, ...(origin !== undefined && { origin }), seenAt };
+    return isDeepStrictEqual({ ...this.#history.record.logStart, seenAt }, found) ? undefined : found;
   }
 }

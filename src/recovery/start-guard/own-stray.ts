@@ -1,9 +1,10 @@
 import type { Backup } from '../../backup/take/take-snapshot.ts';
 import { AgentError } from '../../base/agent-error.ts';
-import { memberPathsOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
+import { memberPathsOf, walDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import { listsAmongOthers, strayText } from '../../health/assessment/find-strays.ts';
 import {
+  isFoundedAgain,
   isFoundedAlone,
   keepFoundedCluster,
   type OwnMember,
@@ -33,7 +34,11 @@ export class OwnStray {
     const { memberName, peerUrls } = this.#etcd;
     const { members = [] } = this.#history.record;
     const wasMember = listsAmongOthers(members, { memberName, peerUrls: [...peerUrls] });
-    return (wasMember || this.#isKnownToPeers) && (await this.isFoundedAlone(signal));
+    const hadOtherData =
+      wasMember ||
+      this.#isKnownToPeers ||
+      (await isFoundedAgain(walDirOf(this.#etcd), this.#history.record, signal));
+    return hadOtherData && (await this.isFoundedAlone(signal));
   }
 
   /** Only the peers know the former cluster of a host that also lost the state of its agent. */

@@ -30,6 +30,8 @@ export const CHECK_IDS = [
   'pod.parked',
   'pod.founding',
   'pod.files',
+  'pod.etcdctl',
+  'pod.upgrade',
   'restore.space',
   'restore.history',
   'mesh.certificate',

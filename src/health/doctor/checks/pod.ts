@@ -1,5 +1,8 @@
 import { basename } from 'node:path';
 import { shellWord } from '../../../base/shell-word.ts';
+import { formatBytes } from '../../../base/units.ts';
+import type { SetAside } from '../../../etcd/data-directory/list-set-aside.ts';
+import { commandText } from '../../../formats/next-command.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The kubelet starts etcd from each such file, so the agent could not keep etcd stopped. */
@@ -27,26 +30,49 @@ export function checkParked(parked: readonly string[], isExpected: boolean): Che
   );
 }
 
-interface Founding {
-  readonly manifest: string;
-  /** The cluster that etcd would found without data. `undefined` if it would found none. */
-  readonly founded: string | undefined;
-  /** The cluster of the present data. `undefined` if there is none. */
-  readonly present: string | undefined;
-}
-
-/** kubeadm leaves the flags of the first start in the manifest. After a restore, they describe another cluster. */
-export function checkFounding({ manifest, founded, present }: Founding): Check {
+/** `kubeadm upgrade` writes a manifest that founds a cluster, so no flag of etcd can prevent that. */
+export function checkFounding(dropIn: string, isInstalled: boolean): Check {
   const id = 'pod.founding';
-  if (founded === undefined) return ok(id, 'without its data, etcd founds no cluster');
-  if (present === undefined) return skipped(id, 'the data of etcd has no cluster ID');
-  if (BigInt(`0x${founded}`) === BigInt(`0x${present}`))
-    return ok(id, 'without its data, etcd founds no cluster with another ID');
+  if (isInstalled) return ok(id, 'without its data, this node is fenced before the kubelet starts');
   return warn(
     id,
-    `if this node loses its data, etcd founds the empty cluster ${founded} beside cluster ${present}, and this node's API server serves it`,
-    `Set \`- --initial-cluster-state=existing\` in the command of etcd in ${manifest}. Leave no copy of the file in that directory. The kubelet then restarts etcd, so do this on one node at a time.`,
+    `${dropIn} is missing. If this node boots without its data, it can serve an empty cluster until the agent stops that`,
+    'Run `lifeboat init` on this node. That restarts neither the kubelet nor a pod.',
   );
+}
+
+interface UpgradeCopies {
+  readonly setAside: readonly SetAside[];
+  /** Where kubeadm copies the data directory to. */
+  readonly backupDir: string;
+  readonly freeBytes: number;
+  /** The set-aside data in the copies of earlier upgrades. */
+  readonly copied: readonly SetAside[];
+}
+
+/** Set-aside data is normal after a restore. It is a warning only if it would fill the disk. */
+export function checkUpgradeCopies({ setAside, backupDir, freeBytes, copied }: UpgradeCopies): Check {
+  const id = 'pod.upgrade';
+  const bytesOf = (all: readonly SetAside[]): number =>
+    all.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  if (setAside.length > 0) {
+    const found = `\`kubeadm upgrade\` would also copy ${formatBytes(bytesOf(setAside))} of set-aside data to ${backupDir}`;
+    const commands = [
+      ...new Set(setAside.map(({ operation: arg }) => `\`${commandText({ name: 'restore clean', arg })}\``)),
+    ];
+    const hint = `If you no longer need that data, run ${commands.join(' and ')} before an upgrade.`;
+    return bytesOf(setAside) < freeBytes
+      ? { ...ok(id, found), hint }
+      : warn(id, `${found}, which has ${formatBytes(freeBytes)} free`, hint);
+  }
+  if (copied.length === 0) return ok(id, '`kubeadm upgrade` would copy no set-aside data');
+  return {
+    ...ok(
+      id,
+      `\`kubeadm upgrade\` has left ${formatBytes(bytesOf(copied))} of set-aside data in ${backupDir}`,
+    ),
+    hint: `To remove it, run \`rm -r ${copied.map(({ path }) => shellWord(path)).join(' ')}\`.`,
+  };
 }
 
 /** @param needed - The files that the control plane names now. */

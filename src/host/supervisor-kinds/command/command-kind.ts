@@ -18,6 +18,7 @@ export function commandKind(section: SectionOf<'command'>, host: HostSections): 
     isChildOfAgent: false,
     stopsControlPlane: false,
     emptyStartPermitDir: undefined,
+    kubelet: undefined,
     agentNeeds: { etcdUnit: undefined, directories: [] },
     open: async (context, signal) => {
       const { openCommandSupervisor } = await import('./command-supervisor.ts');

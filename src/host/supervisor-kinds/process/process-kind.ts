@@ -20,6 +20,7 @@ export function processKind(section: SectionOf<'process'>, host: HostSections): 
     isChildOfAgent: true,
     stopsControlPlane: false,
     emptyStartPermitDir: undefined,
+    kubelet: undefined,
     agentNeeds: { etcdUnit: undefined, directories: [] },
     open: async ({ refuseStart, ...context }) => {
       const { openProcessSupervisor } = await import('./process-supervisor.ts');

@@ -1,8 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import type { RequestOptions } from 'node:https';
 import { isIPv6 } from 'node:net';
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
+import * as z from 'zod';
 import { messageOf } from '../../../base/agent-error.ts';
+import { ifPresent } from '../../../base/files/if-present.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../../base/files/input-file.ts';
+import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
+import { parseKubernetesFile } from '../../config/etcd-config-file.ts';
 import { readLongFlags } from '../../discovery/launch.ts';
 import { hostPathOf, type PodContainer, type PodManifest } from '../../discovery/pod-manifest.ts';
 import { lookAtUrl, type HttpAnswer } from './http-look.ts';
@@ -15,11 +20,13 @@ export function apiServerOf({ containers }: PodManifest): PodContainer | undefin
 }
 
 /** The advertised address can be that of a load balancer, where another host would answer. */
-export function readyUrlOf(argv: readonly string[]): string {
+export function readyUrlsOf(argv: readonly string[]): string[] {
   const flags = readLongFlags(argv);
   const bound = flags.get('bind-address') ?? '0.0.0.0';
-  const address = { '0.0.0.0': '127.0.0.1', '::': '::1' }[bound] ?? bound;
-  return `https://${isIPv6(address) ? `[${address}]` : address}:${flags.get('secure-port') ?? '6443'}/readyz`;
+  // Go listens on both families for either wildcard, and a host can lack one loopback address.
+  const addresses = /^[0:.]+$/.test(bound) ? ['127.0.0.1', '::1'] : [bound];
+  const port = flags.get('secure-port') ?? '6443';
+  return addresses.map((address) => `https://${isIPv6(address) ? `[${address}]` : address}:${port}/readyz`);
 }
 
 /** Names the checks that failed: the lines `[-]etcd failed: reason withheld`. */
@@ -30,23 +37,46 @@ export function describeNotReady({ status, body }: HttpAnswer): string {
   return `waits for ${failed.slice(0, MAX_CHECKS).join(', ')}${more}`;
 }
 
-/** Asks the API server in this container once. Returns why it is not ready, or `undefined`. */
+/**
+ * Asks the first URL that answers, with the certificates of the API server in this container.
+ * Returns why it is not ready, or `undefined`.
+ */
 export async function askApiServer(
   container: PodContainer,
+  urls: readonly string[],
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const url = readyUrlOf(container.argv);
-  try {
-    const trust = await trustOf(container);
-    let answer = await lookAtUrl(url, trust, signal);
-    // With --anonymous-auth=false. Every user with a valid certificate may read /readyz.
-    if ([401, 403].includes(answer.status))
-      answer = await lookAtUrl(url, { ...trust, ...(await clientOf(container)) }, signal);
-    return answer.status === 200 ? undefined : `${url} ${describeNotReady(answer)}`;
-  } catch (error) {
-    signal.throwIfAborted();
-    return `${url} does not answer: ${messageOf(error)}`;
+  let problem: string | undefined;
+  for (const url of urls) {
+    try {
+      const trust = await trustOf(container);
+      let answer = await lookAtUrl(url, trust, signal);
+      // With --anonymous-auth=false. Every user with a valid certificate may read /readyz.
+      if ([401, 403].includes(answer.status))
+        answer = await lookAtUrl(url, { ...trust, ...(await clientOf(container)) }, signal);
+      return answer.status === 200 ? undefined : `${url} ${describeNotReady(answer)}`;
+    } catch (error) {
+      signal.throwIfAborted();
+      problem ??= `${url} does not answer: ${messageOf(error)}`;
+    }
   }
+  return problem;
+}
+
+const kubeconfig = z.object({ clusters: z.array(z.object({ cluster: z.object({ server: z.string() }) })) });
+
+/**
+ * Returns the URL for readiness at `controlPlaneEndpoint`, which kubeadm writes into admin.conf
+ * beside the directory of the manifests. None if the node has no such file.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE`
+ */
+export async function endpointUrlsOf(manifest: string): Promise<string[]> {
+  const path = join(manifest, '../../admin.conf');
+  const text = await ifPresent(readInputText(path, MAX_SETTINGS_BYTES));
+  if (text === undefined) return [];
+  const { clusters = [] } = kubeconfig.safeParse(parseKubernetesFile(text, path)).data ?? {};
+  return clusters.slice(0, 1).map(({ cluster }) => `${withoutFinalSlashes(cluster.server)}/readyz`);
 }
 
 /** Trusts the CA of the cluster, and the server's own certificate in case another CA has signed it. */

@@ -4,12 +4,13 @@ import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { shellWord } from '../../../base/shell-word.ts';
 import type { NextStart } from '../../discovery/check-next-start.ts';
-import { keepEtcdProgram, type KeptProgram } from '../../discovery/kept-program.ts';
+import { keepEtcdctl, keepEtcdProgram, type ProgramOfPod } from '../../discovery/kept-program.ts';
 import { etcdOfManifest, withProgram, type PodEtcd } from '../../discovery/pod-etcd.ts';
 import { findBootCommand } from '../../discovery/start-at-boot.ts';
 import { parkedPathOf } from '../../supervisor/parked-manifest.ts';
 import { commonOptions } from '../common-options.ts';
 import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
+import { kubeletStarts } from './kubelet-starts.ts';
 import { Kubelet } from './kubelet.ts';
 import { nameOfPod } from './pod-names.ts';
 import { processesOfPods } from './pod-processes.ts';
@@ -35,13 +36,14 @@ export function staticPodKind(section: SectionOf<'static-pod'>, sections: HostSe
     isChildOfAgent: false,
     stopsControlPlane: true,
     emptyStartPermitDir: undefined,
+    kubelet: kubeletStarts(section, sections),
     get agentNeeds() {
       return { etcdUnit: undefined, directories: [...new Set(manifests.flatMap(directoriesOfManifest))] };
     },
     open: async (context, signal) => {
       const { openStaticPodSupervisor } = await import('./static-pod-supervisor.ts');
       const watch = (closing: AbortSignal): Promise<void> =>
-        watchImage(manifest, (etcd) => programOf(etcd, host, closing), context, closing);
+        watchImage(manifest, (etcd) => keepPrograms(etcd, host, closing), context, closing);
       const options = {
         ...section,
         ...commonOptions(host),
@@ -57,7 +59,7 @@ export function staticPodKind(section: SectionOf<'static-pod'>, sections: HostSe
       etcdOfManifest(manifest)
         .then((etcd) => programOf(etcd, host, signal))
         .catch(unknownUnlessAborted(signal)),
-    keepProgram: async (signal) => await keepProgram(await etcdOfManifest(manifest), host, signal),
+    keepProgram: async (signal) => await keepEtcdProgram(podOf(await etcdOfManifest(manifest), host), signal),
     usesConfiguredData: () => Promise.resolve(false),
     launchForJoin: (signal) => launchOfPod(manifest, host, signal),
     bootUnit: async (signal) => ({
@@ -85,19 +87,22 @@ async function describeMove(manifests: readonly string[], holdFile: string): Pro
 }
 
 async function programOf(etcd: PodEtcd, host: PodHost, signal: AbortSignal): Promise<string> {
-  return host.etcd.binary ?? (await keepProgram(etcd, host, signal)).path;
+  return host.etcd.binary ?? (await keepEtcdProgram(podOf(etcd, host), signal)).path;
 }
 
-async function keepProgram(
+async function keepPrograms(etcd: PodEtcd, host: PodHost, signal: AbortSignal): Promise<void> {
+  if (host.etcd.binary === undefined) await keepEtcdctl(podOf(etcd, host), signal);
+}
+
+function podOf(
   { staticPod: { manifest, image } }: PodEtcd,
   { agent: { stateDir }, etcd: { dataDir }, kubelet }: PodHost,
-  signal: AbortSignal,
-): Promise<KeptProgram> {
+): ProgramOfPod {
   const listPids = async (): Promise<number[]> => {
     const name = await nameOfPod(manifest);
     return (await processesOfPods(await kubelet.uidsOf(name), name.container)).map(({ pid }) => pid);
   };
-  return await keepEtcdProgram({ stateDir, dataDir, image, listPids }, signal);
+  return { stateDir, dataDir, image, listPids };
 }
 
 /** The settings can be compared also without a copy of the program. */

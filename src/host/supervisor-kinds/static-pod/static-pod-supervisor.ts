@@ -1,11 +1,12 @@
+import { dirname } from 'node:path';
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
+import { whileLocked } from '../../../base/directory-lock.ts';
+import { OneAtATime } from '../../../base/one-at-a-time.ts';
 import { directoriesOf, memberDirOf, walDirOf } from '../../../etcd/data-directory/paths.ts';
 import { hasLog } from '../../../etcd/wal/wal-entries.ts';
 import { etcdOfManifest } from '../../discovery/pod-etcd.ts';
-import { readStaticPod } from '../../discovery/static-pods.ts';
 import { describeUsers, processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';
-import { errorLines } from '../../supervisor/error-lines.ts';
 import { HoldFile, type Fence } from '../../supervisor/hold-file.ts';
 import { SupervisorWithHold } from '../../supervisor/supervisor-with-hold.ts';
 import {
@@ -17,9 +18,10 @@ import {
   type Supervisor,
   type SupervisorContext,
 } from '../../supervisor/supervisor.ts';
-import { apiServerOf, askApiServer } from './api-server.ts';
+import { findDeadEndpoint, findNotReady } from './api-readiness.ts';
+import { giveDataToPod } from './data-owner.ts';
 import { Kubelet, type KubeletOptions } from './kubelet.ts';
-import { lastLinesOf, logsOfPod } from './pod-log.ts';
+import { logsOfPod } from './pod-log.ts';
 import { stateOfPod } from './pod-state.ts';
 import { requireNoSecondManifest } from './second-manifests.ts';
 import { SupervisedPod, type ClusterState } from './supervised-pod.ts';
@@ -56,7 +58,15 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
   readonly kind = 'static-pod';
   readonly controlPlane: ControlPlane = {
     isStopped: (signal) => this.#isControlPlaneStopped(signal),
-    findNotReady: (signal) => this.#findNotReady(signal),
+    findNotReady: (signal) =>
+      findNotReady(this.#others, { ...this.#options, kubelet: this.#kubelet }, signal),
+    findDeadEndpoint: (signal) => findDeadEndpoint(this.#others, signal),
+  };
+  readonly #calls = new OneAtATime();
+  /** The check before the kubelet changes the same files from another process. */
+  protected override readonly queue: Pick<OneAtATime, 'run' | 'idle'> = {
+    run: (work) => this.#calls.run(() => whileLocked(dirname(this.holdFile.path), work)),
+    idle: () => this.#calls.idle(),
   };
   readonly #options: StaticPodOptions;
   readonly #kubelet: Kubelet;
@@ -82,7 +92,7 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
 
   async open(signal: AbortSignal): Promise<void> {
     await this.holdFile.sync();
-    await this.#followHoldFile(signal);
+    await this.queue.run(() => this.#followHoldFile(signal));
     this.#background = this.#options.whileOpen?.(this.#closing.signal);
   }
 
@@ -248,6 +258,9 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
     const logs = await logsOfPod(this.#options.podLogDir, await this.#etcd.name());
     const oldLogs = logs.map(({ path }) => path);
     this.#isDropped = false;
+    await giveDataToPod(this.#options).catch((error: unknown) => {
+      this.context.log.warn({ reason: messageOf(error) }, 'cannot give the data to the user of the pod');
+    });
     await this.#etcd.putBack(state);
     this.#returned = { atMs: this.context.clock.now(), oldLogs };
     return oldLogs;
@@ -300,25 +313,5 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
       if (await this.#isHeld()) await this.#stopControlPlane(signal);
     });
     return await look();
-  }
-
-  async #findNotReady(signal: AbortSignal): Promise<string | undefined> {
-    for (const pod of this.#others) {
-      const manifest = await readStaticPod(pod.file.path).catch(() => undefined);
-      const container = manifest && apiServerOf(manifest);
-      if (container === undefined) continue;
-      if (!(await pod.file.isInPlace()))
-        return `the manifest of the API server is parked as ${pod.file.parkedPath}`;
-      // A manifest returns only after the old processes have ended, so this is a new one.
-      if ((await pod.processes()).length > 0) return await askApiServer(container, signal);
-      return (await this.#kubelet.findProblem(signal)) ?? (await this.#describeMissingApiServer(pod));
-    }
-    return undefined;
-  }
-
-  async #describeMissingApiServer(pod: SupervisedPod): Promise<string> {
-    const [log] = await logsOfPod(this.#options.podLogDir, await pod.name());
-    if (log === undefined) return `the API server does not run. See \`${this.#kubelet.logCommand}\``;
-    return `the API server does not run. ${log.path} ends with: ${errorLines((await lastLinesOf(log)).split('\n').at(-1) ?? '')}`;
   }
 }

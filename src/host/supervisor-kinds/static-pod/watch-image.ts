@@ -20,5 +20,6 @@ export async function watchImage(
     if (etcd.staticPod.image !== keptImage) await keepProgram(etcd);
     keptImage = etcd.staticPod.image;
   };
-  await repeat({ what: 'keep a copy of etcd', everyMs: LOOK_MS, step }, { clock, log }, signal).ended;
+  await repeat({ what: 'keep a copy of etcd and etcdctl', everyMs: LOOK_MS, step }, { clock, log }, signal)
+    .ended;
 }

@@ -35,6 +35,7 @@ export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): 
     isChildOfAgent: false,
     stopsControlPlane: false,
     emptyStartPermitDir: runtimeDir,
+    kubelet: undefined,
     agentNeeds: { etcdUnit: unit, directories: [] },
     open: async (context) => {
       const { openSystemdSupervisor } = await import('./systemd-supervisor.ts');

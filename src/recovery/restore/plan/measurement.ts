@@ -49,6 +49,9 @@ export function measure({ seen, facts, chosen, needs, assessment, decided }: Mea
       neededBytes: needed.data + (host.sharedFileSystem ? needed.snapshots : 0),
       holdsSnapshot: chosen.holders.includes(host.agent),
       ...revisionOf(host),
+      ...(assessment.hosts.some(({ agent, stray }) => agent === host.agent && stray !== undefined) && {
+        isStray: true,
+      }),
       ...ofHost(host),
     })),
   };

@@ -98,7 +98,9 @@ function coordinatorCommands(
       releaseCommand(id),
     ];
   // That wait has its own time limit.
-  const awaitsApiServer = Object.values(state.reports).some(({ step }) => step === STEP.awaitApiServer);
+  const awaitsApiServer = Object.values(state.reports).some(
+    ({ step }) => step === STEP.awaitApiServer || step === STEP.awaitEndpoint,
+  );
   const isStalled = noProgressMs >= SILENT_MS && !awaitsApiServer;
   if (refusalOf(state, { kind: 'abort', without: [] }) === undefined)
     return withWatch([{ name: 'restore abort', arg: id }], watch, isStalled);

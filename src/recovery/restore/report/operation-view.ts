@@ -137,8 +137,16 @@ function hostView(
   if (report === undefined)
     return { agent, reachable, ...(refused === undefined ? {} : { failure: refused }) };
   const { phase, step, bytes, totalBytes, failure, setAside } = report;
-  const apiServerProblem = phase === 'finished' ? report.apiServer?.problem : undefined;
-  const known = withoutAbsent({ step, bytes, totalBytes, failure, setAside, apiServerProblem });
+  const { problem: apiServerProblem, endpointProblem } = phase === 'finished' ? { ...report.apiServer } : {};
+  const known = withoutAbsent({
+    step,
+    bytes,
+    totalBytes,
+    failure,
+    setAside,
+    apiServerProblem,
+    endpointProblem,
+  });
   return { agent, phase, reachable, ...known };
 }
 

@@ -1,4 +1,5 @@
 import { AgentError, asAgentError } from '../../../base/agent-error.ts';
+import type { ControlPlane } from '../../../host/supervisor/supervisor.ts';
 import { STEP } from '../step-names.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';
@@ -8,6 +9,8 @@ import type { Step } from './step.ts';
 
 /** Longer than a host needs to end its control plane. The coordinator aborts earlier if one fails or is silent. */
 const STOP_TIMEOUT_MS = 120_000;
+/** For the health checks of a load balancer, or the election of kube-vip. */
+const ENDPOINT_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 
 /**
@@ -50,12 +53,20 @@ export function awaitControlPlanes(context: HostContext): Step[] {
 export function awaitApiServer({ supervisor, settings, clock }: HostContext): Step[] {
   const { controlPlane } = supervisor;
   if (controlPlane === undefined) return [];
-  let isReady = false;
-  const findNotReady = (signal: AbortSignal): Promise<string | undefined> =>
-    controlPlane.findNotReady(signal).catch((error: unknown) => {
-      signal.throwIfAborted();
-      return asAgentError(error).message;
-    });
+  const awaiting = (name: string, timeoutMs: number, look: ControlPlane['findNotReady']): Step => {
+    let isReady = false;
+    const run = async (signal: AbortSignal): Promise<void> => {
+      for (const deadlineMs = clock.now() + timeoutMs; ; await clock.sleep(POLL_MS, signal)) {
+        const why = await look(signal).catch((error: unknown) => asAgentError(error).message);
+        signal.throwIfAborted();
+        if (why === undefined) break;
+        if (clock.now() >= deadlineMs) throw new AgentError('RESTORE_STEP_FAILED', why);
+      }
+      isReady = true;
+    };
+    return { name, mayFail: () => true, isDone: () => Promise.resolve(isReady), run };
+  };
+  let ownProblem: string | undefined;
   return [
     {
       // Otherwise a fence for the replaced data is lifted only after the operation, which waits here.
@@ -63,18 +74,13 @@ export function awaitApiServer({ supervisor, settings, clock }: HostContext): St
       isDone: async () => (await supervisor.fencedBy()) === undefined,
       run: (signal) => supervisor.liftFence(signal),
     },
-    {
-      name: STEP.awaitApiServer,
-      mayFail: () => true,
-      isDone: () => Promise.resolve(isReady),
-      run: async (signal) => {
-        const deadlineMs = clock.now() + settings.gateTimeoutMs;
-        for (let why = await findNotReady(signal); why !== undefined; why = await findNotReady(signal)) {
-          if (clock.now() >= deadlineMs) throw new AgentError('RESTORE_STEP_FAILED', why);
-          await clock.sleep(POLL_MS, signal);
-        }
-        isReady = true;
-      },
-    },
+    awaiting(
+      STEP.awaitApiServer,
+      settings.gateTimeoutMs,
+      async (signal) => (ownProblem = await controlPlane.findNotReady(signal)),
+    ),
+    awaiting(STEP.awaitEndpoint, Math.min(ENDPOINT_TIMEOUT_MS, settings.gateTimeoutMs), async (signal) =>
+      ownProblem === undefined ? await controlPlane.findDeadEndpoint(signal) : undefined,
+    ),
   ];
 }

@@ -15,7 +15,7 @@ import { expectedRevision } from '../expected-cluster.ts';
 import { newClusterOf } from '../gate/expected-identity.ts';
 import { openStaging, stagingRootsOf } from '../layout.ts';
 import type { HostContext, RestoringHost } from './host-context.ts';
-import { parseOwner, adoptTree } from './ownership.ts';
+import { parseOwner, adoptTree } from '../../../etcd/data-directory/ownership.ts';
 import type { Step } from './step.ts';
 
 /**

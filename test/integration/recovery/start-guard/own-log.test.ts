@@ -63,6 +63,6 @@ test('a log from an empty disk is blank or refilled, and one that an operator pu
   expect(await kind()).toBe('data');
   await replaceData(`${wiped.dataDir}.refilled`);
   expect(await kind()).toBe('refilled');
-  await log.keep(signal);
+  await log.forget();
   expect(await kind()).toBe('data');
 });

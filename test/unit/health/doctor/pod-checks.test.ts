@@ -4,6 +4,7 @@ import {
   checkNeededFiles,
   checkOtherManifests,
   checkParked,
+  checkUpgradeCopies,
 } from '../../../../src/health/doctor/checks/pod.ts';
 import { checkSettings } from '../../../../src/health/doctor/checks/settings.ts';
 import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
@@ -23,13 +24,26 @@ test('a parked manifest fails only without a hold', () => {
   expect(checks.map(({ status }) => status)).toEqual(['ok', 'skipped', 'fail']);
 });
 
-test.each([
-  [undefined, 'ab', 'ok'],
-  ['00ab', 'ab', 'ok'],
-  ['00ab', 'cd', 'warn'],
-  ['00ab', undefined, 'skipped'],
-])('an empty start that founds %s beside the cluster %s is: %s', (founded, present, status) => {
-  expect(checkFounding({ manifest, founded, present }).status).toBe(status);
+test('a node without the check before the kubelet gets a warning', () => {
+  expect([true, false].map((isInstalled) => checkFounding('/a.conf', isInstalled).status)).toEqual([
+    'ok',
+    'warn',
+  ]);
+});
+
+test('set-aside data is named with its size before an upgrade, and is a warning if it does not fit', () => {
+  const one = {
+    path: '/d/member.before-x',
+    operation: 'x',
+    kind: 'before',
+    sizeBytes: 3 << 20,
+    sinceMs: 0,
+  } as const;
+  const facts = { setAside: [one, one], copied: [], backupDir: '/k/tmp', freeBytes: 1 << 30 };
+  const { status, found, hint } = checkUpgradeCopies(facts);
+  expect(`${status} ${found} ${hint}`).toMatch(/^ok .* 6(\.0)? MiB .* run `lifeboat restore clean x` before/);
+  expect(checkUpgradeCopies({ ...facts, freeBytes: 1 << 20 }).status).toBe('warn');
+  expect(checkUpgradeCopies({ ...facts, setAside: [], copied: [one] }).hint).toContain(`rm -r ${one.path}`);
 });
 
 test('a needed file counts as included by its path or by a directory above it', () => {

@@ -3,7 +3,6 @@ import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { findManifests, findNeededFiles } from '../../../../src/host/discovery/control-plane-files.ts';
 import { describeDistribution } from '../../../../src/host/discovery/distributions.ts';
-import { clusterOfEmptyStart } from '../../../../src/host/discovery/empty-start.ts';
 import { fullImageName } from '../../../../src/host/discovery/image-program.ts';
 import { versionOfImage } from '../../../../src/host/discovery/kept-program.ts';
 import { etcdOfManifest, type PodEtcd } from '../../../../src/host/discovery/pod-etcd.ts';
@@ -140,13 +139,6 @@ test('the needed files are those that kubeadm cannot make again, also where othe
   });
   const found = await findNeededFiles(join(directory.path, 'pods/etcd.yaml'));
   expect(found.map(({ path }) => relative(directory.path, path))).toEqual(Object.keys(needed).sort());
-});
-
-test('an empty start founds the cluster that etcd derives from its flags, unless the state is existing', async () => {
-  // The ID that etcd logs when it starts without flags.
-  expect(clusterOfEmptyStart(await etcdOf(ETCD))).toBe('cdf818194e3a8c32');
-  const joining = podText(['etcd', '--initial-cluster-state', 'existing']);
-  expect(clusterOfEmptyStart(await etcdOf(joining))).toBeUndefined();
 });
 
 test('the mounts of a process show its pod, and where the host has its files', () => {

@@ -130,7 +130,8 @@ test('on an old systemd, also an agent of root has no watchdog, and an upgrade b
 
 test('beside a static pod, the agent is root, and a data directory that is made anew stays writable', () => {
   const directories = ['/var/lib/etcd', '/home/wal', '/etc/kubernetes/manifests'];
-  const files = filesFor({ etcdUnit: undefined, user: 'root', isStaticPod: true, directories });
+  const kubelet = { unit: 'kubelet.service', lifeboat: ['/opt/100%/lifeboat'] };
+  const files = filesFor({ etcdUnit: undefined, user: 'root', kubelet, directories });
   expect(Object.values(files).map((text) => text.trimEnd().split('\n'))).toEqual([
     [
       '[Service]',
@@ -142,5 +143,6 @@ test('beside a static pod, the agent is root, and a data directory that is made 
       'ReadWritePaths=',
       'ReadWritePaths=-/home/wal -/etc/kubernetes',
     ],
+    ['[Service]', 'ExecStartPre=-/usr/bin/timeout -s KILL 30 "/opt/100%%/lifeboat" member check-data'],
   ]);
 });

@@ -1,9 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  decideClean,
-  type CleanInput,
-  type SetAside,
-} from '../../../../src/recovery/restore/decide-clean.ts';
+import type { SetAside } from '../../../../src/etcd/data-directory/list-set-aside.ts';
+import { decideClean, type CleanInput } from '../../../../src/recovery/restore/decide-clean.ts';
 
 const DAY_MS = 86_400_000;
 const NOW = Date.parse('2026-11-23T15:00:00Z');

@@ -1,16 +1,17 @@
 import { describe, expect, test } from 'vitest';
 import {
   describeNotReady,
-  readyUrlOf,
+  readyUrlsOf,
 } from '../../../../../src/host/supervisor-kinds/static-pod/api-server.ts';
 
 describe('the API server of this host', () => {
   test.each([
     [['--advertise-address=10.0.0.100'], 'https://127.0.0.1:6443/readyz'],
     [['--bind-address', '10.0.0.1', '--secure-port=8443'], 'https://10.0.0.1:8443/readyz'],
+    [['--bind-address=::'], 'https://127.0.0.1:6443/readyz'],
     [['--bind-address=::'], 'https://[::1]:6443/readyz'],
   ])('with %j is asked at %s', (flags, url) => {
-    expect(readyUrlOf(['kube-apiserver', ...flags])).toBe(url);
+    expect(readyUrlsOf(['kube-apiserver', ...flags])).toContain(url);
   });
 
   test('is described by the checks that fail, or else by its status', () => {

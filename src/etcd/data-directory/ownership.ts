@@ -1,7 +1,7 @@
 import { chmod, lchown, open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
-import { syncDirectory } from '../../../base/files/durable-file.ts';
+import { AgentError } from '../../base/agent-error.ts';
+import { syncDirectory } from '../../base/files/durable-file.ts';
 
 interface Ownership {
   readonly uid: number;
