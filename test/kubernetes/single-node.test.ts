@@ -15,6 +15,7 @@ import {
   expectControlPlanes,
   expectFenced,
   expectFencedAtBoot,
+  isApiReady,
   kubectl,
   loseDataUnseen,
   MANIFESTS,
@@ -93,6 +94,7 @@ describe.skipIf(reason !== undefined)(`kubeadm with one node${inBrackets(reason)
 
     await node.shell('mount --bind /var/lib/etcd/disk /var/lib/etcd');
 
+    await expect.poll(() => isApiReady(node), EVENTUALLY).toBe(true);
     await expectGreen(site);
     expect(await configMapsOn(node)).toEqual(objects);
   });

@@ -2,7 +2,7 @@ import { chmod, lchown, mkdir, readdir, readFile, stat, symlink, writeFile } fro
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { compareContent, createFile } from '../../../../src/cli/files/host-files.ts';
+import { compareContent, createFile, createLink } from '../../../../src/cli/files/host-files.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const KEY = Buffer.from('key');
@@ -53,4 +53,12 @@ test('only a link that no other user can change is followed', async () => {
   expect(await readdir(at('real'))).toEqual([]);
   expect(await createFile(at('own/key'), KEY, 0o600)).toBe('written');
   expect(await compareContent(at('real/key'), KEY)).toBe('equal');
+});
+
+test('a new link leads to its directory, and replaces nothing', async () => {
+  await using directory = await temporaryDirectory();
+  const link = join(directory.path, 'kubernetes/pki');
+  expect([await createLink(link, 'ssl'), await createLink(link, 'ssl')]).toEqual([true, false]);
+  await createFile(join(link, 'ca.key'), KEY, 0o600);
+  expect(await readdir(join(link, '../ssl'))).toEqual(['ca.key']);
 });

@@ -4,7 +4,13 @@ import { dirname, join } from 'node:path';
 import { execa, execaSync } from 'execa';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { keepEtcdProgram, programsDirOf } from '../../../../src/host/discovery/kept-program.ts';
+import {
+  findKeptEtcdctl,
+  keepEtcdctl,
+  keepEtcdProgram,
+  programsDirOf,
+} from '../../../../src/host/discovery/kept-program.ts';
+import { giveDataToPod } from '../../../../src/host/supervisor-kinds/static-pod/data-owner.ts';
 import { makeCertificates } from '../../../support/certificates.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
@@ -36,6 +42,8 @@ test('the copy of a running etcd outlasts it, is made again if it is damaged, an
   await keepEtcdProgram(pod, NEVER);
   expect((await execa(kept.path, ['--version'])).stdout).toContain(version);
   expect(await keepEtcdProgram({ ...pod, dataDir: join(state.path, 'unused') }, NEVER)).toEqual(kept);
+  await keepEtcdctl(pod, NEVER);
+  expect((await execa((await findKeptEtcdctl(state.path)) ?? '', ['version'])).stdout).toContain(version);
 });
 
 /** `named` starts a process that only has the name and the flags of a program. `contain` runs etcd as a runtime does. */
@@ -207,3 +215,15 @@ supervisor: {kind: static-pod, manifest: ${manifest}}\n`,
     expect(missing.stderr).toContain('has no manifest of etcd');
   });
 });
+
+test.runIf(process.geteuid?.() === 0)(
+  'data that root wrote in a rejoin goes to the user of the pod',
+  async () => {
+    await using directory = await temporaryDirectory();
+    const [manifest, dataDir] = [join(directory.path, 'etcd.yaml'), join(directory.path, 'data')];
+    const pod = podText(['etcd'], {}, { securityContext: { runAsUser: 1234, runAsGroup: 99 } });
+    await writeFiles(directory.path, { 'etcd.yaml': pod, 'data/member/snap/db': '' });
+    await giveDataToPod({ manifest, dataDir });
+    expect((await execa('find', [dataDir, '-printf', '%U:%G,'])).stdout).toBe('1234:99,'.repeat(4));
+  },
+);

@@ -66,3 +66,31 @@ test('a log from an empty disk is blank or refilled, and one that an operator pu
   await log.forget();
   expect(await kind()).toBe('data');
 });
+
+test('only a log that began empty after the recorded one is founded again', async () => {
+  await using cluster = await startMembers(1);
+  const member = cluster.member(0);
+  const { log } = ownLogOf(member);
+  const restart = async (change: () => Promise<unknown>, ...flags: string[]): Promise<boolean> => {
+    await cluster.kill();
+    await change();
+    cluster.start(member, ...flags);
+    await cluster.untilHealthy();
+    await log.record(signal);
+    return await log.isFoundedAgain(signal);
+  };
+  const wipe = () => rm(member.dataDir, { recursive: true });
+  const first = `${member.dataDir}.first`;
+  await log.record(signal);
+
+  expect(await restart(() => cp(member.dataDir, first, { recursive: true }), '--force-new-cluster')).toBe(
+    false,
+  );
+  expect(await restart(wipe)).toBe(true);
+  // An agent without a record, as after its upgrade, takes the log as it is.
+  expect(await ownLogOf(member).log.isFoundedAgain(signal)).toBe(false);
+  expect(await restart(() => log.forget())).toBe(false);
+  expect(await restart(() => wipe().then(() => cp(first, member.dataDir, { recursive: true })))).toBe(false);
+  await cluster.restore('etcd-cluster');
+  expect(await log.isFoundedAgain(signal)).toBe(false);
+});

@@ -4,9 +4,11 @@ import {
   kubeadmConfigPath,
   losesEncryption,
   modeToWrite,
+  pkiLinkOf,
   placeFiles,
   type StoredFile,
 } from '../../../../src/cli/files/place-files.ts';
+import { podText } from '../../../support/host/pod-files.ts';
 
 const K = '/etc/kubernetes';
 const pem = (label: string): string => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`;
@@ -33,6 +35,7 @@ test.each([
   'admin.conf',
   'pki/apiserver.crt',
   'pki/etcd/peer.key',
+  'ssl/apiserver.crt',
 ])('%s belongs to one node, and goes aside', (name) => {
   expect(targetsOf(file(`${K}/${name}`))).toEqual([`${K}/from-snapshot/${name}`]);
 });
@@ -88,4 +91,24 @@ test('an encryption option that only the former manifest has is noticed', () => 
   expect(loses('- --encryption-provider-config=/a', '')).toBe(true);
   expect(loses('- --encryption-provider-config=/a', '- name: encryption-provider-config')).toBe(false);
   expect(loses('', '')).toBe(false);
+});
+
+test('an added pod goes aside with its own files, but not with those that the API server needs', () => {
+  const shared = { '/enc': `${K}/enc`, '/pki': `${K}/pki` };
+  const placed = placeFiles([
+    file(`${K}/manifests/kube-apiserver.yaml`, podText(['kube-apiserver'], shared)),
+    file(`${K}/manifests/kms.yaml`, podText(['kms'], { ...shared, '/own': '/etc/kms', '/host': '/' })),
+    ...['/etc/kms/token', `${K}/enc/enc.yaml`, `${K}/pki/ca.key`, '/etc/other'].map((path) => file(path)),
+  ]);
+  expect(placed.filter(({ ofAddedPod }) => ofAddedPod).map(({ asidePath }) => asidePath)).toEqual([
+    `${K}/from-snapshot/manifests/kms.yaml`,
+    `${K}/from-snapshot/etc/kms/token`,
+  ]);
+});
+
+test('only the keys of Kubespray need the link pki', () => {
+  expect(['ssl', 'pki'].map((name) => pkiLinkOf([file(`${K}/${name}/ca.crt`)]))).toEqual([
+    `${K}/pki`,
+    undefined,
+  ]);
 });

@@ -96,3 +96,13 @@ test('a serving member whose agent reports no quota is unknown, and so not green
   expect(findClusterProblems({ hosts, silent: [] }, [summary])).toMatchObject([{ id: 'quota-unknown' }]);
   expect(findClusterProblems({ hosts, silent: [] }, [{ ...summary, vitals: host(1) }])).toEqual([]);
 });
+
+test('the leader is defragmented last, with the etcdctl that its agent keeps', () => {
+  const members = MEMBERS.map((one) => ({ ...one, clientUrls: [one.name] }));
+  const full = { sizeBytes: 900_000, leaderId: idOf(1), members };
+  expect(commandsFor([host(1, full), host(2, full)]).slice(1)).toEqual(['h2:2379 defrag', 'h1:2379 defrag']);
+  const alone = { ...host(1, full), access: { endpoint: 'h1', etcdctl: '/kept/etcdctl' } };
+  expect(findProblems({ hosts: [alone], isComplete: false })[0]?.steps[1]?.command).toMatch(
+    /^\/kept\/etcdctl --endpoints m2,m3,m1 .*defrag$/,
+  );
+});

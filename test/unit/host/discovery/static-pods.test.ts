@@ -193,3 +193,28 @@ test.each([
   const found = describeDistribution({ processes: [], directories: [], osRelease: 'ID=debian\n', ...traces });
   expect(found ?? 'none').toMatch(expected);
 });
+
+test('an added pod needs its manifest and its own files, but not those of the node', async () => {
+  await using directory = await temporaryDirectory();
+  const at = (name: string): string => join(directory.path, name);
+  const volumes = {
+    '/cfg': at('etc/haproxy'),
+    '/data': at('data'),
+    '/k': at('etc/kubernetes/admin.conf'),
+    '/etc/hosts': '/etc/hosts',
+  };
+  const needed = {
+    'data/key': '',
+    'etc/haproxy/haproxy.cfg': '',
+    'pods/haproxy.yaml': podText(['haproxy', '--key=/data/key'], volumes),
+  };
+  await writeFiles(directory.path, {
+    ...needed,
+    'data/state': '',
+    'etc/kubernetes/admin.conf': '',
+    'pods/etcd.yaml': ETCD,
+  });
+  expect((await findNeededFiles(at('pods/etcd.yaml'))).map(({ path }) => path)).toEqual(
+    Object.keys(needed).map(at),
+  );
+});

@@ -131,3 +131,13 @@ test('an API server that did not become ready is named, and no downtime is state
   const text = operationText(view, 0, (_style, plain) => plain).join('\n');
   expect(text).toMatch(/did not become ready:\n.*h1: informer-sync/);
 });
+
+test('a dead controlPlaneEndpoint is named, and not blamed on the API server', () => {
+  const view = viewAfter(
+    step('await-api-server', 'done', 20),
+    step('await-endpoint', 'failed', 80, 'refused'),
+  );
+  const text = operationText(view, 0, (_style, plain) => plain).join('\n');
+  expect(text).toMatch(/controlPlaneEndpoint did not answer:\n.*h1: refused/);
+  expect(text).not.toContain('did not become ready');
+});
