@@ -9,7 +9,7 @@ import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
 import { proposeCopyForEmptyHosts } from '../../recovery/sources/propose-copy.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
-import { planner } from '../parts/planner.ts';
+import { planner, sourcesOf } from '../parts/planner.ts';
 
 const TIMEOUT_MS = 15_000;
 
@@ -28,7 +28,7 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
   const links = parts.mesh.links().filter(({ peer }) => silent.some(({ agent }) => agent === peer));
   const silentSinceMs = Math.max(0, ...links.map(({ since }) => since));
   const status = summarizeCluster(evidence, summaries, parts.clock.now(), silentSinceMs);
-  const copy = await proposeCopyForEmptyHosts(parts.offsite?.context, evidence, signal);
+  const copy = await proposeCopyForEmptyHosts(sourcesOf(parts), evidence, signal);
   const doubts = facts
     .filter(({ agent }) => late.has(agent))
     .map(

@@ -1,6 +1,9 @@
 import { isVerified } from '../../backup/catalog/grade.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import { chooseNewest } from '../../backup/points/choose-point.ts';
+import { chainsOf } from '../../backup/points/log-chains.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { namesOtherHistory } from '../../formats/history.ts';
 import type { NextCommand } from '../../formats/next-command.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -14,6 +17,7 @@ import {
   type NewestCopy,
 } from '../../health/advice/recommend-copy.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
+import type { Sources } from './source-task.ts';
 import { viewStore, type StoreView } from './view-store.ts';
 
 /**
@@ -79,7 +83,7 @@ function withFetchProposal(
  * nothing if the store has no data either, and a doubt if it cannot be read.
  */
 export async function proposeCopyForEmptyHosts(
-  store: OffsiteContext | undefined,
+  { store, archive }: Pick<Sources, 'store' | 'archive'>,
   evidence: ClusterEvidence,
   signal: AbortSignal,
 ): Promise<Advice | { readonly doubt: string } | undefined> {
@@ -96,7 +100,20 @@ export async function proposeCopyForEmptyHosts(
     .filter((one) => one.id !== id && isVerified(one));
   // No copy is proposed if a host has a snapshot that is as new: the usual advice covers that.
   if (stored.some((one) => one.revision >= revision)) return undefined;
+  if ((await revisionOfOwnLog(archive, evidence, found.newest, signal)) >= revision) return undefined;
   return { ...fetchProposal({ ...found, newest: found.newest }), condition: 'no member has data' };
+}
+
+/** Returns how far this host's pieces lead in the history of a copy. They need no secret key. */
+async function revisionOfOwnLog(
+  archive: Sources['archive'],
+  { hosts }: ClusterEvidence,
+  copy: SnapshotManifest,
+  signal: AbortSignal,
+): Promise<number> {
+  const chains = chainsOf((await archive?.source.list({}, signal).catch(() => [])) ?? []);
+  const snapshots = hosts.flatMap((host) => host.snapshots).filter((one) => !namesOtherHistory(one, copy));
+  return chooseNewest({ chains, snapshots }, copy.clusterId)?.route?.revisionAtMost ?? 0;
 }
 
 function unlistedText(problem: string): string {
