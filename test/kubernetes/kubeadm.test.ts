@@ -69,7 +69,9 @@ let site: KubeadmSite;
 describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inBrackets(reason)}`, () => {
   shareSite(
     (hosts) => hosts,
-    (opened) => (site = opened),
+    (opened) => {
+      site = opened;
+    },
   );
 
   test('two commands set up each node, change no manifest and restart no etcd, and the doctor finds nothing', async () => {

@@ -67,7 +67,9 @@ async function resetNode(node: Host): Promise<void> {
 describe.skipIf(reason !== undefined)(`kubeadm with one node${inBrackets(reason)}`, () => {
   shareSite(
     ([first]) => [first] as const,
-    (opened) => (site = opened),
+    (opened) => {
+      site = opened;
+    },
   );
 
   test('the empty cluster of a faster kubelet is stopped, and one command brings all objects back', async () => {

@@ -81,7 +81,7 @@ export class WalCursor {
   }
 
   release(): void {
-    void this.#held?.file.close().catch(() => undefined);
+    this.#held?.file.close().catch(() => undefined);
     this.#held = undefined;
   }
 

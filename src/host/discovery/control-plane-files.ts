@@ -42,18 +42,21 @@ export async function findNeededFiles(manifest: string): Promise<NeededFile[]> {
     for (const container of pod.containers) {
       const program = container === etcd ? 'etcd' : basename(container.argv[0] ?? '');
       for (const [flag, value] of listLongFlags(container.argv)) {
-        const isNeeded =
-          program === 'etcd'
-            ? CA_OF_ETCD.test(flag)
-            : CONTROL_PLANE_PROGRAMS.includes(program) && !NOT_NEEDED.test(flag);
         const add = { container, found, namedBy: `--${flag} of ${program}` };
         // Some flags take a list, such as `a.crt,a.key:name`.
-        if (isNeeded) for (const path of value.split(/[,:](?!\/\/)/)) await addFile(path, flag, add);
+        if (isNeeded(program, flag))
+          for (const path of value.split(/[,:](?!\/\/)/)) await addFile(path, flag, add);
       }
     }
   }
   for (const pod of pods.filter(isAddedPod)) await addOwnFiles(pod, found);
   return [...found].map(([path, namedBy]) => ({ path, namedBy })).sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+function isNeeded(program: string, flag: string): boolean {
+  return program === 'etcd'
+    ? CA_OF_ETCD.test(flag)
+    : CONTROL_PLANE_PROGRAMS.includes(program) && !NOT_NEEDED.test(flag);
 }
 
 /** Returns the manifests of a control plane node, without copies such as `kube-apiserver.yaml.bak`. */

@@ -89,8 +89,6 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   ];
   const files: (InstallFile & { change: FileChange })[] = [];
   for (const file of wanted) files.push({ ...file, change: await compareFile(file, signal) });
-  const missingDirectories: string[] = [];
-  for (const path of writableRoots(directories)) if (!(await pathExists(path))) missingDirectories.push(path);
   const read = [...(newText === undefined ? [configFile] : []), ...(await filesToRead(input))];
   await requireFiles(read);
   return {
@@ -99,11 +97,16 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
     agentUnit,
     kubeletDropIn: kubelet && kubeletDropInPath(kubelet.unit),
     files,
-    missingDirectories,
+    missingDirectories: await findMissing(writableRoots(directories)),
     changesUser: await belongsToOther(config.agent.stateDir, account),
     ...(await planNpmInstall(programFile, signal)),
     unreadable: await findUnreadable(read, account, signal),
   };
+}
+
+async function findMissing(paths: readonly string[]): Promise<string[]> {
+  const exists = await Promise.all(paths.map((path) => pathExists(path)));
+  return paths.filter((_, at) => exists[at] !== true);
 }
 
 /** Reports whether the plan contains any change. */

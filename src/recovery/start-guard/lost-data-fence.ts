@@ -86,7 +86,8 @@ export class LostDataFence {
     if (kubelet === undefined || start.may === 'unknown') return KUBELET_MS;
     if (await this.#mustKeepRunning(start, signal)) return RACE_MS;
     await this.#keepStopped('this host has lost the data of etcd', signal);
-    return KUBELET_MS;
+    // The stop takes so long that `kubeadm reset` can end meanwhile, and `kubeadm init` can begin.
+    return (await this.#noteReset()) ? 0 : KUBELET_MS;
   }
 
   /**

@@ -2,12 +2,11 @@ import { readFile } from 'node:fs/promises';
 import type { RequestOptions } from 'node:https';
 import { isIPv6 } from 'node:net';
 import { basename, join } from 'node:path';
-import * as z from 'zod';
 import { messageOf } from '../../../base/agent-error.ts';
 import { ifPresent } from '../../../base/files/if-present.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../../base/files/input-file.ts';
 import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
-import { parseKubernetesFile } from '../../config/etcd-config-file.ts';
+import { serverOfKubeconfig } from '../../config/kubeconfig.ts';
 import { readLongFlags } from '../../discovery/launch.ts';
 import { hostPathOf, type PodContainer, type PodManifest } from '../../discovery/pod-manifest.ts';
 import { lookAtUrl, type HttpAnswer } from './http-look.ts';
@@ -63,8 +62,6 @@ export async function askApiServer(
   return problem;
 }
 
-const kubeconfig = z.object({ clusters: z.array(z.object({ cluster: z.object({ server: z.string() }) })) });
-
 /**
  * Returns the URL for readiness at `controlPlaneEndpoint`, which kubeadm writes into admin.conf
  * beside the directory of the manifests. None if the node has no such file.
@@ -75,8 +72,8 @@ export async function endpointUrlsOf(manifest: string): Promise<string[]> {
   const path = join(manifest, '../../admin.conf');
   const text = await ifPresent(readInputText(path, MAX_SETTINGS_BYTES));
   if (text === undefined) return [];
-  const { clusters = [] } = kubeconfig.safeParse(parseKubernetesFile(text, path)).data ?? {};
-  return clusters.slice(0, 1).map(({ cluster }) => `${withoutFinalSlashes(cluster.server)}/readyz`);
+  const server = serverOfKubeconfig(text, path);
+  return server === undefined ? [] : [`${withoutFinalSlashes(server)}/readyz`];
 }
 
 /** Trusts the CA of the cluster, and the server's own certificate in case another CA has signed it. */

@@ -4,6 +4,7 @@ import { whileLocked } from '../../../base/directory-lock.ts';
 import { OneAtATime } from '../../../base/one-at-a-time.ts';
 import { directoriesOf, memberDirOf, walDirOf } from '../../../etcd/data-directory/paths.ts';
 import { hasLog } from '../../../etcd/wal/wal-entries.ts';
+import { LOST_DATA } from '../../../health/advice/describe-fence.ts';
 import { etcdOfManifest } from '../../discovery/pod-etcd.ts';
 import { describeUsers, processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';
@@ -217,8 +218,13 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
     await this.queue.run(() => this.#followHoldFile(signal));
   }
 
+  /** `kubeadm reset` removes the data first, and then the manifests. Their places must stay free. */
+  async #block({ file }: SupervisedPod): Promise<void> {
+    if ((await this.holdFile.owner()) !== LOST_DATA || (await file.read()) !== undefined) await file.block();
+  }
+
   async #stopControlPlane(signal: AbortSignal): Promise<void> {
-    for (const pod of this.#others) await pod.file.block();
+    for (const pod of this.#others) await this.#block(pod);
     await Promise.all(this.#others.map((pod) => pod.endProcesses(signal)));
   }
 
@@ -229,10 +235,9 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
   }
 
   async #stopEtcd(signal: AbortSignal): Promise<void> {
-    const { file } = this.#etcd;
     this.#isDropped = false;
     this.#returned = undefined;
-    await ((await this.#isHeld()) ? file.block() : file.park());
+    await ((await this.#isHeld()) ? this.#block(this.#etcd) : this.#etcd.file.park());
     await this.#waitUntilDropped([this.#etcd], signal);
     this.#isDropped = true;
   }

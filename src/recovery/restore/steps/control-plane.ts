@@ -56,11 +56,13 @@ export function awaitApiServer({ supervisor, settings, clock }: HostContext): St
   const awaiting = (name: string, timeoutMs: number, look: ControlPlane['findNotReady']): Step => {
     let isReady = false;
     const run = async (signal: AbortSignal): Promise<void> => {
-      for (const deadlineMs = clock.now() + timeoutMs; ; await clock.sleep(POLL_MS, signal)) {
+      const deadlineMs = clock.now() + timeoutMs;
+      for (;;) {
         const why = await look(signal).catch((error: unknown) => asAgentError(error).message);
         signal.throwIfAborted();
         if (why === undefined) break;
         if (clock.now() >= deadlineMs) throw new AgentError('RESTORE_STEP_FAILED', why);
+        await clock.sleep(POLL_MS, signal);
       }
       isReady = true;
     };
