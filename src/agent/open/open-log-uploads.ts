@@ -33,7 +33,7 @@ export function openLogUploads(
     isStray: (signal) => stray.isStray(signal),
     isRestoring: () => operations.active !== undefined,
     save: (signal) => saveBase(parts, false, signal),
-    onFork: (end) => parts.histories.fork(end),
+    compare: (end, signal) => parts.histories.compare(end, signal),
     onStored: offsite.lookNow,
   };
   const uploader = new LogUploader(context);

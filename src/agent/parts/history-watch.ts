@@ -161,7 +161,7 @@ export class HistoryWatch {
   async compare(end: CommittedEnd, signal: AbortSignal): Promise<EndComparison> {
     const { archive } = this.#parts;
     const found = archive === undefined ? 'unknown' : await compareEnd(archive, end, signal);
-    if (found === 'forked') await this.fork(end);
+    if (found === 'forked') await this.#fork(end);
     if (found !== 'unknown') return found;
     // Another comparison can have found the fork meanwhile.
     await this.observe(signal);
@@ -169,7 +169,7 @@ export class HistoryWatch {
   }
 
   /** Begins a new history, because the cluster lacks an entry that the store or a peer has. */
-  async fork(end: CommittedEnd): Promise<void> {
+  async #fork(end: CommittedEnd): Promise<void> {
     await this.observe(AbortSignal.timeout(LOOK_TIMEOUT_MS));
     await this.#change(async (known) => {
       const { present } = known;

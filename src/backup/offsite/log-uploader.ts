@@ -1,10 +1,9 @@
 import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
-import type { CommittedEnd } from '../../formats/history.ts';
+import type { CommittedEnd, EndComparison } from '../../formats/history.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { compareEnd } from '../archive/compare-end.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
@@ -29,8 +28,8 @@ export interface UploaderContext extends OffsiteContext, UploadingMember {
   readonly everyMs: number;
   /** The position of this host among the sorted names of all hosts. See `patienceMs`. */
   readonly place: number;
-  /** Called if the store continues the chain with entries that the cluster does not have. */
-  readonly onFork: (stored: CommittedEnd) => Promise<void>;
+  /** Compares the member's log with the last stored entry, and records a fork. */
+  readonly compare: (stored: CommittedEnd, signal: AbortSignal) => Promise<EndComparison>;
   readonly pass: PassPoint;
   readonly log: Log;
 }
@@ -159,10 +158,9 @@ export class LogUploader implements LogUploads {
    * its old pieces back, so only the store shows the writes that it has lost.
    */
   async #continuesStore(upload: ChainUpload, signal: AbortSignal): Promise<boolean> {
-    const { archive, clock, onFork } = this.#context;
+    const { clock, compare } = this.#context;
     const last = upload.hasLooked.forFork ? undefined : await this.#store.endOf(upload, signal);
-    const found = last === undefined ? 'has' : await compareEnd(archive, last, signal);
-    if (last !== undefined && found === 'forked') await onFork(last);
+    const found = last === undefined ? 'has' : await compare(last, signal);
     // The question is asked again when the next upload would be due.
     if (found === 'unknown') this.#uploadedAtMs = clock.now();
     upload.hasLooked.forFork = found === 'has';

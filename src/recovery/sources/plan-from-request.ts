@@ -74,7 +74,7 @@ async function reachForPlan(
   { wanted, view }: Pick<PointRequest, 'wanted' | 'view'>,
 ): Promise<Reached | undefined> {
   await task.catchUp(task.signal);
-  const { hosts, latest } = await surveyBeforePlan(task.planner, input, task.signal);
+  const { hosts } = await surveyBeforePlan(task.planner, input, task.signal);
   const isDefault = input.point === undefined;
   const wish = { wanted, mayBeForeign: !isDefault || input.allowForeign, mayCut: task.archive === undefined };
   const commandFor = planCommandFor.bind(undefined, input);
@@ -84,6 +84,8 @@ async function reachForPlan(
   } catch (error) {
     task.signal.throwIfAborted();
     if (!isDefault) throw error;
+    // The attempt can have shown that a history ended, which changes the newest snapshot.
+    const { latest } = await surveyBeforePlan(task.planner, input, task.signal);
     const warnings = [
       `The log cannot be used, so this is the newest snapshot: ${messageOf(error)}.`,
       ...memberAdvice(error, input, hosts),

@@ -19,7 +19,7 @@ import {
   type HistoryWish,
 } from './choose-history.ts';
 import { chooseSource, newestSnapshot, revisionAfter, type Source, type Wish } from './choose-source.ts';
-import { compareEnds } from './compare-ends.ts';
+import { compareEnds, type ProvenSurvey } from './compare-ends.ts';
 import { describePoint, gapOfDifference } from './describe-point.ts';
 import { reachNewest, type Found } from './newest-point.ts';
 import { bringHere, holdersOf, surveyPoints, withoutStore, type PointSurvey } from './point-survey.ts';
@@ -49,8 +49,9 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     commandFor: (point, needsKey) => given.commandFor(point, needsKey && task.identities.length > 0),
   };
   const { wanted } = request;
-  const { all, unproven } = await surveyAndCompare(task, request);
+  const { survey: all, notes } = await surveyAndCompare(task, request);
   const unread = (): string[] => [
+    ...notes,
     ...all.silent.map(({ name, problem }) => `The log of ${name} was not read: ${problem}`),
     ...(all.store.log?.reader.problems ?? []),
   ];
@@ -67,7 +68,6 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...found.warnings,
       ...point.warnings,
       ...ofUnread,
-      ...unproven,
       ...warningsAbout(manifest, all),
       ...ofHistories,
     ];
@@ -93,12 +93,12 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
 async function surveyAndCompare(
   task: SourceTask,
   { hosts, wanted, view }: PointRequest,
-): Promise<{ readonly all: PointSurvey; readonly unproven: readonly string[] }> {
+): Promise<ProvenSurvey> {
   const all = await surveyPoints(task, { hosts, wanted }, lacksKey(task) ? NO_STORE : view());
-  const { isForked, warnings: unproven } = await compareEnds(task, all);
-  if (!isForked) return { all, unproven };
+  const compared = await compareEnds(task, all);
+  if (compared !== 'forked') return compared;
   const afterFork = await surveyHosts(task.planner, task.without, task.signal);
-  return { all: await surveyPoints(task, { hosts: afterFork, wanted }, all.store), unproven };
+  return { survey: await surveyPoints(task, { hosts: afterFork, wanted }, all.store), notes: [] };
 }
 
 async function reachIn(task: SourceTask, survey: PointSurvey, request: PointRequest): Promise<Found> {

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
+import { compareEnd } from '../../../../src/backup/archive/compare-end.ts';
 import { LogUploader } from '../../../../src/backup/offsite/log-uploader.ts';
 import { collectBlocks, MAX_PIECE_BYTES } from '../../../../src/backup/offsite/log/collect-blocks.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
@@ -40,7 +41,7 @@ function startUploader(host: OffsiteContext, member: FollowedMember, isStray = f
     pass: passNothing,
     log: silentLog,
     call: () => Promise.reject(new Error('this host has no peers')),
-    onFork: () => Promise.reject(new Error('the log has not forked')),
+    compare: (end) => compareEnd(member.archive, end, signal),
     isStray: () => Promise.resolve(isStray),
   });
   const stopping = new AbortController();
