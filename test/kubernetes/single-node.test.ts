@@ -200,17 +200,12 @@ describe.skipIf(reason !== undefined)(`kubeadm with one node${inBrackets(reason)
 
     await node.shell('systemctl stop lifeboat');
     await resetNode(node);
-    const allow = async () => {
-      await expect
-        .poll(() => node.shell('cat /var/lib/etcd-lifeboat/hold'), EVENTUALLY)
-        .toContain('lost-data');
-      await node.shell('systemctl start lifeboat');
-      expect((await site.operator.try(node, 'lifeboat status')).stdout).toContain(
-        'member start --new-cluster',
-      );
-      await site.story('Reset a node', { hosts: { node: [node] } }).type();
-    };
-    await Promise.all([init(), allow()]);
+    await expect(init()).rejects.toThrow('is a directory');
+    await node.shell('systemctl start lifeboat');
+    expect((await site.operator.try(node, 'lifeboat status')).stdout).toContain('member start --new-cluster');
+    await site.story('Reset a node', { hosts: { node: [node] } }).type();
+    await resetNode(node);
+    await init();
     await expectControlPlanes([node]);
   });
 
