@@ -109,6 +109,7 @@ export interface KubeletStarts {
   readonly unit: string;
   /** Whether the manifest exists, in its place or parked. */
   hasManifest(): Promise<boolean>;
+  isDown(signal: AbortSignal): Promise<boolean>;
   /** Whether the manifest names another data directory that has a log, as after a restore by hand. */
   usesOtherData(): Promise<boolean>;
   /**

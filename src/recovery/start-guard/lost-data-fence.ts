@@ -24,7 +24,7 @@ interface LostDataOptions {
   /** Returns the facts of all hosts that answer. */
   readonly survey: (signal: AbortSignal) => Promise<readonly HostEvidence[]>;
   /** Only for a kubelet, which starts etcd without asking the start guard. */
-  readonly kubelet?: Pick<KubeletStarts, 'hasManifest' | 'usesOtherData'> | undefined;
+  readonly kubelet?: Pick<KubeletStarts, 'hasManifest' | 'isDown' | 'usesOtherData'> | undefined;
   /** Only for a kubelet. */
   readonly ownLog?: Omit<OwnLog, 'removeIfBlank'> | undefined;
   /** Whether a restore or a rejoin is running on this host. */
@@ -38,6 +38,7 @@ interface LostDataOptions {
 const RACE_MS = 200;
 const KUBELET_MS = 1000;
 const USUAL_MS = 5000;
+const RESET_MS = 10_000;
 
 /** Keeps etcd stopped on a host that lost its data: before it founds a cluster if possible, or else afterwards. */
 export class LostDataFence {
@@ -45,6 +46,7 @@ export class LostDataFence {
   /** The manifest was gone together with the data, as after `kubeadm reset`. The next one is from the operator. */
   #isSetUpAnew = false;
   #isStray = false;
+  #hadDataAtMs = -Infinity;
 
   constructor(options: LostDataOptions) {
     this.#options = options;
@@ -68,6 +70,7 @@ export class LostDataFence {
     const start = await emptyStart.assess();
     if (start !== undefined) return await this.#guardEmptyStart(start, signal);
     this.#isSetUpAnew = false;
+    this.#hadDataAtMs = this.#options.clock.now();
     const waitMs = kubelet === undefined ? USUAL_MS : KUBELET_MS;
     if (await this.#stopFoundedAgain(isAlone, signal)) return waitMs;
     if (await (isAlone ? this.#askAboutStray(signal) : this.#stopRefilled(signal))) return USUAL_MS;
@@ -84,7 +87,7 @@ export class LostDataFence {
       return KUBELET_MS;
     }
     if (kubelet === undefined || start.may === 'unknown') return KUBELET_MS;
-    if (await this.#mustKeepRunning(start, signal)) return RACE_MS;
+    if ((await this.#mustKeepRunning(start, signal)) || (await this.#mayBeReset(signal))) return RACE_MS;
     await this.#keepStopped('this host has lost the data of etcd', signal);
     // The stop takes so long that `kubeadm reset` can end meanwhile, and `kubeadm init` can begin.
     return (await this.#noteReset()) ? 0 : KUBELET_MS;
@@ -101,6 +104,12 @@ export class LostDataFence {
     // leader.
     if (peer === undefined && (await ownLog?.isBlank()) === true) return false;
     return hasProcess(await supervisor.state(signal));
+  }
+
+  /** `kubeadm reset` removes the data, stops the kubelet, and only then removes the manifests. */
+  async #mayBeReset(signal: AbortSignal): Promise<boolean> {
+    const { kubelet, clock } = this.#options;
+    return Math.abs(clock.now() - this.#hadDataAtMs) < RESET_MS && (await kubelet?.isDown(signal)) === true;
   }
 
   /** Without the record of a log, the check before the kubelet lets `kubeadm init` pass, too. */

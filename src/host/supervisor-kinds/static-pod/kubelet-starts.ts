@@ -23,6 +23,7 @@ export function kubeletStarts(section: SectionOf<'static-pod'>, host: HostSectio
         (pod) => pod !== undefined,
         () => true,
       ),
+    isDown: async (signal) => (await new Kubelet(section).findProblem(signal)) !== undefined,
     usesOtherData: () => usesOtherData(manifest, host).catch(() => false),
     fenceBeforeStart: async (fence, context) => {
       const etcd = new SupervisedPod({ manifest, graceMs: 0 }, new Kubelet(section), context);
