@@ -134,7 +134,7 @@ const PURE = {
   ],
   'backup/archive': ['choose-start', 'piece-retention'],
   'backup/changes': ['choose-cluster'],
-  'backup/pieces': ['coverage'],
+  'backup/pieces': ['coverage', 'find-hole'],
   'backup/points': [
     'choose-point',
     'compare-replayed',
@@ -145,7 +145,7 @@ const PURE = {
   ],
   'cli/changes': ['find-deletions', 'way-back'],
   'host/config': ['find-kit-gap'],
-  'recovery/sources': ['choose-history', 'choose-source'],
+  'recovery/sources': ['choose-history', 'choose-source', 'find-unread'],
   'recovery/rejoin': ['assess-etcd', 'decide-join', 'lost-hosts', 'may-add-member'],
   'recovery/release': ['decide-release'],
   'recovery/keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],

@@ -61,7 +61,7 @@ groups:
           runbook_url: docs/monitoring.md#lifeboatwritesatrisk
 
       - alert: LifeboatLogProblem
-        expr: etcd_lifeboat_problem{problem=~"log-not-followed|log-not-offsite|log-no-base|log-proof-failed|log-stays-on-hosts"} == 1
+        expr: etcd_lifeboat_problem{problem=~"offsite-copy-lost|backups-unchecked|log-hole|log-no-replay|log-window-cut|log-not-followed|log-not-offsite|log-no-base|log-proof-failed|log-stays-on-hosts"} == 1
         for: 10m
         labels:
           severity: warning

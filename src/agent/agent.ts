@@ -5,6 +5,7 @@ import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
 import { withoutStraySnapshots } from '../recovery/start-guard/own-stray.ts';
+import { RegularBackupCheck } from './background/check-backups.ts';
 import { followLog } from './background/follow-log.ts';
 import { watchCluster } from './background/record-members.ts';
 import { repeatWrite } from './background/repeat-write.ts';
@@ -197,7 +198,9 @@ async function openServices(
   opened.repeat(repeatWrite('the record of snapshots', opening.activity));
   const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   opened.repeat(watchCluster({ ...base, config }));
-  const ofLog = followLog({ ...base, ...started, points: pointContextOf(options, base) }, opened);
+  const following = { ...base, ...started, points: pointContextOf(options, base) };
+  const ofLog = { ...followLog(following, opened), backupCheck: new RegularBackupCheck(following) };
+  opened.repeat(ofLog.backupCheck.job);
   opened.repeat(watchHistories({ ...base, config }));
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {
@@ -208,7 +211,7 @@ async function openServices(
     await testRestoreSchedule?.close();
   });
   opened.onClose('test restore listener', stopForRestores({ ...base, log }));
-  const monitor = openMonitor({ ...base, ...started, schedule, testRestoreSchedule });
+  const monitor = openMonitor({ ...base, ...started, ...ofLog, schedule, testRestoreSchedule });
   opened.onClose('monitor', () => {
     monitor.close();
   });

@@ -365,6 +365,16 @@ export const ERROR_CODES = {
     exitStatus: 3,
     hint: 'Nothing was changed. Choose a time before or after the gap. A restore leaves a gap of seconds. A host that is down can have the missing pieces.',
   },
+  BACKUP_INCOMPLETE: {
+    retryable: true,
+    exitStatus: 1,
+    hint: 'If the cluster runs, `lifeboat doctor --all` lets its agents find the hole and mend it. Then check again.',
+  },
+  SOURCE_UNREADABLE: {
+    retryable: true,
+    exitStatus: 1,
+    hint: 'Nothing was changed, and the data can still be there. Bring back the host or the off-site store that the message names, and repeat the command.',
+  },
   POINT_UNAVAILABLE: {
     retryable: false,
     exitStatus: 3,

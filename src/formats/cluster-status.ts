@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { hostVitals } from './host-vitals.ts';
 import { agentName, isoTime, revision, versionText } from './identifiers.ts';
-import { atRisk, coveredList } from './log-status.ts';
+import { atRisk, coveredList, recoveryVerdict } from './log-status.ts';
 import { operationView } from './operation-view.ts';
 import { problem } from './problem.ts';
 import { proposal } from './restore-plan.ts';
@@ -35,6 +35,8 @@ export const hostSummary = z.object({
   offsiteDataAt: isoTime.optional(),
   /** In a cluster's status, only on hosts with the data of that cluster. Missing from agents of earlier releases. */
   atRisk: atRisk.optional(),
+  /** Missing from agents of earlier releases. */
+  recovery: recoveryVerdict.optional(),
   /** From the log on this host. */
   covered: coveredList.optional(),
   /** The snapshots that this host took, by hour and day. */

@@ -17,7 +17,7 @@ import {
   sizeBytes,
   snapshotId,
 } from './identifiers.ts';
-import { atRisk, logStatus } from './log-status.ts';
+import { atRisk, logStatus, recoveryVerdict } from './log-status.ts';
 import { joinPlan, joinRequest } from './membership.ts';
 import { OFFSITE_METHODS } from './offsite/offsite-methods.ts';
 import { storeFindings } from './offsite/store-claim.ts';
@@ -151,6 +151,7 @@ export const agentStatus = z.object({
     .optional(),
   /** What would be lost if all disks failed now, as far as this host knows. */
   atRisk: atRisk.optional(),
+  recovery: recoveryVerdict.optional(),
   /** Missing without `snapshots.log`. */
   log: logStatus.optional(),
   schedule: scheduleStatus.optional(),

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { agentName, isoTime } from './identifiers.ts';
+import { atRisk } from './log-status.ts';
 import { repairStep } from './problem.ts';
 
 export const MAX_HINT_LENGTH = 2048;
@@ -19,6 +20,8 @@ export const doctorCheck = z.object({
   hint: z.string().max(MAX_HINT_LENGTH).optional(),
   /** The steps in `hint`, if the finding is one of the `problems` of the status. */
   steps: z.array(repairStep).max(128).optional(),
+  /** Only in `snapshots.loss`. */
+  atRisk: atRisk.optional(),
 });
 export type DoctorCheck = z.infer<typeof doctorCheck>;
 export type CheckStatus = z.infer<typeof status>;

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { endedHistories } from './history.ts';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
 import { limitedRecord } from './limited-record.ts';
-import { atRisk, logStatus } from './log-status.ts';
+import { atRisk, backupFindings, logStatus } from './log-status.ts';
 import { disagreement } from './member-agreement.ts';
 import { storeFindings } from './offsite/store-claim.ts';
 
@@ -78,6 +78,7 @@ export const hostVitals = z.object({
   offsiteHashes: limitedRecord(64, z.string().max(64)).optional(),
   offsite: storeFindings.optional(),
   atRisk: atRisk.optional(),
+  backups: backupFindings.optional(),
   /** Missing without `snapshots.log`. */
   log: logStatus.optional(),
 });

@@ -4,7 +4,7 @@ import { shellCommand, shellWord } from '../base/shell-word.ts';
 // A recommended command, with its only printer and parser. Plans and messages carry it as text,
 // because earlier releases refuse new fields. The page runs this file in browsers.
 
-const POINT = ['--at', '--revision', '--history'] as const;
+const POINT = ['--at', '--revision', '--history', '--skip-unreadable'] as const;
 const SOURCE = [...POINT, '--snapshot', '--from-member', '--skip-hash-check', '--reason'] as const;
 const ALLOW = ['--allow-foreign', '--allow-newer-snapshot', '--allow-untested-etcd'] as const;
 const CLUSTER = ['--without', '--disarm-alarms', '--bump-revision', '--no-bump-revision'] as const;

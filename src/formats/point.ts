@@ -5,7 +5,12 @@ import { replayCheck, snapshotManifest } from './snapshot-manifest.ts';
 
 /** `--at` or `--revision`. The command turns a time into UTC, because the agent can have another time zone. */
 export const wantedPoint = z.discriminatedUnion('by', [
-  z.strictObject({ by: z.literal('now'), history: historyId.optional() }),
+  z.strictObject({
+    by: z.literal('now'),
+    history: historyId.optional(),
+    /** `--skip-unreadable` */
+    skipsUnreadable: z.literal(true).optional(),
+  }),
   z.strictObject({ by: z.literal('time'), atMs: z.int().nonnegative() }),
   /** With `snapshot`, the revision is taken only from that snapshot. */
   z.strictObject({

@@ -17,10 +17,15 @@ export const PROBLEM_IDS = [
   'offsite-read-only',
   'offsite-shared',
   'no-offsite-copy',
+  'offsite-copy-lost',
+  'backups-unchecked',
+  'log-hole',
   'log-not-followed',
   'log-not-offsite',
   'log-no-base',
+  'log-no-replay',
   'log-proof-failed',
+  'log-window-cut',
   'log-stays-on-hosts',
 ] as const;
 export type ProblemId = (typeof PROBLEM_IDS)[number];

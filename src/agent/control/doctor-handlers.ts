@@ -84,6 +84,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       vitals: async (reading, signal) => {
         // `readOwnVitals` waits only a moment for this, and then takes the last known state.
         await parts.audit.refresh().catch(() => undefined);
+        await parts.backupCheck.lookNow(signal);
         return await readOwnVitals(parts, reading, signal);
       },
       listenerProblem: parts.listener?.problem,

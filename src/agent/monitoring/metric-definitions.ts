@@ -79,6 +79,10 @@ export const METRICS = {
     type: 'gauge',
     help: 'Age at which the newest off-site copy counts as stale: twice snapshots.offsite.everyMinutes. Missing if no copies are configured.',
   },
+  etcd_lifeboat_recoverable: {
+    type: 'gauge',
+    help: '1 if the last check of the disks and the off-site store found that a recovery would work, and would lose no more than the schedules explain. Otherwise 0.',
+  },
   etcd_lifeboat_writes_at_risk_seconds: {
     type: 'gauge',
     help: 'What would be lost if all disks failed now: the oldest acknowledged write that the off-site store lacks is at most this old. 0 if the store has all writes. +Inf without a store. Missing while this host cannot tell.',

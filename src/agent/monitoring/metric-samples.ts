@@ -82,10 +82,11 @@ function offsiteSamples({ offsite }: AgentStatus): Sample[] {
   ];
 }
 
-function riskSamples({ atRisk }: AgentStatus): Sample[] {
+function riskSamples({ atRisk, recovery }: AgentStatus): Sample[] {
   const lost = atRisk?.what === 'everything' ? Infinity : atRisk?.seconds;
   const limit = atRisk?.limitSeconds;
   return [
+    sample('etcd_lifeboat_recoverable', Number(recovery?.passed ?? false)),
     ...(lost === undefined ? [] : [sample('etcd_lifeboat_writes_at_risk_seconds', lost)]),
     ...(limit === undefined ? [] : [sample('etcd_lifeboat_writes_at_risk_limit_seconds', limit)]),
   ];

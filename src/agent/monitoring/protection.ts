@@ -5,7 +5,7 @@ import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import { writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
+import { checkedRisk, writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
 import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
@@ -13,6 +13,7 @@ import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
 export type ProtectionParts = Pick<
   AgentParts,
   | 'archive'
+  | 'backupCheck'
   | 'catalog'
   | 'config'
   | 'etcd'
@@ -37,6 +38,7 @@ export class Protection {
   readonly #startedAtMs: number;
   /** The last time at which nothing would have been lost. */
   #completeAtMs: number | undefined;
+  #copyTakenAt = '';
 
   constructor(parts: ProtectionParts, signal: AbortSignal) {
     this.#parts = parts;
@@ -51,10 +53,13 @@ export class Protection {
   }
 
   /** Returns the writes at risk and the log's status. A silent member gives no `reading`. */
-  async read(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'log'>> {
+  async read(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>> {
     const [stored] = await Promise.all([this.#readStored(), this.#catchUp(reading)]);
-    const atRisk = this.#measure(reading);
+    const { found } = this.#parts.backupCheck;
+    const { loss: _, ...backups } = found;
+    const atRisk = checkedRisk(this.#measure(reading), found, this.#parts.clock.now());
     return {
+      backups,
       atRisk: { ...atRisk, limitSeconds: this.#limitSeconds() },
       log: this.#describe(reading, stored),
     };
@@ -68,10 +73,18 @@ export class Protection {
   }
 
   #measure(reading: MemberReading | undefined): AtRisk {
+    this.#forgetLostCopy();
     const facts = this.#factsWith(reading);
     const { sinceMs = this.#completeAtMs, ...atRisk } = writesAtRisk(facts, this.#parts.clock.now());
     this.#completeAtMs = sinceMs;
     return atRisk.what === 'writes' && this.#awaitsUploads() ? { what: 'unknown' } : atRisk;
+  }
+
+  /** If the newest copy is an older one than before, the store no longer has what it had. */
+  #forgetLostCopy(): void {
+    const takenAt = this.#parts.offsite?.state.newest?.takenAt ?? '';
+    if (takenAt < this.#copyTakenAt) this.#completeAtMs = undefined;
+    this.#copyTakenAt = takenAt;
   }
 
   #factsWith(reading: MemberReading | undefined): RiskFacts {

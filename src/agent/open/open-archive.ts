@@ -5,7 +5,7 @@ import type { LogSource } from '../../backup/pieces/log-source.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { readCheckpoint } from '../../host/temporary-etcd/replay-entries.ts';
+import { readCheckpoint, recoveryBytesOf } from '../../host/temporary-etcd/replay-entries.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { HistoryWatch } from '../parts/history-watch.ts';
@@ -41,6 +41,7 @@ function openPieces(
     windowMs: settings.windowHours * 3_600_000,
     maxSizeBytes: settings.maxSizeMiB * 1024 * 1024,
     bases: async () => localBasesOf(await catalog.list()),
+    recoveryBytes: async () => recoveryBytesOf((await catalog.newestVerified())?.sizeBytes ?? 0),
     lineage: () => history.record,
     readDatabase: (signal) => readCheckpoint(threadProgram, config.etcd.dataDir, signal),
     isStray: (signal) => stray.isStray(signal),

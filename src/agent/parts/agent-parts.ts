@@ -4,6 +4,7 @@ import type { KeepPolicy } from '../../backup/catalog/keep-rules.ts';
 import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
 import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import type { CheckedStore } from '../../backup/offsite/store-check.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import type { Schedule } from '../../backup/schedule/start-schedule.ts';
 import type { RemoteCalls } from '../../backup/stores/remote-calls.ts';
@@ -14,6 +15,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Progress } from '../../formats/control.ts';
+import type { BackupFindings } from '../../formats/log-status.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Config } from '../../host/config/config-schema.ts';
@@ -34,6 +36,13 @@ import type { ConfigInForce } from '../reload/config-in-force.ts';
 import type { ActivityLog } from './activity-log.ts';
 import type { HistoryWatch } from './history-watch.ts';
 import type { ListenerState, Monitor } from './monitor-facts.ts';
+
+/** The check of the files that a recovery needs. */
+export interface BackupCheck {
+  readonly found: BackupFindings & CheckedStore;
+  /** Checks again, and also reads the pieces. A failure sets `found.unchecked`. */
+  lookNow(signal: AbortSignal): Promise<void>;
+}
 
 /** The off-site copies. */
 export interface Offsite {
@@ -94,6 +103,7 @@ export interface AgentParts {
   readonly offsite: Offsite | undefined;
   /** The log in the off-site store. `undefined` without a store, or without `snapshots.log`. */
   readonly logUploads: LogUploads | undefined;
+  readonly backupCheck: BackupCheck;
   readonly schedule: Schedule | undefined;
   /** The schedule of the test restores. */
   readonly testRestoreSchedule: Schedule | undefined;

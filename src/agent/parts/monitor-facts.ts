@@ -29,7 +29,7 @@ export interface Monitor {
   /** As `EtcdClient.quotaBytes`. */
   quotaBytes(): Promise<number | undefined>;
   /** What the store lacks, and what the log covers. `reading` is `undefined` if the member does not respond. */
-  protection(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'log'>>;
+  protection(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>>;
   /** Stops the programs that a check has started. */
   close(): void;
 }

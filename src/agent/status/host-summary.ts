@@ -26,6 +26,7 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     ...(undated.length === 0 ? {} : { undated }),
     ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
     ...protectionOf(vitals),
+    recovery: status.recovery,
     activity: [...parts.activity.periods],
     vitals,
   };

@@ -8,6 +8,7 @@ import { isUnanswered } from '../../base/within-time.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import type { DoctorCheck } from '../../formats/doctor-report.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
+import { judgeRecovery } from '../../health/advice/backup-problems.ts';
 import { fenceStatusOf } from '../../health/advice/describe-fence.ts';
 import { findOwnProblems } from '../../health/advice/find-problems.ts';
 import type { KnownProblem } from '../../health/advice/problem-facts.ts';
@@ -37,6 +38,7 @@ export async function readHost(
     parts.monitor.earlyProblems(),
   ]);
   const fence = fenceStatusOf(parts.fence.view, parts.joins.unfinished);
+  const problems = findOwnProblems(config, vitals);
   const status = {
     agent: config.agent.name,
     release,
@@ -59,12 +61,13 @@ export async function readHost(
           },
         }),
     atRisk: vitals.atRisk,
+    recovery: judgeRecovery(vitals, problems, parts.offsite?.state.waiting?.problem),
     log: vitals.log,
     ...schedulesStatus(parts),
     peers: peersStatus(parts),
     operations: operations.views().slice(0, 3),
     audit: parts.audit.state,
-    ...findingsOf(findOwnProblems(config, vitals), early),
+    ...findingsOf(problems, early),
     ...(listener === undefined ? {} : { monitoring: listener }),
   };
   return { status: { ...status, checks: await parts.monitor.checks(status) }, vitals };

@@ -200,6 +200,7 @@ export class Archive implements LogArchive {
       etcdVersion: this.#member.version,
       isContinued: this.#follower.isContinued,
       isCurrent: this.#follower.isCurrent,
+      cut: this.keeper.cut.current,
       repeated: this.#steps.repeated,
       ...(problem === undefined ? { lookedAtMs: startedMs } : {}),
     };

@@ -1,4 +1,5 @@
 import type { ChainId } from '../../formats/log-piece.ts';
+import type { WindowCut } from '../../formats/log-status.ts';
 import type { TimeRange } from '../pieces/coverage.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { LogSource } from '../pieces/log-source.ts';
@@ -23,6 +24,7 @@ export interface ArchiveState {
   readonly doubtedIndex?: number | undefined;
   /** The last doubted entry after which this host has a base. The store then needs one too. */
   readonly renewedIndex?: number | undefined;
+  readonly cut?: WindowCut | undefined;
   readonly repeated?: readonly TimeRange[] | undefined;
 }
 

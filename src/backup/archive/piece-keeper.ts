@@ -5,6 +5,7 @@ import type { Log } from '../../base/log/log.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import { openHistories } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
+import { CutRecord } from './cut-record.ts';
 import {
   bytesOfPieces,
   chainsIn,
@@ -21,18 +22,21 @@ export interface KeeperOptions extends LogLimits {
   readonly lineage: () => Pick<LineageRecord, 'generations' | 'histories'>;
   /** Returns the space that must stay free for etcd. */
   readonly reservedBytes: () => Promise<number>;
+  /** Returns the space for a replay and a restore. Default: none. */
+  readonly recoveryBytes?: () => Promise<number>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 const TIDY_EVERY_MS = 60_000;
 
-/** Removes pieces that are older than the window, over the size limit, or in etcd's way. */
+/** Removes pieces that are older than the window, over the size limit, or in the way of etcd or a recovery. */
 export class PieceKeeper {
   /** The name of the piece that the log continues. The archive sets it, and it never expires. */
   newest: string | undefined;
   /** Whether the last cleanup found that the newest piece needs a new base. */
   needsBase = false;
+  readonly cut: CutRecord;
   readonly #pieces: StoredPieces;
   readonly #writer: PieceWriter;
   readonly #options: KeeperOptions;
@@ -42,6 +46,7 @@ export class PieceKeeper {
   #reservedBytes: number | undefined;
 
   constructor(pieces: StoredPieces, writer: PieceWriter, options: KeeperOptions) {
+    this.cut = new CutRecord(pieces.directory, options);
     this.#pieces = pieces;
     this.#writer = writer;
     this.#options = options;
@@ -96,18 +101,37 @@ export class PieceKeeper {
       await this.#free(missingBytes);
   }
 
+  /** Returns how much more free space a replay and a restore would need. */
+  async missingForRecovery(): Promise<number> {
+    const { reservedBytes, recoveryBytes } = this.#options;
+    const neededBytes = (this.#reservedBytes ??= await reservedBytes()) + ((await recoveryBytes?.()) ?? 0);
+    return neededBytes - (await freeSpaceBytes(this.#pieces.snapshotDirectory));
+  }
+
+  /**
+   * Gives up the oldest times for the space of a recovery, if that suffices. The pieces after the
+   * last base are what it would replay, so they can go only after a new base.
+   */
+  async #leaveRoomForRecovery({ kept, spare }: PieceRetention): Promise<void> {
+    const missingBytes = await this.missingForRecovery();
+    if (missingBytes <= 0) return;
+    if (bytesOfPieces(spare) >= missingBytes) await this.#free(missingBytes + this.#stepBytes, spare);
+    else this.needsBase ||= bytesOfPieces(kept) >= missingBytes + this.#stepBytes;
+  }
+
   /** Removes the oldest pieces until `missingBytes` are freed. Keeps the newest piece. */
-  async #free(missingBytes: number): Promise<void> {
+  async #free(missingBytes: number, among?: readonly PieceSummary[]): Promise<void> {
     const { expired, kept } = await this.decide();
     const chosen: PieceSummary[] = [];
     let freedBytes = 0;
-    for (const piece of [...expired, ...kept].filter(({ name }) => name !== this.newest)) {
+    for (const piece of (among ?? [...expired, ...kept]).filter(({ name }) => name !== this.newest)) {
       if (freedBytes >= missingBytes) break;
       chosen.push(piece);
       freedBytes += piece.sizeBytes;
     }
     if (chosen.length === 0) return;
     await this.#remove(chosen);
+    await this.cut.note('space', chosen, [...expired, ...kept]);
     this.#options.log.warn({ freedBytes }, 'removed the oldest pieces of the log, because space is short');
     this.makeDue();
   }
@@ -118,10 +142,14 @@ export class PieceKeeper {
 
   async #tidy(): Promise<void> {
     [this.#tidiedMs, this.#addedBytes, this.#reservedBytes] = [this.#options.clock.now(), 0, undefined];
-    const { expired, kept, needsBase } = await this.decide();
+    const retention = await this.decide();
+    const { expired, kept, overLimit, needsBase } = retention;
     this.#isNewestMissing = this.newest !== undefined && !kept.some(({ name }) => name === this.newest);
     this.needsBase = needsBase;
     await this.#remove(expired);
+    await this.cut.load();
+    await this.cut.note('size', overLimit, [...overLimit, ...kept]);
+    await this.#leaveRoomForRecovery(retention);
   }
 
   /** Removes pieces if a write would leave etcd too little space. True if there was enough. */

@@ -33,6 +33,10 @@ export interface PieceRetention {
   readonly expired: readonly PieceSummary[];
   /** The pieces to keep, in the order in which they are removed if space is short. */
   readonly kept: readonly PieceSummary[];
+  /** The expired pieces that only the size limit removes. */
+  readonly overLimit: readonly PieceSummary[];
+  /** The kept pieces that a replay to the end of a history does not need. */
+  readonly spare: readonly PieceSummary[];
   /** The snapshots with which the kept pieces begin, now and when the window has moved on. */
   readonly baseIds: readonly string[];
   /** Whether the newest piece has no base, or one so old that the limits will soon remove the pieces after it. */
@@ -60,10 +64,13 @@ export function decidePieceRetention(facts: RetentionFacts): PieceRetention {
   kept.push(...held);
   const stretches = stretchesIn(kept);
   const current = stretches.find(({ pieces }) => pieces.some(({ name }) => name === facts.newest));
+  const needed = new Set([...held, ...(current === undefined ? kept : afterLastBase(current, facts))]);
   const isKept = new Set(kept);
   return {
     expired: stretchesIn(facts.pieces).flatMap(({ pieces }) => pieces.filter((piece) => !isKept.has(piece))),
     kept,
+    overLimit: inWindow.filter((piece) => !isKept.has(piece)),
+    spare: kept.filter((piece) => !needed.has(piece)),
     baseIds: stretches.flatMap((stretch) => basesToKeep(stretch, facts).map(({ id }) => id)),
     needsBase: current !== undefined && needsBase(current, facts),
   };
@@ -102,6 +109,11 @@ function heldEndOf(chain: readonly PieceSummary[], facts: RetentionFacts): Piece
     ...stretchesOf(chain).flatMap((stretch) => basesIn(stretch, facts).map(({ index }) => index)),
   );
   return chain.filter(({ lastIndex }) => lastIndex >= baseIndex);
+}
+
+function afterLastBase(stretch: Stretch, facts: RetentionFacts): PieceSummary[] {
+  const baseIndex = basesIn(stretch, facts).at(-1)?.index ?? 0;
+  return stretch.pieces.filter(({ lastIndex }) => lastIndex >= baseIndex);
 }
 
 function neededOf(stretch: Stretch, facts: RetentionFacts): readonly PieceSummary[] {

@@ -1,4 +1,4 @@
-import { open } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
@@ -82,6 +82,14 @@ export class StoredPieces implements LogSource {
       else found.left.push({ path: this.pathOf(chain, name), summary: await this.#scan(chain, firstIndex) });
     }
     return found;
+  }
+
+  /** Whether the file of a listed piece has all of its bytes. False also if it was closed since. */
+  async hasSizeOf(piece: PieceSummary): Promise<boolean> {
+    const name =
+      piece.name === this.open?.summary.name ? openFileName(piece.firstIndex) : closedFileName(piece);
+    const file = await lookAt(this.snapshotDirectory, () => ifPresent(stat(this.pathOf(piece, name))));
+    return (file?.size ?? 0) >= piece.sizeBytes;
   }
 
   pathOf(chain: ChainId, fileName = ''): string {

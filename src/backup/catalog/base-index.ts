@@ -29,11 +29,14 @@ export function hasExactIndex({ history }: SnapshotManifest): boolean {
   return history?.index !== undefined && history.lastIndex === undefined;
 }
 
+/** Whether a snapshot names the history of a chain, or none. */
+export function isInHistory(manifest: SnapshotManifest, chain: ChainId): boolean {
+  return manifest.clusterId === chain.clusterId && !namesOtherHistory(manifest, { history: chain });
+}
+
 /** Whether a snapshot can be a base of a chain, at this entry or later. */
 export function isBaseFrom(manifest: SnapshotManifest, chain: ChainId, index: number): boolean {
-  const isOfChain =
-    manifest.clusterId === chain.clusterId && !namesOtherHistory(manifest, { history: chain });
-  return isOfChain && (baseIndexOf(manifest) ?? -Infinity) >= index;
+  return isInHistory(manifest, chain) && (baseIndexOf(manifest) ?? -Infinity) >= index;
 }
 
 /** Whether a snapshot is the first base of a restored cluster. No other copy has an index. */

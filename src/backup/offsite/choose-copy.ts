@@ -11,6 +11,7 @@ import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-mani
 import { onlyDisputed } from '../catalog/find-latest.ts';
 import { isSameButForEnding } from '../catalog/snapshot-id.ts';
 import { hasAllOf } from '../catalog/state-beside-keys.ts';
+import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import { findNewestCopy, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
@@ -215,4 +216,14 @@ export function findNewerUnusable(
     .filter((id) => isSnapshotId(id) && id > latest.id)
     .sort()
     .at(-1);
+}
+
+/** Returns the copies that the store lists, but does not give. They can be sound. */
+export function unreadCopiesIn({ unusable }: Pick<OffsiteCopies, 'unusable'>): UnusableSnapshot[] {
+  return unusable.filter(({ state }) => state === 'unreadable' || state === 'archived');
+}
+
+/** Returns the revision in the ID of a snapshot, or 0. */
+export function revisionInId(id: string): number {
+  return Number(/-r(\d+)-[0-9a-f]+$/.exec(id)?.[1] ?? 0);
 }

@@ -132,6 +132,7 @@ export class CopyReader {
     const failures: string[] = [];
     const copy = {
       ...signed,
+      ...(data.storedAtMs > signed.storedAtMs && { isRewritten: true as const }),
       ...(await this.#judge(signed)),
       ...(await this.#pinAndMark(directory, failures)),
       ...(await this.#booted(directory, manifest, failures)),

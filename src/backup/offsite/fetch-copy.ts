@@ -12,6 +12,8 @@ import {
   findNewerUnusable,
   findNewestOfAll,
   listedCopy,
+  revisionInId,
+  unreadCopiesIn,
 } from './choose-copy.ts';
 import { openFiles } from './copy-files.ts';
 import { dataNameOf } from './copy-names.ts';
@@ -47,8 +49,8 @@ export interface FetchedCopy {
   readonly otherClusterId?: string;
 }
 
-/** `REMOTE_REFUSED`: the list worked, so this file is archived, or its KMS key is disabled. */
-const FAULTS_OF_ONE_COPY = ['SNAPSHOT_DAMAGED', 'IDENTITY_REJECTED', 'REMOTE_REFUSED'];
+/** The list has worked, so an error of the store can be about this one file. */
+const FAULTS_OF_ONE_COPY = ['SNAPSHOT_DAMAGED', 'IDENTITY_REJECTED', 'REMOTE_REFUSED', 'REMOTE_UNAVAILABLE'];
 
 /** Two downloads of the same copy would write the same file. */
 const downloads = new OneAtATime();
@@ -73,6 +75,7 @@ export async function fetchCopy(
     ? listCopiesForLatest(context, options.signal)
     : listCopies(context, options.signal, isSnapshotId(which) ? which : undefined));
   const copy = isLatest ? chooseLatestToFetch(listed, context) : chooseCopy(listed, which);
+  if (isLatest) requireNoNewerUnread(listed, copy);
   options.onProgress({ phase: 'waiting for another download' });
   try {
     const fetched = await downloads.run(async () => {
@@ -84,6 +87,16 @@ export async function fetchCopy(
   } catch (error) {
     throw withOtherCopy(error, listed, copy.id);
   }
+}
+
+function requireNoNewerUnread(listed: OffsiteCopies, latest: SnapshotManifest): void {
+  const newer = unreadCopiesIn(listed).find(({ id }) => id > latest.id && revisionInId(id) > latest.revision);
+  if (newer === undefined) return;
+  const way = `To go on with revision ${latest.revision}, run \`${commandText(fetchCommand(latest.id))}\``;
+  throw new AgentError(
+    'SOURCE_UNREADABLE',
+    `the newer copy ${newer.id} cannot be read: ${newer.problem}. ${way}`,
+  );
 }
 
 /** A restore needs only the snapshot, so a problem with the included files does not fail the fetch. */

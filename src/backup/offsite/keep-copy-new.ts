@@ -45,8 +45,7 @@ export interface CopyState {
   newestAt?: string;
   /** The time of the data in this copy. Unknown for an imported or copied file. */
   dataAt?: string | undefined;
-  /** Where the data of this copy ends. */
-  newest?: Pick<SnapshotManifest, 'clusterId' | 'revision' | 'consistentIndex'>;
+  newest?: SnapshotManifest;
   /** What this host does now, and since when there was no progress. */
   running?: TransferProgress & { readonly at: string };
   /** Why the last attempt failed. `since`: the first failure after the last success. */

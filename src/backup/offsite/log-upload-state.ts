@@ -1,5 +1,6 @@
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
+import type { Hole } from '../pieces/find-hole.ts';
 
 /** The newest entries without a gap that the store has. */
 export interface StoredEnd extends ChainId {
@@ -40,6 +41,10 @@ export interface LogUploads {
   readonly state: LogUploadState;
   /** Reads the newest entries of the member, so that `state` counts those that write nothing. Uploads nothing. */
   lookNow(signal: AbortSignal): Promise<void>;
+  /** What the hosts have stored of the member's chain. Missing until the store has a base. */
+  readonly uploaded: { readonly chain: ChainId; readonly lastIndex: number } | undefined;
+  /** Uploads entries again that the store has lost. Returns false if this host lacks one. */
+  refill(hole: Hole, signal: AbortSignal): Promise<boolean>;
   /** Takes what a peer knows about the store, and returns what this host knows. */
   exchange(message: StoredLogExchange, signal: AbortSignal): Promise<StoredLogExchange>;
 }

@@ -6,12 +6,13 @@ import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
+import type { Hole } from '../pieces/find-hole.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';
 import { findMemberWithheld, findStoreWithheld, type UploadingMember } from './log/find-withheld.ts';
 import { PieceStore } from './log/piece-store.ts';
-import { endOf, patienceMs, type Lack } from './log/stored-facts.ts';
+import { endOf, patienceMs } from './log/stored-facts.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 
 /** How often the uploader checks for new entries. In an idle cluster, a check reads no file. */
@@ -73,6 +74,26 @@ export class LogUploader implements LogUploads {
     const withheld = findStoreWithheld(this.#context) ?? upload?.verdict?.withheld;
     if (withheld !== undefined || upload === undefined) return { withheld };
     return { ...describe(upload), problem: this.#problem };
+  }
+
+  get uploaded(): LogUploads['uploaded'] {
+    const { current, state } = this;
+    return current !== undefined && state.hasBase === true
+      ? { chain: current.chain, lastIndex: endOf(current.facts) }
+      : undefined;
+  }
+
+  async refill({ afterIndex, beforeIndex }: Hole, signal: AbortSignal): Promise<boolean> {
+    const { archive, recipients } = this.#context;
+    const upload = this.current;
+    if (upload === undefined || (await this.#isWithheld(upload, signal))) return false;
+    for (let index = afterIndex; index < beforeIndex - 1;) {
+      const source = archive.blocksAfter(upload.chain, index, signal);
+      const { blocks } = await collectBlocks(source, { beforeIndex, isEncrypted: recipients.length > 0 });
+      if ((blocks[0]?.firstIndex ?? Infinity) > index + 1) return false;
+      index = endOf(await this.#store.put(upload, blocks, signal));
+    }
+    return true;
   }
 
   async lookNow(signal: AbortSignal): Promise<void> {
@@ -179,7 +200,7 @@ export class LogUploader implements LogUploads {
   }
 
   /** Uploads one piece with entries that the store lacks. Returns whether more entries wait. */
-  async #put(upload: ChainUpload, lack: Lack, signal: AbortSignal): Promise<boolean> {
+  async #put(upload: ChainUpload, lack: Hole, signal: AbortSignal): Promise<boolean> {
     const { archive, recipients, identity, pass, log } = this.#context;
     const { afterIndex, beforeIndex } = lack;
     const source = archive.blocksAfter(upload.chain, afterIndex, signal);

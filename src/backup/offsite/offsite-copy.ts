@@ -26,6 +26,8 @@ export interface OffsiteCopy {
   readonly isFutureDated?: true;
   /** Its stored file is in an archive. Only a list of one ID has such a copy, so that a fetch can try it. */
   readonly isArchived?: true;
+  /** Its stored file is younger than its manifest, which a host stores last. */
+  readonly isRewritten?: true;
   /** Set if the store has the mark of a test restore, valid or not. */
   readonly bootedMark?: 'read' | 'unreadable';
 }

@@ -8,9 +8,10 @@ import { openSharedHeader } from '../sealing/shared-header.ts';
 import { KeptSession } from '../stores/kept-session.ts';
 import { CALLS_AT_ONCE } from '../stores/store-session.ts';
 import { readTrustInStore, type CopyTrust } from './copy-trust.ts';
-import type { OffsiteContext } from './offsite-context.ts';
 import { listPieces, type ListedTimes } from './log/list-pieces.ts';
+import { parsePieceName, type NamedPiece } from './log/piece-names.ts';
 import { downloadPiece, type CheckedPiece } from './log/sealed-piece.ts';
+import type { OffsiteContext } from './offsite-context.ts';
 
 const IDLE_MS = 3000;
 const AHEAD_BYTES = 8 << 20;
@@ -33,6 +34,8 @@ export class StoredLog implements LogSource {
   readonly name: string;
   /** Set after a read with no fitting key, which `readChain` reports only as a gap. */
   rejectedKey: AgentError | undefined;
+  /** The pieces that a list has left out, because the store did not give their bytes. */
+  readonly unread: (PieceSummary & { readonly problem: string })[] = [];
   readonly #options: StoredLogOptions;
   readonly #session: KeptSession;
   readonly #refused = new Map<string, string>();
@@ -60,13 +63,19 @@ export class StoredLog implements LogSource {
     return more > 1 ? [...all.slice(-MAX_NAMED), `${more} more objects of the log are not used`] : all;
   }
 
+  /** What the names of the refused objects claim. */
+  get refusedPieces(): NamedPiece[] {
+    return [...this.#refused.keys()].flatMap((name) => parsePieceName(name) ?? []);
+  }
+
   async list(times: ListedTimes, signal: AbortSignal): Promise<PieceSummary[]> {
-    const { pieces, refused } = await this.#session.use(signal, async (session) => {
+    const { pieces, refused, unread } = await this.#session.use(signal, async (session) => {
       const trust = (this.#trust = await readTrustInStore(this.#options.context, session));
       const isWanted = ({ name }: PieceSummary): boolean => !this.#refused.has(name);
       return await listPieces({ session, trust }, { ...times, isWanted });
     });
     for (const [name, problem] of refused) this.#refused.set(name, problem);
+    for (const piece of unread) this.unread.push({ ...piece, problem: refused.get(piece.name) ?? '' });
     return pieces.map(({ endMs: _, storedAtMs, ...summary }) => {
       this.#storedAtMs.set(summary.name, storedAtMs);
       return summary;
@@ -119,7 +128,7 @@ export class StoredLog implements LogSource {
     });
     if (!('problem' in found)) return found;
     this.#refused.set(name, found.problem);
-    throw damagedLog(found.problem);
+    throw found.isUnread ? new AgentError('REMOTE_REFUSED', found.problem) : damagedLog(found.problem);
   }
 
   async #fileKeyOf(bytes: Buffer, signal: AbortSignal): Promise<Uint8Array> {

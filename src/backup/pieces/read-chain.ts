@@ -45,6 +45,7 @@ interface Position {
  *
  * @throws {AgentError} `LOG_GAP` if no piece has an entry. `details.lastIndex` is the last entry that was read.
  *   `details.isOtherStart` says that a piece has the first entry, but not the link before it.
+ *   `details.isUnread` says that a piece with the entry is listed, and can be sound.
  */
 export async function* readChain(
   pieces: readonly Piece[],
@@ -53,9 +54,10 @@ export async function* readChain(
 ): AsyncGenerator<EntryRun> {
   const position: Position = { index: afterIndex, digest: undefined, link };
   const problems: string[] = [];
+  let unreadIndex = 0;
   let usable = pieces.filter((piece) => piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex);
   for (let route = piecesToRead(usable, afterIndex, lastIndex); position.index < lastIndex;) {
-    if (route.length === 0) throw gapAfter(position, problems);
+    if (route.length === 0) throw gapAfter(position, problems, unreadIndex > position.index);
     announce(route, signal);
     for (const piece of route) {
       try {
@@ -63,6 +65,7 @@ export async function* readChain(
       } catch (error) {
         signal.throwIfAborted();
         problems.push(`${piece.source.name}, ${piece.name}: ${asAgentError(error).message}`);
+        if (isUnread(error)) unreadIndex = Math.max(unreadIndex, piece.lastIndex);
         usable = usable.filter((other) => other !== piece);
         break;
       }
@@ -141,13 +144,30 @@ function requireSameHistory(
   return link ?? position.link;
 }
 
+/** Whether an error says nothing about a file itself, so that a later attempt can still read it. */
+export function isUnread(error: unknown): boolean {
+  const { code, details } = asAgentError(error);
+  return (
+    details['isUnread'] === true ||
+    /^(REMOTE_(?!FILE_)|PEER_|TRANSFER_|TIMED_OUT|FILE_|DIRECTORY_UNRESPONSIVE)/.test(code)
+  );
+}
+
 const MAX_PROBLEMS = 3;
 const OTHER_HISTORY = 'is from another history';
 
-function gapAfter({ index: lastIndex, digest }: Position, problems: readonly string[]): AgentError {
+function gapAfter(
+  { index: lastIndex, digest }: Position,
+  problems: readonly string[],
+  isUnread: boolean,
+): AgentError {
   const why = problems.length === 0 ? '' : `: ${problems.slice(-MAX_PROBLEMS).join('; ')}`;
   const isOtherStart = digest === undefined && problems.some((text) => text.endsWith(OTHER_HISTORY));
   return new AgentError('LOG_GAP', `no usable piece of the log has entry ${lastIndex + 1}${why}`, {
-    details: { lastIndex: `${lastIndex}`, ...(isOtherStart && { isOtherStart }) },
+    details: {
+      lastIndex: `${lastIndex}`,
+      ...(isOtherStart && { isOtherStart }),
+      ...(isUnread && { isUnread }),
+    },
   });
 }

@@ -1,4 +1,5 @@
 import type { CheckStatus, DoctorCheck, DoctorReport, HostReport } from '../../formats/doctor-report.ts';
+import { clusterAtRisk, riskText } from '../../health/assessment/writes-at-risk.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { indent } from '../terminal/table.ts';
@@ -29,6 +30,7 @@ export function doctorText({ hosts }: DoctorReport, paint: Paint): string[] {
     ...hosts.map((host) => headLine(host, paint)),
     ...(rows.length === 0 ? [] : ['', ...rowLines(rows, paint), '']),
     ...skippedLines(skipped, paint),
+    ...lossLines(checks),
     countLine(checks),
   ];
 }
@@ -53,6 +55,12 @@ function problemRows(checks: Group<HostCheck>, hostCount: number): DoctorCheck[]
       ? { ...check, found }
       : { id: check.id, status: check.status, found };
   });
+}
+
+/** Nothing if no host has a figure: the checks above then say why. */
+function lossLines(checks: readonly HostCheck[]): string[] {
+  const atRisk = clusterAtRisk(checks);
+  return atRisk.seconds === undefined ? [] : [`If all disks failed now, ${riskText(atRisk)} would be lost.`];
 }
 
 /** Only names the checks. Most do not apply to the host, or are skipped for a failure that stands above. */

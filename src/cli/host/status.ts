@@ -7,10 +7,11 @@ import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import { noAnswerText } from '../../base/within-time.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
+import type { RecoveryVerdict } from '../../formats/log-status.ts';
 import { STATUS_COMMAND } from '../../health/advice/commands.ts';
 import { isAboutLostData } from '../../health/advice/describe-fence.ts';
 import { snapshotAheadText, type SnapshotAhead } from '../../health/advice/find-snapshot-ahead.ts';
-import { coveredText, timeGapsOf, timeRangesOf, rangeText } from '../../health/assessment/covered-text.ts';
+import { coveredText, rangeText, timeGapsOf, timeRangesOf } from '../../health/assessment/covered-text.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { riskText } from '../../health/assessment/writes-at-risk.ts';
 import { shortIdOf } from '../ids/match-id.ts';
@@ -141,6 +142,7 @@ export function statusText(status: AgentStatus, nowMs: number, paint: Paint): st
         ...snapshotFields(status.snapshots, nowMs, paint),
         ...offsiteFields(status.offsite, nowMs, paint),
         ['at risk', status.atRisk && `${riskText(status.atRisk)}, if all disks failed now`],
+        ['recovery', status.recovery && recoveryText(status.recovery, nowMs)],
       ]),
     },
     { title: 'log', lines: formatFields(logFields(status.log)) },
@@ -297,6 +299,11 @@ function offsiteFields(
     ['WAITS', waiting && paint('red', waiting.problem)],
     ['waits since', waiting && `${formatAge(waiting.since, nowMs)}, ${nextAttempt(waiting, nowMs)}`],
   ];
+}
+
+function recoveryText({ why, checkedAt }: RecoveryVerdict, nowMs: number): string {
+  if (why !== undefined) return `not ensured. ${why}`;
+  return checkedAt === undefined ? 'would work' : `would work, checked ${formatAge(checkedAt, nowMs)}`;
 }
 
 function logFields(log: AgentStatus['log']): Field[] {

@@ -2,20 +2,26 @@ import { chooseCopy, chooseLatest, findNewerUnusable, listedCopy } from '../../b
 import { isTrusted, listCopiesForLatest, type OffsiteCopies } from '../../backup/offsite/list-copies.ts';
 import { formatAge } from '../../base/age.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { formatCount } from '../../base/units.ts';
+import { momentText } from '../../base/moment-text.ts';
+import { formatCount, formatCounted } from '../../base/units.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import type { Kit } from '../../host/config/parse-kit.ts';
 import type { Session } from '../session.ts';
-import { formatFields, indent } from '../terminal/table.ts';
+import { formatFields, indent, type Field } from '../terminal/table.ts';
+import { checkLogAfter, type CheckedLog } from './check-log.ts';
 import { downloadFiles, downloadSnapshot, NEW_HOST, withKit, type KitOptions } from './open-kit.ts';
 
 /**
  * Does what a recovery does, up to the restore: lists the store, checks the signatures, downloads the newest copy and
- * decrypts it. Uses nothing of this host, so that an incomplete kit also fails on a host of the cluster.
+ * the log after it, and decrypts them. Uses nothing of this host, so that an incomplete kit also fails on a host of the cluster.
  *
  * @throws {AgentError} The error of the step that failed. Its message names the step.
  */
-export async function checkKit(session: Session, file: string, options: KitOptions): Promise<number> {
+export async function checkKit(
+  session: Session,
+  file: string,
+  options: KitOptions & { readonly allPieces?: true },
+): Promise<number> {
   return await withKit(session, file, options, async (open) => {
     const { kit, location, signal } = open;
     const listed = await step(`the kit does not reach ${location}`, () => listCopiesForLatest(open, signal));
@@ -28,6 +34,9 @@ export async function checkKit(session: Session, file: string, options: KitOptio
     const included = await step(`${cannotOpen} its included files`, () =>
       downloadFiles(open, listedCopy(listed, copy)),
     );
+    const log = await step(`the kit opens ${id}, but not all writes after it`, () =>
+      checkLogAfter(open, copy, options.allPieces === true),
+    );
     const { files = [], problems = [] } = included ?? {};
     const facts = {
       id,
@@ -37,7 +46,7 @@ export async function checkKit(session: Session, file: string, options: KitOptio
       fileCount: files.length,
       filesLeftOut: problems,
     };
-    session.print({ file: kit.path, valid: true, location, copy: facts }, () => [
+    session.print({ file: kit.path, valid: true, location, copy: facts, log }, () => [
       `The kit with ${kit.path} works.`,
       ...indent(
         formatFields([
@@ -56,11 +65,24 @@ export async function checkKit(session: Session, file: string, options: KitOptio
               ...problems.map(({ path, problem }) => `it lacks ${path}: ${problem}`),
             ],
           ],
+          ...logFields(log, session.surroundings.clock.now()),
         ]),
       ),
     ]);
     return 0;
   });
+}
+
+function logFields({ until, pieceCount, unreadCount }: CheckedLog, nowMs: number): Field[] {
+  const opened = `opens ${formatCounted(pieceCount - unreadCount, 'piece')} after the copy`;
+  const unread =
+    unreadCount === 0
+      ? []
+      : [`${formatCount(unreadCount)} more are listed, and were not read: add --all-pieces`];
+  return [
+    ['log', pieceCount === 0 ? 'no piece follows the copy' : [opened, ...unread]],
+    ['would lose', `any write after ${momentText(Date.parse(until))}, ${formatAge(until, nowMs)}`],
+  ];
 }
 
 /** Fails if the kit cannot use the newest copy. A recovery would then take an older one, and lose data. */

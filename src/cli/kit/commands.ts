@@ -19,7 +19,8 @@ export function addKitCommands(program: Command, run: RunInSession): void {
     .description('Check what you keep for the loss of all hosts')
     .command('check')
     .description('Check that a recovery kit opens the newest off-site copy; needs no agent, and only reads')
-    .argument('<file>', 'recovery file of any host');
+    .argument('<file>', 'recovery file of any host')
+    .option('--all-pieces', 'read the whole log after the copy, also if it is long');
   addKitOptions(check).action((file: string, options: KitOptions, command: Command) =>
     run(command, async (session) => {
       // On demand, so that other commands start fast.

@@ -30,6 +30,7 @@ export function givenPlanFlags(options: PlanOptions): string[] {
     at: '--at',
     revision: '--revision',
     history: '--history',
+    skipUnreadable: '--skip-unreadable',
     file: '--file',
     fromMember: '--from-member',
     skipHashCheck: '--skip-hash-check',

@@ -8,7 +8,7 @@ import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
-import { HISTORY_OPTION, TIME_FORMS, withWholeId } from '../snapshot/point-options.ts';
+import { HISTORY_OPTION, SKIP_OPTION, TIME_FORMS, withWholeId } from '../snapshot/point-options.ts';
 import { confirmPlan, type Consequences } from '../terminal/confirm.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { isInteractive } from '../terminal/terminal.ts';
@@ -72,6 +72,7 @@ function addPlanOptions(command: Command): Command {
     .option('--at <time>', `restore this point: ${TIME_FORMS} (the default with the log)`)
     .option('--revision <n>', 'restore this revision, from the log or from inside a snapshot')
     .option('--history <id>', HISTORY_OPTION)
+    .option('--skip-unreadable', SKIP_OPTION)
     .option('--file <path>', 'restore this file on this host')
     .option('--from-member [agent]', 'restore the data of this member (default: the newest data)')
     .option('--skip-hash-check', 'accept a snapshot without a hash; requires --reason')

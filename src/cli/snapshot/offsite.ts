@@ -15,6 +15,7 @@ import { formatFields, indent } from '../terminal/table.ts';
 import {
   HISTORY_OPTION,
   pointLines,
+  SKIP_OPTION,
   TIME_FORMS,
   wantedPointOf,
   withWholeId,
@@ -50,6 +51,7 @@ export function addOffsiteCommands(snapshot: Command, run: RunInSession): void {
     .option('--at <time>', `make the snapshot of this point from the log: ${TIME_FORMS}`)
     .option('--revision <n>', 'make the snapshot of this revision, from the log or from inside a snapshot')
     .option('--history <id>', HISTORY_OPTION)
+    .option('--skip-unreadable', SKIP_OPTION)
     .option('--identity-file <path>', 'file with the secret key of age; - reads it from standard input')
     .action((id: string | undefined, options: FetchOptions, command: Command) =>
       run(command, (session) => fetchSnapshot(session, id, options)),

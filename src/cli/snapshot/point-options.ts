@@ -14,9 +14,11 @@ export interface PointOptions {
   readonly at?: string;
   readonly revision?: string;
   readonly history?: string;
+  readonly skipUnreadable?: true;
 }
 
 export const HISTORY_OPTION = 'use the end of this history, or its --revision';
+export const SKIP_OPTION = 'with --at now: go on if newer writes cannot be read';
 export const TIME_FORMS = '2026-12-26T16:59:57Z, 16:59:57, "10m ago" or now';
 
 /**
@@ -30,6 +32,13 @@ export function wantedPointOf(
   nowMs: number,
   snapshot?: string,
 ): WantedPoint | undefined {
+  const point = pointInHistory(options, nowMs, snapshot);
+  if (options.skipUnreadable !== true) return point;
+  if (point?.by !== 'now') throw new AgentError('USAGE', '--skip-unreadable needs `--at now` or --history');
+  return { ...point, skipsUnreadable: true };
+}
+
+function pointInHistory(options: PointOptions, nowMs: number, snapshot?: string): WantedPoint | undefined {
   const [point, history] = [pointOf(options, nowMs, snapshot), options.history?.trim().toLowerCase()];
   if (history === undefined) return point;
   if (!historyId.safeParse(history).success)

@@ -8,6 +8,7 @@ import { ETCD_PREFIX_OPTION, namespaceOption, objectQueryOf, type ObjectOptions 
 import {
   HISTORY_OPTION,
   parseRevision,
+  SKIP_OPTION,
   TIME_FORMS,
   wantedPointOf,
   type PointOptions,
@@ -47,6 +48,7 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     .option('--at <time>', `restore the keys as of this point: ${TIME_FORMS}`)
     .option('--revision <n>', 'restore the keys as of this revision (default: the latest in the snapshot)')
     .option('--history <id>', HISTORY_OPTION)
+    .option('--skip-unreadable', SKIP_OPTION)
     .option('--before-deletion', 'restore the keys as of the revision before they were deleted')
     .option('--missing', 'write only absent keys, and leave other values as they are')
     .option('--overwrite', 'replace keys that have another value in the cluster')

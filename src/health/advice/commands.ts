@@ -34,7 +34,8 @@ export function pointOptions(point: WantedPoint): NextOptions {
   if (point.by === 'revision')
     return { '--snapshot': point.snapshot, '--revision': String(point.revision), '--history': point.history };
   if (point.by === 'time') return { '--at': momentText(point.atMs) };
-  return point.history === undefined ? { '--at': 'now' } : { '--history': point.history };
+  const end = point.history === undefined ? { '--at': 'now' } : { '--history': point.history };
+  return { ...end, '--skip-unreadable': point.skipsUnreadable };
 }
 
 /** Makes the snapshot of a point in time from the off-site store. */

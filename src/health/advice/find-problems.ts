@@ -3,6 +3,7 @@ import type { HostVitals } from '../../formats/host-vitals.ts';
 import { commandText } from '../../formats/next-command.ts';
 import { PROBLEM_IDS, type RepairStep } from '../../formats/problem.ts';
 import { strayText } from '../assessment/find-strays.ts';
+import { backupProblems } from './backup-problems.ts';
 import { memberOptions, planWith, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
 import { isAboutLostData } from './describe-fence.ts';
@@ -30,6 +31,7 @@ export function findProblems(facts: ProblemFacts): KnownProblem[] {
     ...historyProblems(facts.hosts),
     ...facts.hosts.flatMap(auditProblems),
     ...offsiteProblems(facts.hosts),
+    ...backupProblems(facts.hosts),
     ...logProblems(facts.hosts),
   ]);
 }

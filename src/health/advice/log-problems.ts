@@ -102,7 +102,8 @@ function notOffsite(hosts: readonly Host[]): KnownProblem[] {
 /** Returns the hosts that follow the log and find too few of its writes in the store, unless one knows better. */
 function lateHosts(hosts: readonly Host[]): Host[] {
   const measuring = hosts.filter(
-    ({ log, atRisk }) => log?.notFollowed === undefined && atRisk?.seconds !== undefined,
+    ({ log, atRisk }) =>
+      log?.notFollowed === undefined && atRisk?.seconds !== undefined && atRisk.hasHole !== true,
   );
   const isLate = ({ atRisk }: Host): boolean => (atRisk?.seconds ?? 0) > (atRisk?.limitSeconds ?? Infinity);
   return measuring.every(isLate) ? measuring : [];

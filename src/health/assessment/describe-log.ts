@@ -43,6 +43,7 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
     sizeBytes: stored.pieces.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
     notFollowed,
     lacksBase: isDue && newest.bases.length === 0,
+    cut: archive.cut,
     failedProof: failedProofOf(stored.manifests),
   };
 }

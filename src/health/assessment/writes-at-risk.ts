@@ -1,7 +1,7 @@
 import { formatRoughAge, MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import { formatDuration } from '../../base/units.ts';
 import type { HostSummary } from '../../formats/cluster-status.ts';
-import type { AtRisk } from '../../formats/log-status.ts';
+import type { AtRisk, BackupFindings } from '../../formats/log-status.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
@@ -41,6 +41,19 @@ export function writesAtRisk(facts: RiskFacts, nowMs: number): AtRisk & { readon
   return { what: 'writes', seconds: Math.max(1, Math.ceil((nowMs - sinceMs) / 1000)), sinceMs };
 }
 
+/** Corrects the loss that follows from the uploads by what the last list of the store has shown. */
+export function checkedRisk(
+  believed: AtRisk,
+  { loss, unchecked }: BackupFindings & { readonly loss?: { readonly untilMs: number | undefined } },
+  nowMs: number,
+): AtRisk {
+  if (loss === undefined)
+    return unchecked !== undefined && believed.what === 'nothing' ? { what: 'unknown' } : believed;
+  if (loss.untilMs === undefined) return { what: 'everything', hasHole: true };
+  const seconds = Math.max(1, believed.seconds ?? 0, Math.ceil((nowMs - loss.untilMs) / 1000));
+  return { what: 'writes', seconds, hasHole: true };
+}
+
 function comparePositions({ member, copy, log }: RiskFacts): 'stored' | 'ahead' | 'unknown' {
   if (member === undefined) return 'unknown';
   const own = copy?.clusterId === member.clusterId ? copy : undefined;
@@ -71,10 +84,12 @@ export function knowsOffsiteCopy({
   return offsiteDataAt !== undefined || undated.includes('offsite');
 }
 
-/** Returns the lowest loss that any host reports, because each reports an upper bound. */
-function clusterAtRisk(hosts: readonly Host[]): AtRisk {
-  const bounds = hosts.flatMap(({ atRisk }) => atRisk?.seconds ?? []);
-  if (bounds.length === 0) return { what: hosts.some(knowsOffsiteCopy) ? 'unknown' : 'everything' };
+/** Returns the lowest loss that any host reports, because each reports an upper bound. A hole comes first. */
+export function clusterAtRisk(hosts: readonly Host[]): AtRisk {
+  const withHole = hosts.filter(({ atRisk }) => atRisk?.hasHole === true);
+  const bounds = (withHole.length > 0 ? withHole : hosts).flatMap(({ atRisk }) => atRisk?.seconds ?? []);
+  if (bounds.length === 0)
+    return { what: withHole.length === 0 && hosts.some(knowsOffsiteCopy) ? 'unknown' : 'everything' };
   const seconds = Math.min(...bounds);
   return { what: seconds === 0 ? 'nothing' : 'writes', seconds };
 }

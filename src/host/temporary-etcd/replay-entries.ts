@@ -49,6 +49,19 @@ const ROUND_BYTES = { min: 32 << 20, max: 128 << 20, shareOfDatabase: 1 / 8 } as
 const SPACE_PER_BYTE = 3;
 
 /**
+ * Returns the free space for a replay and for the restore after it. Each has two copies of the
+ * database, and a new log.
+ */
+export function recoveryBytesOf(databaseBytes: number): number {
+  return Math.ceil(2 * databaseBytes + WAL_BYTES + SPACE_PER_BYTE * roundBytesOf(databaseBytes));
+}
+
+function roundBytesOf(databaseBytes: number): number {
+  const { min, max, shareOfDatabase } = ROUND_BYTES;
+  return Math.min(max, Math.max(min, databaseBytes * shareOfDatabase));
+}
+
+/**
  * Applies entries to a database in a temporary etcd, because only etcd knows the effect of each request.
  * etcd keeps its whole log in memory, so it gets the entries in rounds.
  *
@@ -66,8 +79,7 @@ export async function replayEntries(
   let state = stateOfBase(base, replay);
   await using runs = new RunReader(replay.runs, state.checked, target);
   await using scratch = await openScratch(replay.scratchRoot, WAL_BYTES);
-  const { min, max, shareOfDatabase } = ROUND_BYTES;
-  const maxBytes = replay.roundBytes ?? Math.min(max, Math.max(min, base.sizeBytes * shareOfDatabase));
+  const maxBytes = replay.roundBytes ?? roundBytesOf(base.sizeBytes);
   let programs: EtcdPrograms | undefined;
   while (distanceTo(target, state) > 0 && (await runs.peek()) !== undefined) {
     const skipped = await skipEmptyRun({ replay, runs }, state);

@@ -1,10 +1,10 @@
 import { endOfPiece, readEndOf } from '../../backup/archive/compare-end.ts';
-import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { isInHistory, logStartOf } from '../../backup/catalog/base-index.ts';
 import { claimOfPiece, isSameChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { chainsOf } from '../../backup/points/log-chains.ts';
 import { messageOf } from '../../base/agent-error.ts';
-import { isOfEnded, namesOtherHistory } from '../../formats/history.ts';
+import { isOfEnded } from '../../formats/history.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { servingHosts, type HostEvidence } from '../../health/assessment/evidence.ts';
@@ -82,10 +82,8 @@ function withoutPieces(survey: PointSurvey, unproven: readonly Piece[], present:
   const isUnproven = (manifest: SnapshotManifest): boolean => {
     const holders = holdersOf(survey, manifest);
     const { afterIndex } = logStartOf(manifest);
-    const isAlike =
-      manifest.clusterId === present.clusterId && !namesOtherHistory(manifest, { history: present });
     return (
-      isAlike &&
+      isInHistory(manifest, present) &&
       (holders.length > 0 ? holders : [survey.store.log?.reader.name]).every((name) =>
         unproven.some(({ source, firstIndex }) => source.name === name && firstIndex <= afterIndex),
       )

@@ -13,6 +13,8 @@ export interface GatheredChain extends Chain<Piece> {
 export interface SilentSource {
   readonly name: string;
   readonly problem: string;
+  /** Its release keeps no log, so it is known to have no pieces. */
+  readonly isOlder?: true;
 }
 
 export interface GatheredLog {
@@ -43,7 +45,7 @@ export async function gatherLog(
         return (await source.list({}, signal)).map((piece) => ({ ...piece, source }));
       } catch (error) {
         signal.throwIfAborted();
-        silent.push({ name: source.name, problem: silenceOf(error) });
+        silent.push({ name: source.name, ...silenceOf(error) });
         return [];
       }
     }),
@@ -55,8 +57,10 @@ export async function gatherLog(
   return { chains, silent };
 }
 
-function silenceOf(error: unknown): string {
+function silenceOf(error: unknown): Omit<SilentSource, 'name'> {
   const { code, message } = asAgentError(error);
   const isOlder = code === 'PEER_OUTDATED' || code === 'METHOD_UNKNOWN';
-  return isOlder ? 'it runs an older release, which keeps no log' : message;
+  return isOlder
+    ? { problem: 'it runs an older release, which keeps no log', isOlder }
+    : { problem: message };
 }

@@ -1,4 +1,4 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import { commandText } from '../../formats/next-command.ts';
@@ -83,7 +83,7 @@ async function reachForPlan(
     return isDefault ? { ...reached, point: { ...reached.point, isDefault } } : reached;
   } catch (error) {
     task.signal.throwIfAborted();
-    if (!isDefault) throw error;
+    if (!isDefault || asAgentError(error).code === 'SOURCE_UNREADABLE') throw error;
     // The attempt can have shown that a history ended, which changes the newest snapshot.
     const { latest } = await surveyBeforePlan(task.planner, input, task.signal);
     const warnings = [

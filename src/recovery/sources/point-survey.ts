@@ -31,6 +31,8 @@ export interface PointSurvey extends PointSources<Piece> {
   readonly hosts: HostsBeforePlan;
   readonly store: StoreView;
   readonly silent: readonly SilentSource[];
+  /** Why listed files could not be read. Each attempt to make the point adds to it. */
+  readonly failedReads: string[];
 }
 
 /** Lists the pieces of all hosts, and joins them with their snapshots and with the store. */
@@ -52,6 +54,7 @@ export async function surveyPoints(
   const copies = store.copies.filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy));
   const surveyWith = async (part: 'near' | 'all'): Promise<PointSurvey> => ({
     ...(await gatherLog(task, { store: storedPart(store, part), without }, signal)),
+    failedReads: [],
     self: task.planner.coordinator,
     hosts,
     store,

@@ -1,4 +1,6 @@
 import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { undatedKind } from '../../backup/catalog/dates.ts';
+import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
@@ -7,6 +9,7 @@ import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import { pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { windowCutText } from '../../health/advice/backup-problems.ts';
 import { fetchPointCommand } from '../../health/advice/commands.ts';
 import { fromEndedText } from '../../health/advice/history-problems.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
@@ -21,6 +24,7 @@ import {
 import { chooseSource, newestSnapshot, revisionAfter, type Source, type Wish } from './choose-source.ts';
 import { compareEnds, type ProvenSurvey } from './compare-ends.ts';
 import { describePoint, gapOfDifference } from './describe-point.ts';
+import { findUnread } from './find-unread.ts';
 import { reachNewest, type Found } from './newest-point.ts';
 import { bringHere, holdersOf, surveyPoints, withoutStore, type PointSurvey } from './point-survey.ts';
 import { reachTime, runsOf } from './reach-time.ts';
@@ -60,6 +64,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     const survey = withinHistory(all, request);
     ofHistories = otherHistoryNotes(all, survey, request);
     const { manifest, reading, ...found } = await reachIn(task, survey, request);
+    requireAllRead(task, survey, request, manifest);
     const isOnHost = found.holders.length > 0;
     if (!isOnHost) await bringHere(task, manifest, []);
     const point = describePoint(manifest, wanted, reading);
@@ -86,8 +91,58 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     const ofStore = ['isUncertain', 'needsNewerEtcd'].some((name) => name in error.details)
       ? []
       : await adviceForStore(task, request, 0);
-    throw withNotes(error, [...unread(), ...ofHistories, ...ofStore]);
+    const [failed] = wanted.by === 'now' ? [] : all.failedReads;
+    if (failed !== undefined)
+      throw new AgentError('SOURCE_UNREADABLE', `the point needs a file that was not read: ${failed}`);
+    throw withNotes(error, [
+      ...unread(),
+      ...notesOnEarlierPoint(task, all, wanted),
+      ...ofHistories,
+      ...ofStore,
+    ]);
   }
+}
+
+/** @throws {AgentError} `SOURCE_UNREADABLE` if newer writes can be in a place that was not read. */
+function requireAllRead(
+  { store }: SourceTask,
+  survey: PointSurvey,
+  { wanted, isDefault = false, commandFor }: PointRequest,
+  reached: SnapshotManifest,
+): void {
+  if (wanted.by !== 'now' || wanted.skipsUnreadable) return;
+  const unread = findUnread(survey, reached, {
+    isDefault,
+    ownsStore: store?.claim.file.location === store?.location,
+  });
+  if (unread.length === 0) return;
+  const command = commandText(commandFor({ ...wanted, skipsUnreadable: true }, true));
+  throw new AgentError(
+    'SOURCE_UNREADABLE',
+    `${unread.join('; ')}. To go on with revision ${reached.revision}, run \`${command}\``,
+  );
+}
+
+/** Names the limit that has removed a point, and the snapshots on both sides of a time. */
+function notesOnEarlierPoint(
+  { archive }: SourceTask,
+  { snapshots }: PointSurvey,
+  wanted: WantedPoint,
+): string[] {
+  const cut = archive?.state.cut;
+  const ofCut = cut === undefined || wanted.by === 'now' ? [] : [windowCutText(cut)];
+  if (wanted.by !== 'time') return ofCut;
+  const dated = snapshots
+    .filter((each) => canBeLatest(each) && undatedKind(each) === undefined)
+    .sort((a, b) => a.takenAt.localeCompare(b.takenAt));
+  const isBefore = ({ takenAt }: SnapshotManifest): boolean => Date.parse(takenAt) <= wanted.atMs;
+  const sides = { before: dated.findLast(isBefore), after: dated.find((each) => !isBefore(each)) };
+  return [
+    ...ofCut,
+    ...Object.entries(sides).flatMap(([side, near]) =>
+      near === undefined ? [] : `the nearest snapshot ${side} it is ${near.id}`,
+    ),
+  ];
 }
 
 async function surveyAndCompare(
@@ -152,7 +207,9 @@ function findInStore(survey: PointSurvey, wish: Wish, reachedRevision: number): 
     const revisionIn = (each: PointSurvey): number => revisionAfter(each, newestSnapshot(each, true));
     // The store must also be ahead of the hosts: a running cluster has gone on since the point.
     const isNewer = revisionIn(survey) > Math.max(reachedRevision, revisionIn(withoutStore(survey)));
-    return isNewer ? [`The off-site store has newer writes, ${way}`] : [];
+    const silent =
+      survey.store.problem && `The off-site store was not read: ${survey.store.problem.message}.`;
+    return isNewer ? [`The off-site store has newer writes, ${way}`] : [silent ?? []].flat();
   }
   const source = chooseSource(survey, wish);
   if ('refusal' in source) throw source.refusal;

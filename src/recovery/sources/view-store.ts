@@ -1,4 +1,5 @@
-import { findNewestOfAll } from '../../backup/offsite/choose-copy.ts';
+import type { UnusableSnapshot } from '../../backup/catalog/unusable-snapshots.ts';
+import { findNewestOfAll, unreadCopiesIn } from '../../backup/offsite/choose-copy.ts';
 import {
   isTrusted,
   isUsable,
@@ -36,6 +37,8 @@ export interface StoreView {
   readonly otherClusterId?: string | undefined;
   /** The highest revision in the log, and in the trusted copies without a future date. */
   readonly highestRevision: number;
+  /** The listed copies that the store did not give. */
+  readonly unread?: readonly UnusableSnapshot[];
   readonly log?: ViewedLog;
   /** Why the copies could not be listed. */
   readonly problem?: AgentError;
@@ -43,7 +46,7 @@ export interface StoreView {
 
 interface ViewedLog {
   /** Reads the pieces in the store. It needs no closing, because its thread ends by itself. */
-  readonly reader: Pick<StoredLog, 'name' | 'read' | 'readAhead' | 'problems' | 'rejectedKey'>;
+  readonly reader: Pick<StoredLog, 'name' | 'read' | 'readAhead' | 'problems' | 'rejectedKey' | 'unread'>;
   /** Returns the pieces near the wanted point, or all. Asks the store only once for each. */
   readonly list: (part: 'near' | 'all') => Promise<PieceSummary[]>;
 }
@@ -78,6 +81,7 @@ export async function viewStore(
       copies,
       newest: copy?.manifest,
       logAfterNewest,
+      unread: unreadCopiesIn(listed),
       otherClusterId: rival?.manifest.clusterId,
       highestRevision: highestRevisionIn(listed, pieces, logAfterNewest),
       log: { reader, list: (part) => list(part === 'all' ? {} : windowFor(wanted, copies)) },

@@ -1,5 +1,6 @@
 import { hasExactIndex } from '../../backup/catalog/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
+import { isUnread } from '../../backup/pieces/read-chain.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { claimOfSnapshot, type HistoryClaim } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -31,6 +32,7 @@ export async function withOtherSources<T>(
       signal.throwIfAborted();
       const error = asAgentError(thrown);
       requireFittingKey(survey);
+      if (isUnread(error)) survey.failedReads.push(error.message);
       const next = problems.length < MAX_ATTEMPTS - 1 ? without(left, error) : undefined;
       if (differenceIn(error) !== undefined) difference ??= error;
       if (next === undefined) throw difference ?? withNotes(error, problems);
@@ -60,7 +62,7 @@ function canBeCause(base: SnapshotManifest, error: unknown): boolean {
     return !hasExactIndex(base) && details['equalRevision'] === base.revision;
   return (
     details['isOtherStart'] === true ||
-    /^(SNAPSHOT_|STORAGE_|TRANSFER_|PEER_|REMOTE_FILE_|REPLAY_)/.test(code)
+    /^(SNAPSHOT_|STORAGE_|TRANSFER_|PEER_|REMOTE_(FILE_|UNAVAILABLE|REFUSED)|REPLAY_)/.test(code)
   );
 }
 

@@ -2,10 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ChainId } from '../../../formats/log-piece.ts';
 import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
 import type { LogArchive } from '../../archive/log-archive.ts';
-import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
 import { isWrite } from '../../pieces/entry-kinds.ts';
+import type { Hole } from '../../pieces/find-hole.ts';
+import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
 import type { Withheld } from '../log-upload-state.ts';
-import { endOf, gapsOf, mergeFacts, type Lack } from './stored-facts.ts';
+import { endOf, gapsOf, mergeFacts } from './stored-facts.ts';
 
 /** What this host has of one chain, and what the store has. */
 export class ChainUpload {
@@ -53,7 +54,7 @@ export class ChainUpload {
   }
 
   /** Returns the oldest entries that this host can add to the store. Reads nothing while the cluster is idle. */
-  async findLack(signal: AbortSignal): Promise<Lack | undefined> {
+  async findLack(signal: AbortSignal): Promise<Hole | undefined> {
     for (const gap of gapsOf(this.facts)) {
       if (this.#unfillable.has(gap.afterIndex) || this.lastIndex <= gap.afterIndex) continue;
       const block = await this.firstBlockAfter(gap.afterIndex, signal);
@@ -66,7 +67,7 @@ export class ChainUpload {
   }
 
   /** Stops the attempts to fill a gap, because this host may not upload what it has for it. */
-  giveUp({ afterIndex, beforeIndex }: Lack): void {
+  giveUp({ afterIndex, beforeIndex }: Hole): void {
     if (beforeIndex !== Infinity) this.#unfillable.add(afterIndex);
   }
 

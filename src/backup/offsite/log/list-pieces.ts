@@ -1,4 +1,4 @@
-import { mapInBatches } from '../../../base/batches.ts';
+import { collect, mapInBatches } from '../../../base/batches.ts';
 import type { PieceSummary } from '../../../formats/log-piece.ts';
 import type { PieceSeal } from '../../../formats/offsite/log-upload.ts';
 import { MAX_CLOCK_OFFSET_MS, type RemoteFile } from '../../stores/remote-store.ts';
@@ -21,6 +21,8 @@ export interface PieceList {
   readonly seals: ReadonlyMap<string, Pick<PieceSeal, 'by' | 'sinceIndex' | 'link'>>;
   /** Why each refused object is not listed as a piece, by its name. */
   readonly refused: ReadonlyMap<string, string>;
+  /** The refused pieces whose bytes the store did not give. */
+  readonly unread: readonly StoredPiece[];
 }
 
 export interface ListedTimes {
@@ -32,6 +34,8 @@ export interface ListedTimes {
 
 interface Selection extends ListedTimes {
   readonly isWanted?: (piece: StoredPiece) => boolean;
+  /** Chooses more pieces to download and check. */
+  readonly alsoCheck?: (listed: readonly StoredPiece[]) => readonly StoredPiece[];
 }
 
 /**
@@ -47,14 +51,17 @@ export async function listPieces(
   const seals = new Map<string, Pick<PieceSeal, 'by' | 'sinceIndex' | 'link'>>();
   const refused = new Map<string, string>();
   const scanned = await scanNames(store.session, selection, refused);
-  let { pieces } = scanned;
+  const unread: StoredPiece[] = [];
   const check = async (piece: StoredPiece): Promise<boolean> => {
     const found = await downloadPiece(store, piece);
     if ('problem' in found) refused.set(piece.name, found.problem);
     else
       seals.set(piece.name, { by: found.seal.by, sinceIndex: found.seal.sinceIndex, link: found.seal.link });
+    if ('isUnread' in found) unread.push(piece);
     return !('problem' in found);
   };
+  await collect(mapInBatches(selection.alsoCheck?.(scanned.pieces) ?? [], CHECKS_AT_ONCE, check));
+  let pieces = scanned.pieces.filter(({ name }) => !refused.has(name));
   // Each pass checks more neighbours, so that many false pieces in a row need few passes.
   for (let reach = 0, isSettled = false; !isSettled; reach = 2 * reach + 1) {
     isSettled = true;
@@ -66,7 +73,7 @@ export async function listPieces(
   // If a false name has ended the list early, list again without an end.
   if (scanned.isCut && pieces.every(({ endMs }) => endMs < untilMs))
     return await listPieces(store, unlimited);
-  return { pieces, seals, refused };
+  return { pieces, seals, refused, unread };
 }
 
 async function scanNames(

@@ -53,6 +53,8 @@ export interface CheckedPiece {
 
 interface Refused {
   readonly problem: string;
+  /** The store did not give the bytes, so the piece itself can be sound. */
+  readonly isUnread?: true;
 }
 
 /**
@@ -105,7 +107,7 @@ async function readPart(
   const { kind, code, message } = read.failure;
   // A temporary failure throws, because the log must not seem to end before this piece.
   if (kind === 'fault' && code === 'REMOTE_UNAVAILABLE') throw new AgentError(code, message);
-  return { problem: message };
+  return { problem: message, isUnread: true };
 }
 
 function sha256Of(parts: readonly Buffer[]): string {

@@ -1,13 +1,5 @@
 import { MAX_STORED_RANGES, type StoredFacts } from '../../../formats/offsite/log-upload.ts';
-
-// What the store has, what it lacks, and whose turn it is. Pure.
-
-/** Entries that the store lacks. */
-export interface Lack {
-  readonly afterIndex: number;
-  /** The next entry that the store has. `Infinity` if it has no later one. */
-  readonly beforeIndex: number;
-}
+import type { Hole } from '../../pieces/find-hole.ts';
 
 export function endOf({ ranges }: StoredFacts): number {
   return ranges.at(-1)?.lastIndex ?? 0;
@@ -29,7 +21,7 @@ export function mergeFacts(one: StoredFacts, other: StoredFacts): StoredFacts {
 }
 
 /** Returns the gaps between the ranges, the oldest first. Another host can have what the uploader missed. */
-export function gapsOf({ ranges }: StoredFacts): Lack[] {
+export function gapsOf({ ranges }: StoredFacts): Hole[] {
   return ranges
     .slice(1)
     .map(({ firstIndex }, place) => ({ afterIndex: ranges[place]?.lastIndex ?? 0, beforeIndex: firstIndex }));

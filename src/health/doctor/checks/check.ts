@@ -47,6 +47,7 @@ export const CHECK_IDS = [
   'snapshots.shared',
   'snapshots.offsite',
   'snapshots.log',
+  'snapshots.loss',
   'monitoring.listener',
 ] as const;
 

@@ -1,10 +1,11 @@
-import { formatBytes } from '../../../base/units.ts';
+import { formatBytes, formatCounted } from '../../../base/units.ts';
 import { MAX_HINT_LENGTH } from '../../../formats/doctor-report.ts';
 import type { HostVitals } from '../../../formats/host-vitals.ts';
 import type { ProblemId, RepairStep } from '../../../formats/problem.ts';
 import type { KnownProblem } from '../../advice/problem-facts.ts';
 import { coveredText } from '../../assessment/covered-text.ts';
 import { quorumOfMember } from '../../assessment/member-quorum.ts';
+import { riskText } from '../../assessment/writes-at-risk.ts';
 import { ok, skipped, type Check, type CheckId } from './check.ts';
 
 const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
@@ -22,6 +23,11 @@ const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
   'offsite-read-only': 'snapshots.offsite',
   'offsite-shared': 'snapshots.offsite',
   'no-offsite-copy': 'snapshots.offsite',
+  'offsite-copy-lost': 'snapshots.loss',
+  'backups-unchecked': 'snapshots.loss',
+  'log-hole': 'snapshots.log',
+  'log-no-replay': 'snapshots.log',
+  'log-window-cut': 'snapshots.log',
   'log-not-followed': 'snapshots.log',
   'log-not-offsite': 'snapshots.log',
   'log-no-base': 'snapshots.log',
@@ -37,6 +43,7 @@ export const PROBLEM_CHECKS = [
   'etcd.agreement',
   'restore.history',
   'snapshots.log',
+  'snapshots.loss',
 ] as const;
 
 /** What the running agent knows about its audit log. */
@@ -52,9 +59,10 @@ interface AuditEnd {
  */
 export function checkProblems(
   problems: readonly KnownProblem[],
-  { member, log }: HostVitals,
+  vitals: HostVitals,
   audit: AuditEnd | undefined,
 ): Check[] {
+  const { member, log } = vitals;
   // The check of the store reports its problems itself, after a new look.
   const found = problems.map(checkOfProblem).filter(({ id }) => id !== 'snapshots.offsite');
   const others = [
@@ -62,7 +70,19 @@ export function checkProblems(
     ...agentChecks(audit),
     logCheck(log, member, audit !== undefined),
   ];
-  return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id))];
+  return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id)), lossCheck(vitals)];
+}
+
+function lossCheck({ atRisk, backups = {} }: HostVitals): Check {
+  const id = 'snapshots.loss';
+  if (atRisk === undefined) return skipped(id, 'the agent is not running');
+  const { what, hasHole = false } = atRisk;
+  if (what === 'unknown') return { ...skipped(id, 'it is unknown what the off-site store lacks'), atRisk };
+  const { unreadPieces = 0 } = backups;
+  const unread = unreadPieces > 0 ? `. Checked only by name: ${formatCounted(unreadPieces, 'piece')}` : '';
+  const found = `if all disks failed now, ${riskText(atRisk)} would be lost${unread}`;
+  // Without a store, the installation works as it was set up.
+  return { id, status: hasHole ? 'warn' : what === 'everything' ? 'skipped' : 'ok', found, atRisk };
 }
 
 export function checkOfProblem({ id, severity, found, steps }: KnownProblem): Check {

@@ -34,7 +34,13 @@ function surveyOf(
   onHosts: SnapshotManifest[],
   stored: SnapshotManifest[] = [],
 ): PointSurvey {
-  const assessment = assessCluster({ hosts: [], silent: [], openUrls: [], declaredDead: [] });
+  const assessment = assessCluster({
+    hosts: [],
+    silent: [],
+    failedReads: [],
+    openUrls: [],
+    declaredDead: [],
+  });
   const sound = onHosts.map((manifest) => ({ manifest, holders: ['h1'] }));
   return {
     hosts: { assessment, sound, knownIds: new Set() },

@@ -1,0 +1,184 @@
+import type { Archive } from '../../backup/archive/archive.ts';
+import { findDamagedPiece } from '../../backup/archive/check-pieces.ts';
+import { knowsRightToWrite } from '../../backup/offsite/look-at-store.ts';
+import { pushCopy } from '../../backup/offsite/push-copy.ts';
+import { StoreCheck, type StoreBelief } from '../../backup/offsite/store-check.ts';
+import { lastBaseOf } from '../../backup/pieces/find-hole.ts';
+import type { PointContext } from '../../backup/points/point-context.ts';
+import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
+import type { RepeatedJob } from '../../base/repeat.ts';
+import { withTimeLimit } from '../../base/time-limit.ts';
+import { formatBytes } from '../../base/units.ts';
+import { noAnswerText, withinTime } from '../../base/within-time.ts';
+import type { BackupFindings } from '../../formats/log-status.ts';
+import { findPrograms } from '../../host/temporary-etcd/find-programs.ts';
+import type { AgentParts, BackupCheck } from '../parts/agent-parts.ts';
+import { saveBase } from '../parts/track-snapshot.ts';
+
+type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'config' | 'logUploads' | 'offsite'> &
+  Parameters<typeof saveBase>[0] & { readonly archive: Archive | undefined; readonly points: PointContext };
+
+const STEP_MS = 1000;
+const LONGEST_INTERVAL_MS = 5 * 60_000;
+/** With frequent uploads, a check follows after this many. */
+const UPLOADS_PER_CHECK = 30;
+const TIMEOUT_MS = { regular: 120_000, asked: 20_000 };
+const FAILED_RETRY = { firstMs: 2000, longestMs: 60_000 };
+/** A store that loses all that it gets must not keep the agent taking snapshots. */
+const MEND_RETRY = { firstMs: 5000, longestMs: 30 * 60_000 };
+/** `doctor --all` lets all hosts find a hole at once. Each waits this long for the one before it. */
+const TURN_MS = 5000;
+
+/** Checks whether the files that a recovery needs are still there, and mends what is not. */
+export class RegularBackupCheck implements BackupCheck {
+  readonly #parts: Parts;
+  readonly #store: StoreCheck | undefined;
+  readonly #looks = new OneAtATime();
+  #found: BackupCheck['found'] = {};
+  #last = { atMs: 0, subject: '', failures: 0 };
+  #mends = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#store = parts.offsite && new StoreCheck(parts.offsite.context);
+  }
+
+  get found(): BackupCheck['found'] {
+    return this.#found;
+  }
+
+  async lookNow(signal: AbortSignal): Promise<void> {
+    const { archive, clock } = this.#parts;
+    archive?.keeper.makeDue();
+    const limit = { clock, timeoutMs: TIMEOUT_MS.asked, what: 'the check' };
+    await withinTime(this.#look(true, signal), limit).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.#found = { ...this.#found, unchecked: messageOf(error) };
+    });
+  }
+
+  readonly job: RepeatedJob = {
+    what: 'mend the backups',
+    everyMs: STEP_MS,
+    givesWay: true,
+    step: async (signal) => {
+      const { clock, operations } = this.#parts;
+      const isDue =
+        this.#last.subject !== this.#subject || Math.abs(clock.now() - this.#last.atMs) >= this.#waitMs;
+      if (!isDue || operations.active !== undefined) return 'skipped';
+      await this.#look(false, signal);
+      if (this.#isDamaged && this.#found.unchecked === undefined) {
+        this.#mends += 1;
+        await this.#mend(signal);
+        await this.#look(false, signal);
+      }
+      return STEP_MS;
+    },
+  };
+
+  get #isDamaged(): boolean {
+    const { lostCopy, holeInStore, holeOnHost } = this.#found;
+    return (lostCopy ?? holeInStore ?? holeOnHost) !== undefined;
+  }
+
+  get #belief(): StoreBelief {
+    const { offsite, logUploads } = this.#parts;
+    return { copy: offsite?.state.newest, log: logUploads?.uploaded };
+  }
+
+  /** A text that changes when the last check no longer applies. */
+  get #subject(): string {
+    const { copy, log } = this.#belief;
+    return JSON.stringify([
+      this.#parts.archive?.state.chain,
+      log?.chain ?? copy?.clusterId,
+      this.#isDamaged && copy?.id,
+    ]);
+  }
+
+  get #waitMs(): number {
+    const { agent, mesh, snapshots } = this.#parts.config;
+    if (this.#last.failures > 0) return backoffMs(this.#last.failures - 1, FAILED_RETRY);
+    if (!this.#isDamaged)
+      return Math.min(
+        LONGEST_INTERVAL_MS,
+        UPLOADS_PER_CHECK * 1000 * (snapshots.log?.everySeconds ?? Infinity),
+      );
+    return this.#mends > 0
+      ? backoffMs(this.#mends - 1, MEND_RETRY)
+      : TURN_MS * mesh.peers.filter(({ name }) => name < agent.name).length;
+  }
+
+  async #look(readsPieces: boolean, closing: AbortSignal): Promise<void> {
+    const { clock } = this.#parts;
+    const timeoutMs = TIMEOUT_MS.regular;
+    const limit = {
+      clock,
+      timeoutMs,
+      signal: closing,
+      late: () => new AgentError('TIMED_OUT', noAnswerText(timeoutMs)),
+    };
+    await this.#looks.run(async () => {
+      const [belief, subject] = [this.#belief, this.#subject];
+      const checkedAt = new Date(clock.now()).toISOString();
+      try {
+        this.#found = await withTimeLimit(limit, async (signal) => ({
+          ...(await this.#lookAtHost(readsPieces || this.#found.holeOnHost !== undefined, signal)),
+          ...(await this.#store?.run(belief, readsPieces, signal)),
+          checkedAt,
+        }));
+      } catch (error) {
+        closing.throwIfAborted();
+        this.#found = { ...this.#found, unchecked: messageOf(error).slice(0, 2048) };
+      }
+      const hasFailed = (this.#found.unchecked ?? this.#found.noReplay) !== undefined && this.#mends === 0;
+      this.#last = {
+        atMs: clock.now(),
+        subject: this.#isDamaged ? this.#subject : subject,
+        failures: hasFailed ? this.#last.failures + 1 : 0,
+      };
+      if (!this.#isDamaged) this.#mends = 0;
+    });
+  }
+
+  async #lookAtHost(readsPieces: boolean, signal: AbortSignal): Promise<BackupFindings> {
+    const { archive, catalog } = this.#parts;
+    const chain = archive?.state.chain;
+    if (archive === undefined || chain === undefined) return {};
+    const base = lastBaseOf(await catalog.list(), chain);
+    return {
+      holeOnHost: base && (await findDamagedPiece(archive.source, { chain, base, readsPieces }, signal)),
+      noReplay: await this.#whyNoReplay(archive, signal),
+    };
+  }
+
+  async #whyNoReplay({ keeper, state }: Archive, signal: AbortSignal): Promise<string | undefined> {
+    const { catalog, points } = this.#parts;
+    const missingBytes = await keeper.missingForRecovery();
+    if (missingBytes > 0) return `${catalog.directory} needs ${formatBytes(missingBytes)} more free space`;
+    return await findPrograms(points.launch, state.etcdVersion, signal).then(() => undefined, messageOf);
+  }
+
+  async #mend(signal: AbortSignal): Promise<void> {
+    const { offsite, log } = this.#parts;
+    const { lostCopy, holeInStore, holeOnHost } = this.#found;
+    log.warn({ lostCopy, holeInStore, holeOnHost }, 'mending the backups');
+    const mayWrite =
+      offsite !== undefined && knowsRightToWrite(offsite.context) && !offsite.context.cluster().isSuperseded;
+    const needsCopy = mayWrite && (lostCopy !== undefined || !(await this.#refill(signal)));
+    if (!needsCopy && holeOnHost === undefined) return;
+    const saved = await saveBase(this.#parts, false, signal);
+    if (saved === undefined || !needsCopy) return;
+    await pushCopy(offsite.context, saved.id, { signal, onProgress: () => undefined });
+    offsite.lookNow();
+  }
+
+  /** Returns whether the pieces of this host have filled all holes in the store. */
+  async #refill(signal: AbortSignal): Promise<boolean> {
+    for (const hole of this.#found.loss?.holes ?? [])
+      if ((await this.#parts.logUploads?.refill(hole, signal)) !== true) return false;
+    return true;
+  }
+}

@@ -1,0 +1,39 @@
+import type { ChainId } from '../../formats/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { logStartOf } from '../catalog/base-index.ts';
+import { isSameChain } from '../pieces/coverage.ts';
+import { continuationOf, holeText, withinReadLimit } from '../pieces/find-hole.ts';
+import type { StoredPieces } from './stored-pieces.ts';
+
+/**
+ * Returns a sentence if a piece that this host needs after its last base is cut or changed.
+ * `describeLog` finds one that is missing.
+ *
+ * @param readsPieces - Otherwise only compares their sizes.
+ */
+export async function findDamagedPiece(
+  stored: StoredPieces,
+  {
+    chain,
+    base,
+    readsPieces,
+  }: { readonly chain: ChainId; readonly base: SnapshotManifest; readonly readsPieces: boolean },
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { afterIndex } = logStartOf(base);
+  const needed = (await stored.list())
+    .filter((piece) => isSameChain(piece, chain) && piece.lastIndex > afterIndex)
+    .sort((a, b) => a.firstIndex - b.firstIndex);
+  const toRead = new Set(readsPieces ? withinReadLimit(needed) : []);
+  for (const [place, piece] of needed.entries()) {
+    if (!toRead.has(piece) && (await stored.hasSizeOf(piece))) continue;
+    let lastIndex = 0;
+    for await (const block of stored.blocksOf(piece, signal)) lastIndex = block.lastIndex;
+    if (lastIndex < piece.lastIndex)
+      return holeText(
+        continuationOf(base, needed.slice(0, place)),
+        `a piece in ${stored.directory} is damaged`,
+      );
+  }
+  return undefined;
+}
