@@ -6,7 +6,7 @@ import type { TrueLoss } from './ledger.ts';
 // The first five checks of CONTRIBUTING.md. Each compares what the product said with what the lab saw. Pure.
 
 export interface Violation {
-  readonly check: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
+  readonly check: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
   readonly message: string;
 }
 

@@ -38,7 +38,14 @@ export function logScenarioOf(
   }: { readonly seconds?: number | undefined; readonly points?: number | undefined } = {},
 ): LogScenario {
   if (log !== 'surprises')
-    return { seed, log, choices: [], login: seed % 2 === 0 ? 'password' : 'none', seconds, points };
+    return {
+      seed,
+      log,
+      choices: [],
+      login: seed % 2 === 0 && log !== 'damage' ? 'password' : 'none',
+      seconds,
+      points,
+    };
   const choices = choicesOf(seed);
   const hasLogin = choices.includes('no-permission') || SeededRandom.of(seed, 5).chance(0.4);
   return { seed, log, choices, login: hasLogin ? 'password' : 'none', seconds, points };

@@ -1,4 +1,4 @@
-import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
@@ -9,6 +9,7 @@ import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { until } from '../support/until.ts';
 import { inflict } from './faults.ts';
+import { filesMatching } from './log/damage-files.ts';
 import {
   compactAll,
   crashListOf,
@@ -97,14 +98,16 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
       // A new agent closes the open piece.
       await restartAgent(run, host);
       await untilFollowed(run, host);
-      const stored = await filesIn(bucket.directory, /^log\//);
-      return { revision, stored, local: await filesIn(join(host.directory, 'state'), /\.piece$/) };
+      const stored = await filesMatching(bucket.directory, /^log\//);
+      return { revision, stored, local: await filesMatching(join(host.directory, 'state'), /\.piece$/) };
     };
     const [first, second] = [await writePiece(), await writePiece()];
     const revision = await writeAndStore(run, writers);
     await compactAll(run, writers);
     const inBoth: Place = (point) => seePoint(run, host, point, { bucket });
 
+    // The agent would mend the store.
+    await run.site.lab.stopAgent(host, 'SIGKILL');
     // The gate has each damage in one place.
     for (const damage of RUNS_ALL ? [changeByte, hide] : [changeByte]) {
       await whileDamaged(
@@ -117,6 +120,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
         },
       );
     }
+    await run.site.startAgent(host);
     for (const damage of RUNS_ALL ? [changeByte, hide] : [hide]) {
       await whileDamaged(
         second.local.filter((file) => !first.local.includes(file)),
@@ -167,13 +171,13 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     await run.site.lab.stopAgent(host, 'SIGKILL');
     await writers.write();
     const missed = { timeMs: Date.now(), revision: await writers.write() };
-    const segments = await filesIn(host.dataDir, /^member\/wal\/.*\.wal$/);
+    const segments = await filesMatching(host.dataDir, /^member\/wal\/.*\.wal$/);
     await padLog(run, SEGMENT_MEGABYTES + 1, 1_000_000);
     await padLog(run, 200, 1);
     await compactAll(run, writers);
     await until(
       'the purge',
-      async () => !(await filesIn(host.dataDir, /\.wal$/)).some((file) => segments.includes(file)),
+      async () => !(await filesMatching(host.dataDir, /\.wal$/)).some((file) => segments.includes(file)),
     );
     await run.site.startAgent(host);
     await saveBase(run, host, bucket);
@@ -269,15 +273,6 @@ async function runAgentUntil({ configFile }: LabHost, point: string): Promise<st
     killSignal: 'SIGABRT',
   });
   return signal;
-}
-
-/** @param pattern - For the path below the directory. */
-async function filesIn(directory: string, pattern: RegExp): Promise<string[]> {
-  const entries = await readdir(directory, { recursive: true, withFileTypes: true });
-  const paths = entries
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name));
-  return paths.filter((path) => pattern.test(path.slice(directory.length + 1)));
 }
 
 /** Returns what repairs the file. Both keep the file itself, because the bucket stores its ETag with it. */

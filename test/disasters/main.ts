@@ -13,7 +13,7 @@ import { scenarioLines, type LogScenario, type Scenario } from './scenario.ts';
 const USAGE = `npm run disasters -- --seeds 1-30,77 [--etcd 3.6] [--program DIR] [--jobs N] [--list] [--verbose]
   --etcd     pinned releases or \`system\`, separated by commas (default: the etcd of the other tests)
   --spread   with --etcd: play each seed on one of the releases, not on all
-  --log      play a disaster of the log: all-lost, any-point or surprises
+  --log      play a disaster of the log: all-lost, any-point, surprises or damage
   --seconds  with --log: how long the clients write
   --points   with --log any-point: the number of random revisions and times
   --program  another built checkout (default: this one)
@@ -78,7 +78,7 @@ function summaryOf(results: readonly Result[]): string {
   const mean = results.reduce((sum, { seconds }) => sum + seconds, 0) / results.length;
   return [
     `${results.length} runs, ${results.filter(hasFailed).length} failed, ${mean.toFixed(0)} s for each`,
-    ...[1, 2, 3, 4, 5, 6, 7, 8].map(
+    ...[1, 2, 3, 4, 5, 6, 7, 8, 9].map(
       (number) =>
         `seeds that violate check ${number}: ${seeds(({ violations }) => violations.some(({ check }) => check === number))}`,
     ),
@@ -147,8 +147,8 @@ function scenariosOf(
   const { log } = values;
   const seeds = seedsOf(values.seeds);
   if (log === undefined) return seeds.map(scenarioOf);
-  if (log !== 'all-lost' && log !== 'any-point' && log !== 'surprises')
-    throw new Error(`--log needs all-lost, any-point or surprises\n${USAGE}`);
+  if (log !== 'all-lost' && log !== 'any-point' && log !== 'surprises' && log !== 'damage')
+    throw new Error(`--log needs all-lost, any-point, surprises or damage\n${USAGE}`);
   const sizes = { seconds: countOf('seconds', values.seconds), points: countOf('points', values.points) };
   return seeds.map((seed) => logScenarioOf(seed, log, sizes));
 }

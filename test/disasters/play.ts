@@ -4,6 +4,7 @@ import type { Violation } from './checks.ts';
 import { History } from './history.ts';
 import { playAllLost } from './log/all-lost.ts';
 import { playAnyPoint } from './log/any-point.ts';
+import { playDamage } from './log/damage.ts';
 import { playSurprises } from './log/surprises/play-surprises.ts';
 import type { Tally } from './log/surprises/tally.ts';
 import { recover } from './operator.ts';
@@ -53,6 +54,7 @@ export async function play(
       await playOn({ ...record, site: await openSite(scenario, program, cleanups) }, scenario);
     else if (scenario.log === 'all-lost') lossSeconds = await playAllLost(stage, scenario);
     else if (scenario.log === 'surprises') tally = await playSurprises(stage, scenario);
+    else if (scenario.log === 'damage') await playDamage(stage, scenario);
     else await playAnyPoint(stage, scenario);
   } catch (error) {
     labFailure = error instanceof Error ? error.message : String(error);

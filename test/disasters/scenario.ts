@@ -46,9 +46,9 @@ export interface LogScenario {
   readonly seed: number;
   /**
    * `all-lost`: only the bucket remains. `any-point`: the operator goes back to random revisions and
-   * times. `surprises`: the same, around the `choices`.
+   * times. `surprises`: the same, around the `choices`. `damage`: `all-lost` with damaged backups.
    */
-  readonly log: 'all-lost' | 'any-point' | 'surprises';
+  readonly log: 'all-lost' | 'any-point' | 'surprises' | 'damage';
   readonly choices: readonly Choice[];
   readonly login: 'none' | 'password';
   /** How long the clients write. `all-lost` ends at a random moment of the second half. */

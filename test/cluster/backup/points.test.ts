@@ -150,6 +150,7 @@ test('a gap on the host is refused with both ends, and the store alone has every
     inGap.at,
   );
   expect(code).toBe('LOG_GAP');
+  expect(message).toMatch(/nearest snapshot before it is \S+ The nearest snapshot after it is/);
   expect(message).toContain(`lifeboat snapshot fetch --at ${inGap.at.replace('.000', '')} --identity-file`);
   const [, ...ends] = /can be restored are (\S+) and (\S+Z)/.exec(message) ?? [];
   const revisions: number[] = [];
@@ -176,6 +177,14 @@ test('a gap on the host is refused with both ends, and the store alone has every
   expect(raised?.action === 'bump' && raised.to - REVISION_STEP).toBeGreaterThanOrEqual(last.revision);
   const newest = await lab.json<Fetched>(host, 'snapshot', 'fetch', '--at', 'now', ...key);
   expect(newest.manifest.revision).toBeGreaterThanOrEqual(last.revision);
+
+  // This host cannot know whether a store that is away has more.
+  await rm(offsite.directory.path, { recursive: true });
+  await writeFile(offsite.directory.path, '');
+  const unread = await refused(scene, host, 'snapshot', 'fetch', '--at', 'now', ...key);
+  expect(unread.code).toBe('SOURCE_UNREADABLE');
+  const advised = advisedIn(unread.message).map((word) => (word === 'PATH' ? key[1] : word));
+  expect((await lab.json<Fetched>(host, ...advised)).point.warnings.join()).toContain('was not read');
 });
 
 test('with the log, a later snapshot is cut only for keys, or by the command in the refusal', async () => {

@@ -68,6 +68,14 @@ test('without the log, a cluster loses 0 while the newest copy has its revision'
   await save(scene, host);
   await lab.json(host, 'snapshot', 'push');
   await expect.poll(lost, PATIENT).toBe('nothing');
+
+  const copies = join(offsite.directory.path, 'snapshots');
+  await rm(copies, { recursive: true });
+  await lab.ask(host, 'doctor', { all: false });
+  await expect.poll(() => readdir(copies), PATIENT).not.toEqual([]);
+  await expect
+    .poll(async () => (await lab.ask(host, 'status', {})).recovery, PATIENT)
+    .toMatchObject({ passed: true });
   await putKeys(host, 1);
   expect(await lost()).toBe('writes');
 });

@@ -51,7 +51,7 @@ export async function playAllLost(
 }
 
 /** No operator helps: the agents take and store the first base by themselves. */
-async function untilProtected({ lab }: Site): Promise<void> {
+export async function untilProtected({ lab }: Site): Promise<void> {
   const isProtected = async (): Promise<boolean> => {
     // A status costs the agents more than a write.
     await sleep(500);
@@ -65,13 +65,14 @@ async function untilProtected({ lab }: Site): Promise<void> {
 }
 
 /** Kills all agents and members at one moment, which it returns. Then removes their disks. */
-async function destroy(site: Site): Promise<number> {
+export async function destroy(site: Site): Promise<number> {
   const { lab } = site;
   const members = await Promise.all(lab.hosts.map((host) => site.etcdPids(host)));
   for (const pid of [...lab.hosts.map((host) => lab.agentPid(host)), ...members.flat()])
     process.kill(pid, 'SIGKILL');
   const endMs = Date.now();
   await lab[Symbol.asyncDispose]();
-  for (const { directory } of lab.hosts) await rm(directory, { recursive: true });
+  // A mount point stays until the run ends.
+  for (const { directory } of lab.hosts) await rm(directory, { recursive: true }).catch(() => undefined);
   return endMs;
 }

@@ -27,6 +27,7 @@ export interface Bucket {
   /** The section `snapshots.offsite`. */
   readonly offsite: object;
   readonly identityFile: string;
+  readonly credentialsFile?: string;
   /** An object is a file in it. */
   readonly directory: string;
   /** While this is set, the bucket closes each connection. */
@@ -49,7 +50,10 @@ export async function openBucket(stage: Stage): Promise<Bucket> {
   }).listen();
   stage.cleanups.push(server, proxy);
   const s3 = { ...server.settings, endpoint: proxy.url };
-  const bucket: Bucket = await withKey(stage, { s3 }, server.bucketDirectory);
+  const bucket: Bucket = {
+    ...(await withKey(stage, { s3 }, server.bucketDirectory)),
+    credentialsFile: s3.credentialsFile,
+  };
   return bucket;
 }
 

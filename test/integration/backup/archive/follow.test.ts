@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { cp, readdir, rename, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -167,6 +168,40 @@ describe('following the log of one member', () => {
     [reservedBytes, nowMs] = [0, nowMs + 60_000];
     await member.catchUp();
     expect(await keysIn(member.archive.source, await member.pieces())).toEqual(['key-a', 'key-b']);
+  });
+
+  it('names the size limit that has cut the window, also after a restart, until it is raised', async () => {
+    await using directory = await temporaryDirectory();
+    await using etcd = await startEtcd();
+    const cutWith = async (maxSizeBytes: number, puts: number) => {
+      await using member = followMember(etcd, directory.path, { maxSizeBytes });
+      for (let count = 0; count <= puts; count += 1) {
+        await etcd.ctl('put', 'key', randomBytes(count === 0 ? 1 : 20_000).toString('base64'));
+        await member.catchUp();
+      }
+      await member.look();
+      return member.archive.state.cut;
+    };
+
+    expect(await cutWith(65_536, 1)).toBeUndefined();
+    const cut = await cutWith(65_536, 5);
+    expect(cut).toMatchObject({ by: 'size', limitBytes: 65_536 });
+    expect(cut?.neededBytes).toBeGreaterThan(6 * 20_000);
+    expect(await cutWith(65_536, 0)).toMatchObject({ by: 'size' });
+    expect(await cutWith(1 << 20, 0)).toBeUndefined();
+  });
+
+  it('keeps its pieces if their space would not suffice for a recovery', async () => {
+    await using directory = await temporaryDirectory();
+    await using etcd = await startEtcd();
+    await using member = followMember(etcd, directory.path, {
+      recoveryBytes: () => Promise.resolve(2 ** 60),
+    });
+    await etcd.ctl('put', 'key-a', '1');
+    await member.catchUp();
+
+    expect(await member.archive.keeper.missingForRecovery()).toBeGreaterThan(0);
+    expect(await keysIn(member.archive.source, await member.pieces())).toEqual(['key-a']);
   });
 
   it('begins at the newest snapshot that the log still has', async () => {

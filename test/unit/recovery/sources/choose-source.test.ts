@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { sampleManifest } from '../../../support/sample-manifest.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
 import { AgentError } from '../../../../src/base/agent-error.ts';
@@ -13,12 +12,14 @@ import {
   pointOfRequest,
   type Wish,
 } from '../../../../src/recovery/sources/choose-source.ts';
+import { findUnread } from '../../../../src/recovery/sources/find-unread.ts';
 import { reachNewest } from '../../../../src/recovery/sources/newest-point.ts';
 import type { PointSurvey } from '../../../../src/recovery/sources/point-survey.ts';
 import type { SourceTask } from '../../../../src/recovery/sources/source-task.ts';
 import { NO_STORE } from '../../../../src/recovery/sources/view-store.ts';
 import { usingBase, withOtherSources } from '../../../../src/recovery/sources/with-other-sources.ts';
 import { CLUSTER_ID, samplePiece } from '../../../support/log/sample-pieces.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const OTHER = '00000000000000bb';
 const { signal } = new AbortController();
@@ -37,7 +38,6 @@ function surveyOf(
   const assessment = assessCluster({
     hosts: [],
     silent: [],
-    failedReads: [],
     openUrls: [],
     declaredDead: [],
   });
@@ -48,6 +48,7 @@ function surveyOf(
     snapshots: [...onHosts, ...stored],
     chains: chainsOf(pieces),
     silent: [],
+    failedReads: [],
     generations: [],
     lineage: (position) => snapshotRelation(position, CLUSTER_ID, []),
   };
@@ -134,4 +135,30 @@ test('the newest point before a gap names the writes that it lacks', async () =>
   const { manifest, warnings } = await reachNewest({ signal } as SourceTask, survey, source);
   expect(manifest).toBe(base);
   expect(warnings).toEqual([expect.stringMatching(/gap after \S+00:00:40Z.* to \S+00:01:40Z are missing/)]);
+});
+
+test('a source that was not read holds up a point only if it can have newer writes', () => {
+  const reached = snapshot(30);
+  const unread = (changes: Partial<PointSurvey>) =>
+    findUnread({ ...surveyOf([samplePiece(1, 30)], [reached]), ...changes }, reached, {
+      isDefault: false,
+      ownsStore: true,
+    });
+  const copy = (revision: number) => ({
+    store: {
+      ...NO_STORE,
+      unread: [
+        { id: `20261228T170000Z-h1-r${revision}-abcdef`, state: 'unreadable' as const, problem: '403' },
+      ],
+    },
+  });
+
+  expect(unread({ silent: [{ name: 'h2', problem: 'no link' }] })).toEqual([
+    'h2 can have newer writes, but was not read: no link',
+  ]);
+  expect(unread({ silent: [{ name: 'h2', problem: 'no log', isOlder: true }] })).toEqual([]);
+  expect(unread(copy(31))).toHaveLength(1);
+  expect(unread(copy(30))).toEqual([]);
+  expect(unread({ failedReads: ['503'] })).toEqual([]);
+  expect(unread({ failedReads: ['503'], chains: chainsOf([samplePiece(1, 40)]) })).toHaveLength(1);
 });
