@@ -102,6 +102,11 @@ The configuration is one YAML file: \`/etc/etcd-lifeboat/config.yaml\`, or the f
 - The agent rejects unknown keys, so a misspelled key is never ignored.
 - The names of the keys contain the units. Paths are absolute. For secrets, the configuration names a file.
 - \`lifeboat config check\` reports all problems at once, with line and column. It never prints a value that could be a secret.
+- Numbers and switches can be in quotes. A switch is \`true\`, \`yes\` or \`on\`, or \`false\`, \`no\` or
+  \`off\`. Fixed words, such as \`systemd\`, can have any letter case. The exception is
+  \`encryptTo: None\`, because templates print it for a missing value.
+- Lines can end with LF, CRLF or CR. A message names each line with a no-break space or another
+  invisible character, except in comments.
 - The agent reads the file at its start and never writes it.
 
 Generated from the schemas in \`src/host/config/\` by \`npm run docs\`.

@@ -3,7 +3,7 @@ import { FORMER_SECTIONS, IGNORED_KEYS, renamedText } from '../../formats/former
 import type { Problem } from './problem.ts';
 
 /** A configuration file as it would be written today. */
-interface TodaysKeys {
+export interface TodaysKeys {
   readonly raw: unknown;
   /** One for each former key in the file. */
   readonly warnings: readonly Problem[];

@@ -4,11 +4,13 @@ import type { OwnIdentity } from '../identity/own-identity.ts';
 import { completeConfig, configSchema, type Config } from './config-schema.ts';
 import { crossProblems, type ValidSections } from './cross-checks.ts';
 import { explainIssues } from './explain-issue.ts';
-import { withTodaysKeys } from './former-keys.ts';
+import { withTodaysKeys, type TodaysKeys } from './former-keys.ts';
+import { findInvisible } from './invisible-characters.ts';
 import { readUsedIdentity, withIdentity } from './own-identity.ts';
 import type { Problem } from './problem.ts';
 import { readEtcdFile } from './read-etcd-file.ts';
 import { checkRecipients } from './recipient-checks.ts';
+import { withPlainValues } from './typed-values.ts';
 import { readYaml, type Place, type YamlText } from './yaml-text.ts';
 
 /** More problems mean that it is the wrong file. */
@@ -38,21 +40,38 @@ export interface ConfigChecks {
  *   `file:line:column key: problem`. They are also in `details.problems`.
  */
 export async function loadConfig(path: string, checks: ConfigChecks = {}): Promise<Config> {
-  const yaml = readYaml(await readText(path));
-  const sections = validSections(withEmptySections(yaml.value));
+  const file = parseFile(await readText(path), path);
+  const sections = validSections(file.raw);
   const etcdFile = await readEtcdFile(sections.supervisor);
   const identity = await readUsedIdentity(sections);
-  return configOf(yaml, path, { etcdFile, ...(identity === undefined ? {} : { identity }), ...checks });
+  return configOf(file, path, { etcdFile, ...(identity === undefined ? {} : { identity }), ...checks });
 }
 
 /** Like `loadConfig`, for text. Problems start with `fileName`. */
 export function parseConfig(text: string, fileName: string, checks: ConfigChecks = {}): Config {
-  return configOf(readYaml(text), fileName, checks);
+  return configOf(parseFile(text, fileName), fileName, checks);
 }
 
-function configOf(yaml: YamlText, fileName: string, checks: ConfigChecks): Config {
-  if (yaml.syntaxProblems.length > 0) throw invalid(fileName, yaml.syntaxProblems);
-  const { raw, warnings, conflicts, asWritten } = withTodaysKeys(withEmptySections(yaml.value));
+interface ConfigFile extends TodaysKeys {
+  readonly yaml: YamlText;
+  /** Only warnings in a valid file, because a path can contain such characters. */
+  readonly invisible: YamlText['syntaxProblems'];
+}
+
+function parseFile(text: string, fileName: string): ConfigFile {
+  const yaml = readYaml(text);
+  const invisible = findInvisible(text);
+  if (yaml.syntaxProblems.length > 0) throw invalid(fileName, [...invisible, ...yaml.syntaxProblems]);
+  if (yaml.value === null || yaml.value === undefined) {
+    const message = `the file is empty${text.includes('#') ? ', apart from comments' : ''}. It needs the sections agent, etcd and supervisor`;
+    throw invalid(fileName, [{ line: 1, col: 1, message }]);
+  }
+  const keys = withTodaysKeys(withEmptySections(yaml.value));
+  return { ...keys, raw: withPlainValues(configSchema, keys.raw), yaml, invisible };
+}
+
+function configOf(file: ConfigFile, fileName: string, checks: ConfigChecks): Config {
+  const { yaml, invisible, raw, warnings, conflicts, asWritten } = file;
   const parsed = configSchema.safeParse(raw);
   const issues = parsed.error?.issues ?? [];
   const sections = validSections(raw);
@@ -66,19 +85,18 @@ function configOf(yaml: YamlText, fileName: string, checks: ConfigChecks): Confi
     .map(asWritten)
     .concat(conflicts);
   if (parsed.success && problems.length === 0) {
-    for (const warning of [...warnings, ...recipients.warnings]) {
-      const { line, col } = yaml.placeOf(warning);
-      checks.onWarning?.(`${fileName}:${line}:${col} ${warning.message}`);
-    }
+    const placed = [...warnings, ...recipients.warnings].map((one) => ({ ...one, ...yaml.placeOf(one) }));
+    for (const { line, col, message } of [...invisible, ...placed])
+      checks.onWarning?.(`${fileName}:${line}:${col} ${message}`);
     return withIdentity(completeConfig(parsed.data), checks.identity);
   }
-  throw invalid(
-    fileName,
-    problems.map((problem) => ({
+  throw invalid(fileName, [
+    ...invisible,
+    ...problems.map((problem) => ({
       ...yaml.placeOf(problem),
       message: `${pathOf(problem)}: ${problem.message}`,
     })),
-  );
+  ]);
 }
 
 /** Finds valid expressions that are never due, for example February 30. */
@@ -105,8 +123,7 @@ async function readText(path: string): Promise<string> {
 
 /** A section without keys is null in YAML. All its keys have their defaults. */
 function withEmptySections(value: unknown): unknown {
-  if (value === null || value === undefined) return {};
-  if (typeof value !== 'object' || Array.isArray(value)) return value;
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, section]) => [name, section ?? {}]));
 }
 

@@ -5,7 +5,8 @@ import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts'
 import type { Config } from './config-schema.ts';
 import { explainIssues } from './explain-issue.ts';
 import { offsiteSection } from './sections/offsite.ts';
-import { readYaml } from './yaml-text.ts';
+import { withPlainValues } from './typed-values.ts';
+import { readYaml, withLineFeeds } from './yaml-text.ts';
 
 export type WrittenOffsite = PortableOffsite['section'];
 export type OffsiteConfig = NonNullable<Config['snapshots']['offsite']>;
@@ -14,7 +15,7 @@ export type OffsiteConfig = NonNullable<Config['snapshots']['offsite']>;
 export function offsiteIn(text: string): WrittenOffsite | undefined {
   const { value } = readYaml(text);
   const snapshots = isJsonObject(value) ? value['snapshots'] : undefined;
-  const section = isJsonObject(snapshots) ? snapshots['offsite'] : undefined;
+  const section = isJsonObject(snapshots) ? withPlainValues(offsiteSection, snapshots['offsite']) : undefined;
   return isJsonObject(section) ? section : undefined;
 }
 
@@ -39,7 +40,7 @@ export function parseOffsite(section: WrittenOffsite, source: string): OffsiteCo
  * @throws {AgentError} `SETUP_REFUSED` if the way to the key leads through a YAML alias.
  */
 export function withOffsite(text: string, keys: readonly string[], value: unknown): string {
-  const document = parseDocument(text);
+  const document = parseDocument(withLineFeeds(text));
   const path = ['snapshots', 'offsite', ...keys];
   const snapshots: unknown = document.get('snapshots');
   if (snapshots === undefined || snapshots === null) document.set('snapshots', document.createNode({}));

@@ -67,7 +67,13 @@ export interface YamlText {
   placeOf(problem: Problem): Place;
 }
 
-export function readYaml(text: string, { options, isLenient }: Dialect = STRICT): YamlText {
+/** YAML also allows CR alone as a line end, but the library does not. */
+export function withLineFeeds(text: string): string {
+  return text.replaceAll(/\r\n?/g, '\n');
+}
+
+export function readYaml(written: string, { options, isLenient }: Dialect = STRICT): YamlText {
+  const text = withLineFeeds(written);
   const lines = new LineCounter();
   const refused = (faults: readonly Fault[]): YamlText => ({
     value: undefined,

@@ -77,6 +77,13 @@ const recipient = z.string().check(({ value, issues }) => {
 
 const recipientOrNone = z.string().check(({ value, issues }) => {
   if (value === 'none') return;
+  // Jinja prints this for a variable without a value. That must not turn off the encryption.
+  if (value === 'None') {
+    const message =
+      'is `None`, which templates print for a missing value. For copies without encryption, write `none`';
+    issues.push({ code: 'custom', input: value, message });
+    return;
+  }
   const message = /^(age|ssh|sk-|ecdsa-)/i.test(value)
     ? recipientProblem(value)
     : 'must be a list of public keys, or `none`';

@@ -110,11 +110,9 @@ test.each([
   expect(problems.map((line) => line.replace(/^c\.yaml:\d+:\d+ snapshots\./, ''))).toEqual([problem]);
 });
 
-test('reports the three required sections for an empty file', () => {
+test('calls an empty file empty', () => {
   expect(problemsOf('')).toEqual([
-    'c.yaml:1:1 agent: is missing',
-    'c.yaml:1:1 etcd: is missing',
-    'c.yaml:1:1 supervisor: is missing',
+    'c.yaml:1:1 the file is empty. It needs the sections agent, etcd and supervisor',
   ]);
 });
 

@@ -118,3 +118,42 @@ test.each(['utf8', 'utf16le'] as const)('reads a file from Windows in %s', async
   await writeFile(path, `\uFEFF${textWith({})}\n`.replaceAll('\n', '\r\n'), encoding);
   expect(await loadConfig(path)).toEqual(parseConfig(textWith({}), 'c'));
 });
+
+test.each([
+  [
+    { snapshots: { log: { windowHours: '12' }, keep: '5' } },
+    { snapshots: { log: { windowHours: 12 }, keep: 5 } },
+  ],
+  [{ snapshots: { keep: { last: '3', within: '7D' } } }, { snapshots: { keep: { last: 3, within: '7d' } } }],
+  [{ supervisor: { kind: 'SystemD' }, agent: { name: 'h1', logLevel: 'INFO' } }, {}],
+  [
+    { supervisor: { kind: 'Process', command: '/bin/etcd', stopTimeoutSeconds: '7' } },
+    { supervisor: { kind: 'process', command: '/bin/etcd', stopTimeoutSeconds: 7 } },
+  ],
+  [etcd({ peerUrls: 'HTTP://10.0.0.1:2380' }), {}],
+  [s3({ pathStyle: 'True', proxy: 'None' }, 'NONE'), s3({ pathStyle: true, proxy: 'none' })],
+  [{ monitoring: { enabled: 'no' } }, { monitoring: { enabled: false } }],
+])('%j from a template means the same as its plain form', (typed, plain) => {
+  expect(parseConfig(textWith(typed), 'c')).toEqual(parseConfig(textWith(plain), 'c'));
+});
+
+test('a name that looks like a number stays text, and CR ends a comment', () => {
+  const text = `# comment\r${textWith(etcd({ memberName: '007' }))}`;
+  expect(parseConfig(text, 'c').etcd.memberName).toBe('007');
+});
+
+test.each([
+  ['c:2:8 the line has a no-break space (U+00A0)', 'agent:\n  name:\u00A0h1\n'],
+  ['the file is empty, apart from comments', '# later\n'],
+  ['must be a whole number', textWith(etcd({ requestTimeoutSeconds: '1.000' }))],
+  ['templates print for a missing value', textWith(s3({}, 'None'))],
+])('a refusal says "%s"', (message, text) => {
+  expect(() => parseConfig(text, 'c')).toThrow(message);
+});
+
+test('a valid file gets a warning for a no-break space, except in a comment', () => {
+  const warnings: string[] = [];
+  const text = `# a\u00A0b\n${textWith(etcd({ dataDir: '/data\u00A0' }))}`;
+  parseConfig(text, 'c', { onWarning: (warning) => warnings.push(warning) });
+  expect(warnings).toEqual([expect.stringContaining('no-break space')]);
+});
