@@ -1,3 +1,4 @@
+import type { Readable } from 'node:stream';
 import { confirm, isCancel, text } from '@clack/prompts';
 import { AgentError } from '../../base/agent-error.ts';
 import { shownHash } from '../../base/shown-hash.ts';
@@ -17,6 +18,8 @@ export interface Consequences {
 
 /** The columns that the prompt keeps free for its symbol. */
 const PROMPT_MARGIN = 3;
+/** Ctrl-D. Linux delivers it as NUL if it was typed before the prompt. */
+const END_KEYS: readonly unknown[] = ['\u0004', '\0'];
 
 interface Question {
   readonly consequences: Consequences;
@@ -43,18 +46,41 @@ export async function confirmChange(
 /**
  * Asks at a terminal. The default is no.
  *
- * @throws {AgentError} `CANCELLED` for Ctrl-C.
+ * @throws {AgentError} `CANCELLED` for Ctrl-C, and at the end of the input.
  */
 export async function askYesOrNo(session: Session, question: string): Promise<boolean> {
   const { stdin, stdout } = session.surroundings.terminal;
-  const answer = await confirm({
-    message: fitted(question, columnsOf(stdout) - PROMPT_MARGIN).join('\n'),
-    initialValue: false,
-    input: stdin,
-    output: stdout,
-  });
+  const answer = await untilInputEnds(stdin, (signal) =>
+    confirm({
+      signal,
+      message: fitted(question, columnsOf(stdout) - PROMPT_MARGIN).join('\n'),
+      initialValue: false,
+      input: stdin,
+      output: stdout,
+    }),
+  );
   if (isCancel(answer)) throw notConfirmed();
   return answer;
+}
+
+/** The prompts do not notice Ctrl-D or a closed input. Node would exit with 13 and no message. */
+async function untilInputEnds<T>(stdin: Readable, ask: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const ended = new AbortController();
+  const end = (): void => {
+    ended.abort();
+  };
+  const onKey = (typed: string | undefined): void => {
+    if (END_KEYS.includes(typed)) end();
+  };
+  if (!stdin.readable) end();
+  stdin.on('end', end).on('close', end).on('keypress', onKey);
+  try {
+    const answer = await ask(ended.signal);
+    if (!ended.signal.aborted) return answer;
+    throw new AgentError('CANCELLED', 'the input ended without an answer; nothing was changed');
+  } finally {
+    stdin.off('end', end).off('close', end).off('keypress', onKey);
+  }
 }
 
 function notConfirmed(): AgentError {
@@ -82,15 +108,18 @@ export async function confirmPlan(session: Session, hash: string, consequences: 
   showConsequences(session, consequences);
   const { stdin, stdout } = session.surroundings.terminal;
   const expected = shownHash(hash);
-  const answer = await text({
-    message: `To continue, type the plan hash, ${expected}:`,
-    validate: (typed) =>
-      beginsPlanHash(typed?.trim() ?? '', hash)
-        ? undefined
-        : `This is not the hash of the plan above. Type ${expected}, or press Ctrl-C to cancel.`,
-    input: stdin,
-    output: stdout,
-  });
+  const answer = await untilInputEnds(stdin, (signal) =>
+    text({
+      signal,
+      message: `To continue, type the plan hash, ${expected}:`,
+      validate: (typed) =>
+        beginsPlanHash(typed?.trim() ?? '', hash)
+          ? undefined
+          : `This is not the hash of the plan above. Type ${expected}, or press Ctrl-C to cancel.`,
+      input: stdin,
+      output: stdout,
+    }),
+  );
   if (isCancel(answer))
     throw new AgentError('CANCELLED', 'the plan was not confirmed; no restore was started');
 }

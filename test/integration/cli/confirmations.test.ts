@@ -214,3 +214,15 @@ test('`restore clean` with an ID succeeds on a host that has no old data from th
   items = kept;
   expect(await clean()).toEqual(expected);
 });
+
+test.for(['\u0004', '\0', 'closed'])('the end of the input (%j) cancels a question', async (end) => {
+  await using agent = await startControlAgent(answering('restore.clean', setAside));
+  const meanwhile = (): Promise<void> => {
+    if (end === 'closed') person.terminal.stdin.push(null);
+    return Promise.resolve();
+  };
+  const person = personAtTerminal('◆', meanwhile, end === 'closed' ? '' : end);
+  const { exitCode } = await typed(['restore', 'clean', OPERATION, '--socket', agent.socketPath], person);
+  expect(person.complained()).toContain('error CANCELLED: the input ended without an answer');
+  expect(exitCode).toBe(1);
+});
