@@ -100,6 +100,8 @@ export type SectionOf<Kind extends Config['supervisor']['kind']> = Extract<
 export interface OpenContext extends SupervisorContext {
   /** Returns why etcd must not start on the present data. For a supervisor that starts etcd unasked. */
   readonly refuseStart: () => Promise<string | undefined>;
+  /** Whether only the answers of the peers were missing for a start, as on each new host. */
+  readonly waitsForPeers?: () => Promise<boolean>;
   /** The caller only asks questions and does not close the supervisor, so nothing may run in the background. */
   readonly isReadOnly?: true;
 }

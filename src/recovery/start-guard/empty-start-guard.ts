@@ -58,6 +58,12 @@ export class EmptyStartGuard {
     return found === undefined ? undefined : emptyStartText(found, await this.#missingPath());
   }
 
+  /** Whether there is no data, and nobody has said that there was some. */
+  async mayBeNewHost(): Promise<boolean> {
+    const found = await this.assess();
+    return found !== undefined && found.may !== 'no';
+  }
+
   /** Asks all peers, unless there is data. Then returns the same as `assess`. */
   async ask(call: CallAgent, signal: AbortSignal): Promise<EmptyStart | undefined> {
     const before = await this.assess();

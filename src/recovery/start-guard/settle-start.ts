@@ -24,7 +24,8 @@ interface Settled {
  * @returns Whether etcd waits for answers from other agents.
  */
 export async function settleStart(settled: Settled, signal: AbortSignal): Promise<boolean> {
-  const { guard, marks, call } = settled;
+  const { guard, marks, call, log } = settled;
+  const seemedNew = await guard.mayBeNewHost();
   const found = await guard.ask(call, signal);
   if (found === undefined) {
     const identity = await settled.identity(signal);
@@ -32,6 +33,7 @@ export async function settleStart(settled: Settled, signal: AbortSignal): Promis
     if (isNews) await startIfRefused(settled, signal);
     return false;
   }
+  if (seemedNew && found.may === 'no') log.warn({ reason: found.reason }, 'etcd must not start without data');
   await marks.permitEmptyStart(found.may === 'yes');
   if (found.may === 'yes') await startIfRefused(settled, signal);
   else if (await settled.usesConfiguredData(signal)) await marks.guardStart();

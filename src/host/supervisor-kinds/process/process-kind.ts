@@ -22,9 +22,12 @@ export function processKind(section: SectionOf<'process'>, host: HostSections): 
     emptyStartPermitDir: undefined,
     kubelet: undefined,
     agentNeeds: { etcdUnit: undefined, directories: [] },
-    open: async ({ refuseStart, ...context }) => {
+    open: async ({ refuseStart, waitsForPeers, ...context }) => {
       const { openProcessSupervisor } = await import('./process-supervisor.ts');
-      return await openProcessSupervisor({ ...optionsOf(section, host), refuseStart }, context);
+      return await openProcessSupervisor(
+        { ...optionsOf(section, host), refuseStart, waitsForPeers },
+        context,
+      );
     },
     reasonNotToOpen: () => Promise.resolve('the agent runs etcd itself, and the agent is not reachable'),
     nextStart: async () => {

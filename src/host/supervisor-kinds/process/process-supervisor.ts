@@ -56,6 +56,8 @@ export interface ProcessOptions extends CommonSupervisorOptions {
    * are the same.
    */
   readonly refuseStart?: () => Promise<string | undefined>;
+  /** See `OpenContext`. */
+  readonly waitsForPeers?: (() => Promise<boolean>) | undefined;
 }
 
 const KILL_TIMEOUT_MS = 10_000;
@@ -289,7 +291,10 @@ class ProcessSupervisor extends SupervisorWithHold implements Supervisor {
     this.#isStartRefused = refusal !== undefined;
     if (refusal === undefined) return true;
     this.#lastExit = refusal;
-    this.context.log.error({ reason: refusal }, 'etcd is not started');
+    const { log } = this.context;
+    if (await this.#options.waitsForPeers?.())
+      log.info({}, 'etcd has no data; asking the other agents whether this host is new');
+    else log.error({ reason: refusal }, 'etcd is not started');
     return false;
   }
 
