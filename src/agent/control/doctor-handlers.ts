@@ -68,6 +68,7 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       wantedSnapshots: () => parts.histories.wantedSnapshots(),
       links: () => parts.mesh.links(),
       peerMembers: parts.history.record.peers ?? {},
+      knownMembers: parts.history.record.members,
       clockOf: async (peer, signal) => {
         const { nowMs } = await parts.call(peer, 'host.clock', {}, { timeoutMs: CLOCK_TIMEOUT_MS, signal });
         return nowMs;

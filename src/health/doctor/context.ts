@@ -52,6 +52,8 @@ export interface RunningAgent {
   readonly links: () => readonly LinkState[];
   /** The last known member of each peer, by the name of its agent. */
   readonly peerMembers: Readonly<Record<string, MemberIdentity>>;
+  /** The last known members of the cluster. */
+  readonly knownMembers?: readonly { readonly peerUrls: readonly string[] }[] | undefined;
   /** Returns the time on a peer, in milliseconds since the epoch. Throws the same errors as `Mesh.request`. */
   readonly clockOf: (peer: string, signal: AbortSignal) => Promise<number>;
   /** The verified snapshots of the peers, newest first. Empty once the schedule of this host has run. */

@@ -10,6 +10,7 @@ import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
 import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
+import { checkPeerNames } from './check-peer-names.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { checkOfError, fail, ok, skipped, type Check } from './checks/check.ts';
@@ -31,6 +32,7 @@ export function etcdSteps(context: DoctorContext, facts: EtcdFacts): CheckGroup[
   return [
     step('etcd.process', () => processCheck(context, facts)),
     step('etcd.settings', (signal) => settingsCheck(context, facts, signal)),
+    step('etcd.names', (signal) => checkPeerNames(context, facts, signal)),
     step('etcd.member', (signal) => memberCheck(context, facts, signal)),
     step('etcd.binary', () => checkBinary(facts.program, facts.member.version)),
     step('etcd.certificate', () => certificateCheck(context)),

@@ -1,9 +1,6 @@
-import { lookup } from 'node:dns/promises';
-import { once } from 'node:events';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
-import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
 import { readDowngradeOf } from '../../etcd/data-directory/member-builder.ts';
@@ -11,6 +8,7 @@ import { findApiServersOf } from '../../etcd/kubernetes/api-servers.ts';
 import type { EtcdLimits, NextStartFacts, NextStartRequest } from '../../formats/restore-messages.ts';
 import { findCredentialProblems } from '../../host/discovery/credential-problems.ts';
 import type { SettingsCheck } from '../../host/discovery/find-differences.ts';
+import { findUnresolved } from '../../host/discovery/find-unresolved.ts';
 import { findEtcdToStart, limitsOf, type NextEtcd } from '../../host/discovery/next-settings.ts';
 
 interface Inspection {
@@ -81,25 +79,4 @@ export async function readLimits(
   if (limits.quotaBytes !== undefined) return limits;
   const quotaBytes = await etcd.quotaBytes(signal).catch(() => undefined);
   return quotaBytes === undefined ? limits : { ...limits, quotaBytes };
-}
-
-/** Long enough for the resolver to give up two name servers. */
-const LOOKUP_TIMEOUT_MS = 15_000;
-
-async function findUnresolved(urls: readonly string[], signal: AbortSignal): Promise<string[]> {
-  const done = new AbortController();
-  const late = once(orTimeout(done.signal, LOOKUP_TIMEOUT_MS, signal), 'abort').then(() => false);
-  const resolved = await Promise.all(urls.map((url) => Promise.race([resolves(url), late])));
-  done.abort();
-  return urls.filter((_url, index) => resolved[index] !== true);
-}
-
-async function resolves(url: string): Promise<boolean> {
-  try {
-    const { protocol, hostname } = new URL(url);
-    if (protocol.startsWith('http')) await lookup(hostname.replace(/^\[(.*)\]$/, '$1'));
-    return true;
-  } catch {
-    return false;
-  }
 }

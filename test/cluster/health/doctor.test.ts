@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { doctorReport, type DoctorReport } from '../../../src/formats/doctor-report.ts';
 import { CHECK_IDS } from '../../../src/health/doctor/checks/check.ts';
@@ -83,6 +83,7 @@ test('the doctor finds nothing on healthy hosts, and what is wrong on others', a
       'agent.config',
       'agent.state',
       'etcd.settings',
+      'etcd.names',
       'etcd.member',
       'snapshots.fresh',
       'snapshots.files',
@@ -145,4 +146,23 @@ test('an agent that runs what `config init` made of an etcd serves the same clus
   expect((await lab.cli(host, 'snapshot', 'save')).exitCode).toBe(0);
   const { exitCode, report } = await examine(lab, host);
   expect({ exitCode, failed: withStatus(report, 'fail') }).toEqual({ exitCode: 0, failed: [] });
+});
+
+test('new hosts log no error, and doctor names a peer URL that does not resolve', async () => {
+  await using scene = await openHealthyScene({ hosts: 2 });
+  const { lab } = scene;
+  const h1 = lab.host(0);
+  for (const host of scene.hosts) expect(await lab.agentLog(host)).not.toContain('"level":"error"');
+
+  // DNS has no label of this length, so no name server is asked.
+  const url = `http://${'x'.repeat(64)}.invalid:2380`;
+  await vi.waitFor(() => lab.ctl(h1, 'member', 'add', 'far', '--learner', `--peer-urls=${url}`), {
+    ...PATIENT,
+    interval: 1000,
+  });
+  const { report } = await examine(lab, h1);
+  expect(report.hosts[0]?.checks.find(({ id }) => id === 'etcd.names')).toMatchObject({
+    status: 'fail',
+    found: expect.stringContaining(url) as string,
+  });
 });

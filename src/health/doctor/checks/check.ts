@@ -11,6 +11,7 @@ export const CHECK_IDS = [
   'agent.audit',
   'etcd.process',
   'etcd.settings',
+  'etcd.names',
   'etcd.member',
   'etcd.binary',
   'etcd.certificate',
