@@ -33,7 +33,7 @@ export function sourcesOf(parts: AgentParts): Sources {
   return {
     ...parts,
     catchUp,
-    planner: planner(parts),
+    planner: { ...planner(parts), localLog: parts.localLog },
     directories: parts.config.etcd,
     store: parts.offsite?.context,
   };

@@ -29,7 +29,8 @@ export function lossText(loss: WholeLoss): string {
 /** For example `no revisions`, `170 revisions`, `170 to 172 revisions` or `at least 170 revisions`. */
 export function lossNumber({ lostRevisions, lostAtMost, lossUnknown }: MeasuredLoss): string {
   if (lostRevisions === undefined) return 'an unknown number of revisions';
-  if (lossUnknown !== undefined) return `at least ${revisions(lostRevisions)}`;
+  if (lossUnknown !== undefined)
+    return lostRevisions === 0 ? 'possibly the newest writes' : `at least ${revisions(lostRevisions)}`;
   const most = lostAtMost ?? lostRevisions;
   if (lostRevisions < most) return `${formatCount(lostRevisions)} to ${revisions(most)}`;
   return most === 0 ? 'no revisions' : revisions(most);

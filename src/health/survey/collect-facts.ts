@@ -1,3 +1,4 @@
+import type { LogSource } from '../../backup/pieces/log-source.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { mismatchOf } from '../../base/key-mismatch.ts';
@@ -18,6 +19,8 @@ export interface Planner {
   readonly clock: Clock;
   /** Operations that never took place, according to the operator of this host. */
   readonly rejected: readonly string[];
+  /** The pieces on this host, from which a plan counts writes that no member has. */
+  readonly localLog?: LogSource;
 }
 
 export interface CollectedFacts {

@@ -25,6 +25,7 @@ import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
 import { askForKeyWarnings } from './encryption/ask-for-keys.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
+import { addLossFromLog, type StoreForPlan } from './loss-from-log.ts';
 import { planCommandFor } from './plan-command.ts';
 import { refuseCorruptUndo } from './plan/alarms.ts';
 import { chooseSnapshot, soundCandidates, type Candidate } from './plan/choose-snapshot.ts';
@@ -42,7 +43,7 @@ import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
 export async function planOperation(
   planner: Planner,
   asked: PlanInput,
-  store: Promise<{ readonly highestRevision: number }>,
+  store: Promise<StoreForPlan>,
   signal: AbortSignal,
 ): Promise<RestorePlan> {
   const seen: PlanCircumstances = {
@@ -50,11 +51,12 @@ export async function planOperation(
     clusterToken: `lifeboat-${randomBytes(12).toString('hex')}`,
   };
   const input = { ...asked, offsiteRevision: (await store).highestRevision };
-  const plan = await addLostKeys(
+  const ofMembers = await addLostKeys(
     planner.call,
     await decideOrPropose(planner, { input, seen, decide: () => decidePlan(input, seen) }, signal),
     signal,
   );
+  const plan = await addLossFromLog(planner, ofMembers, { facts: seen.facts, store: await store }, signal);
   await requireDeadHosts(planner.call, plan, signal);
   const [starts, lackingKeys] = await Promise.all([
     askNextStarts(planner.call, plan.decided, signal, { findsKubernetes: true }),
