@@ -8,6 +8,7 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange, type Consequences } from '../terminal/confirm.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
+import { withRemainingWork } from './after-finish.ts';
 import { followOperation, withVerbose } from './follow-operation.ts';
 import { operationText } from './operation-text.ts';
 
@@ -31,7 +32,7 @@ export function addOperationCommands(restore: Command, run: RunInSession): void 
     .description('Show all restores and the next command for each')
     .action((_options: object, command: Command) =>
       run(command, async (session) => {
-        printOperations(session, await session.call('restore.status', {}));
+        await printOperations(session, await session.call('restore.status', {}));
         return 0;
       }),
     );
@@ -70,9 +71,16 @@ function withYes(command: Command): Command {
   return command.option('--yes', 'do not prompt');
 }
 
-function printOperations(session: Session, status: ControlResult<'restore.status'>): void {
+/** A silent etcd must not delay the list. */
+const PROBLEMS_TIMEOUT_MS = 2000;
+
+async function printOperations(session: Session, status: ControlResult<'restore.status'>): Promise<void> {
+  const newest = status.operations.toSorted((a, b) => a.startedAt.localeCompare(b.startedAt)).at(-1);
+  const signal = AbortSignal.timeout(PROBLEMS_TIMEOUT_MS);
+  const shown = newest && (await withRemainingWork(session, newest, { signal }));
+  const all = status.operations.map((view) => (view.operation === shown?.operation ? shown : view));
   const nowMs = session.surroundings.clock.now();
-  session.print(status, ({ operations }, paint) =>
+  session.print({ ...status, operations: all }, ({ operations }, paint) =>
     operations.length === 0
       ? ['no restores on this host']
       : operations.flatMap((view, index) => [

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
-import { commandText } from '../../formats/next-command.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { callAgent } from '../control-client.ts';
 import {
@@ -14,6 +13,7 @@ import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { indent } from '../terminal/table.ts';
+import { withRemainingWork } from './after-finish.ts';
 import { openOperationDisplay, type OperationDisplay } from './operation-display.ts';
 import { operationText } from './operation-text.ts';
 
@@ -61,8 +61,9 @@ export async function followOperation<M extends FollowMethod>(
     if (!session.isJson) display.show(final);
     display.clear();
     const nowMs = session.surroundings.clock.now();
-    const next = [...(await takeOverCommands(session, final)), ...final.next];
-    session.print({ ...final, next }, (view, paint) => operationText(view, nowMs, paint));
+    session.print(await withRemainingWork(session, final), (view, paint) =>
+      operationText(view, nowMs, paint),
+    );
     if (final.hosts.some((host) => (host.apiServerProblem ?? host.endpointProblem) !== undefined))
       return exitStatusOfError('RESTORE_STEP_FAILED');
     return wanted === undefined ? exitStatusOfPhase(final.phase) : exitStatusOfWanted(final.phase, wanted);
@@ -74,18 +75,6 @@ export async function followOperation<M extends FollowMethod>(
     if (stdoutGone.aborted) return READER_GONE_EXIT_STATUS;
     throw error;
   }
-}
-
-/** After the loss of all hosts, the restored cluster stores no copies until an operator says so. */
-async function takeOverCommands(session: Session, { phase }: OperationView): Promise<string[]> {
-  if (phase !== 'finished') return [];
-  // The restore has succeeded. `lifeboat status` names the command, too.
-  const offsite = (await session.call('status', {}).catch(() => undefined))?.offsite;
-  if (offsite?.isReadOnly !== true || offsite.isReader === true) return [];
-  const { problems = [] } = (await session.call('cluster.status', {}).catch(() => undefined)) ?? {};
-  if (!problems.some(({ id }) => id === 'offsite-read-only')) return [];
-  const note = 'if the old cluster is gone for good; until then, there are no new off-site copies';
-  return [commandText({ name: 'snapshot take-over-store', note })];
 }
 
 interface Interrupted {

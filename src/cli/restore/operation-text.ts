@@ -1,22 +1,34 @@
 import { ERROR_CODES } from '../../base/error-codes.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
+import type { StatusProblem } from '../../formats/problem.ts';
 import { lossText } from '../../health/assessment/loss-text.ts';
+import { problemLines } from '../host/problem-text.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { formatFields, indent, lineWithText, messageLines, type Field } from '../terminal/table.ts';
 import { operationBlock } from './operation-block.ts';
 
+/** `problems` say why the cluster of a finished operation refuses writes. */
+export type ShownOperation = OperationView & { readonly problems?: readonly StatusProblem[] };
+
 /** Formats an operation with its outcome, the old data on each host, and the next commands. */
-export function operationText(view: OperationView, nowMs: number, paint: Paint): string[] {
+export function operationText(view: ShownOperation, nowMs: number, paint: Paint): string[] {
   const setAside = setAsideLines(view);
   return [
     ...operationBlock(view, nowMs, paint),
     ...indent(formatFields(outcomeFields(view))),
     ...apiServerLines(view, paint),
     ...setAside,
+    ...repairLines(view, paint),
     ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(view.next, paint))]),
   ];
+}
+
+function repairLines({ problems = [] }: ShownOperation, paint: Paint): string[] {
+  if (problems.length === 0) return [];
+  const heading = 'The data is restored, but the cluster refuses writes. Repair this first.';
+  return ['', paint('red', heading), ...problemLines(problems, paint)];
 }
 
 function outcomeFields(view: OperationView): Field[] {

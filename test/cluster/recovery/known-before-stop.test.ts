@@ -54,7 +54,10 @@ test('the plan names a quota that the snapshot exceeds, and the restore finishes
   expect(made.measured.warnings[0]).toMatch(
     /quota of etcd on h1 is 1(\.0)? MiB.*will serve reads but refuse writes/,
   );
-  expect((await run(scene, h1, made)).exitCode).toBe(0);
+  const ended = await scene.lab.cli(h1, 'restore', 'run', '--confirm', made.hash);
+  expect(ended.exitCode).toBe(0);
+  expect(ended.stdout).toMatch(/the cluster refuses writes.*alarm disarm.*Next:/s);
+  expect(ended.stdout).not.toContain('restore clean');
   expect(await scene.lab.ctl(h1, 'alarm', 'list')).toContain('NOSPACE');
   expect(await scene.lab.ctl(h1, 'get', 'big', '--keys-only')).toContain('big');
   expect(await scene.lab.agentLog(h1)).toContain('"quotaBytes":1048576');
