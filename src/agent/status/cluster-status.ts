@@ -7,7 +7,7 @@ import { summarizeCluster, withOperation, withReleases } from '../../health/advi
 import { mostInformed, withOwnCommands } from '../../health/assessment/current-operation.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
-import { proposeCopyForEmptyHosts } from '../../recovery/sources/propose-copy.ts';
+import { proposeCopyForEmptyHosts, type CopyForEmptyHosts } from '../../recovery/sources/propose-copy.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { planner, sourcesOf } from '../parts/planner.ts';
 
@@ -27,8 +27,12 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
   const evidence = { hosts: facts, silent, openUrls, declaredDead: [] };
   const links = parts.mesh.links().filter(({ peer }) => silent.some(({ agent }) => agent === peer));
   const silentSinceMs = Math.max(0, ...links.map(({ since }) => since));
-  const status = summarizeCluster(evidence, summaries, parts.clock.now(), silentSinceMs);
   const copy = await proposeCopyForEmptyHosts(sourcesOf(parts), evidence, signal);
+  const { dataAt } = copy;
+  const informed = summaries.map((host) =>
+    dataAt !== undefined && host.agent === asking.coordinator ? { offsiteDataAt: dataAt, ...host } : host,
+  );
+  const status = summarizeCluster(evidence, informed, parts.clock.now(), silentSinceMs);
   const doubts = facts
     .filter(({ agent }) => late.has(agent))
     .map(
@@ -42,11 +46,11 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
 function withCopy(
   status: ClusterStatus,
   evidence: ClusterEvidence,
-  copy: Awaited<ReturnType<typeof proposeCopyForEmptyHosts>>,
+  { advice, doubt }: CopyForEmptyHosts,
 ): ClusterStatus {
-  if (copy === undefined) return status;
-  if ('doubt' in copy) return withDoubts(status, [copy.doubt]);
-  return { ...status, proposals: withCopyFirst(evidence, status.proposals, copy) };
+  if (doubt !== undefined) return withDoubts(status, [doubt]);
+  if (advice === undefined) return status;
+  return { ...status, proposals: withCopyFirst(evidence, status.proposals, advice) };
 }
 
 function withDoubts(status: ClusterStatus, doubts: readonly string[]): ClusterStatus {

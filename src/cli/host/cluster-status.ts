@@ -56,8 +56,9 @@ function dayText({ timeline, at }: ClusterStatus): string {
 /** Formats the problems and what to do next, for the end of `lifeboat status`. Starts with an empty line. */
 export function adviceText(status: ClusterStatus, paint: Paint): string[] {
   const { first, later } = rankProblems(status);
-  // "All members are running" must not read as "nothing to do".
-  const proposals = status.proposals.filter(({ action }) => action !== 'nothing' || first.length === 0);
+  const proposals = status.proposals.filter(
+    ({ action, command }) => action !== 'nothing' || command !== undefined,
+  );
   return [...problemLines(first, paint), ...nextText(proposals, paint), ...problemLines(later, paint)];
 }
 

@@ -78,6 +78,14 @@ function withFetchProposal(
   return new AgentError(code, message, { cause, details: { ...details, proposals } });
 }
 
+/** What the store has for hosts without data. */
+export interface CopyForEmptyHosts {
+  /** The time of its newest copy. New hosts have no record of it. */
+  readonly dataAt?: string;
+  readonly advice?: Advice;
+  readonly doubt?: string;
+}
+
 /**
  * Returns the way to an off-site copy if no host has data: all are new, and at most serve an empty cluster. Returns
  * nothing if the store has no data either, and a doubt if it cannot be read.
@@ -86,22 +94,23 @@ export async function proposeCopyForEmptyHosts(
   { store, archive }: Pick<Sources, 'store' | 'archive'>,
   evidence: ClusterEvidence,
   signal: AbortSignal,
-): Promise<Advice | { readonly doubt: string } | undefined> {
-  if (store === undefined || !needsOffsiteCopy(evidence)) return undefined;
+): Promise<CopyForEmptyHosts> {
+  if (store === undefined || !needsOffsiteCopy(evidence)) return {};
   const view = await viewStore({ store, identities: [], signal }, { by: 'now' });
   const found = await newestCopyIn(view, store, planCommandForCopy.bind(undefined, evidence));
   if ('problem' in found) return { doubt: unlistedText(found.problem) };
-  if (found.newest === undefined) return undefined;
-  const { id } = found.newest;
+  if (found.newest === undefined) return {};
+  const { id, takenAt: dataAt } = found.newest;
   const revision = revisionOf(found.newest, found.log);
-  if (revision <= 1) return undefined;
+  if (revision <= 1) return {};
   const stored = evidence.hosts
     .flatMap(({ snapshots }) => snapshots)
     .filter((one) => one.id !== id && isVerified(one));
   // No copy is proposed if a host has a snapshot that is as new: the usual advice covers that.
-  if (stored.some((one) => one.revision >= revision)) return undefined;
-  if ((await revisionOfOwnLog(archive, evidence, found.newest, signal)) >= revision) return undefined;
-  return { ...fetchProposal({ ...found, newest: found.newest }), condition: 'no member has data' };
+  if (stored.some((one) => one.revision >= revision)) return { dataAt };
+  if ((await revisionOfOwnLog(archive, evidence, found.newest, signal)) >= revision) return { dataAt };
+  const fetch = fetchProposal({ ...found, newest: found.newest });
+  return { dataAt, advice: { ...fetch, condition: 'no member has data' } };
 }
 
 /** Returns how far this host's pieces lead in the history of a copy. They need no secret key. */
