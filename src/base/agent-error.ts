@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { ERROR_CODES, type ErrorCode } from './error-codes.ts';
 import { explainFileSystemError } from './file-system-error.ts';
+import { explainConnectionText, isOpenSslCode } from './messages/connection-failure.ts';
 import { shellWord } from './shell-word.ts';
 
 interface AgentErrorOptions {
@@ -57,9 +58,10 @@ export function withFileSystemCode(thrown: unknown): unknown {
   });
 }
 
-/** Returns the message of any thrown value. */
+/** Returns the message of any thrown value. Puts an error of OpenSSL into plain words. */
 export function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
+  if (!(thrown instanceof Error)) return String(thrown);
+  return isOpenSslCode(systemCodeOf(thrown)) ? explainConnectionText(thrown.message) : thrown.message;
 }
 
 /** Returns the error name of the operating system (`ENOENT`, `ENOSPC`, …), if the thrown value has one. */

@@ -85,6 +85,7 @@ export function buildProgram(
       'configuration file (default: LIFEBOAT_CONFIG, then /etc/etcd-lifeboat/config.yaml)',
     )
     .addOption(new Option('-o, --output <format>', 'output format').choices(['text', 'json']).default('text'))
+    .option('--verbose', 'also show the raw text of errors')
     .addHelpText('after', EXIT_STATUS_HELP)
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({
@@ -137,11 +138,8 @@ function usageError(error: CommanderError): AgentError {
   return new AgentError('USAGE', message, { cause: error });
 }
 
-function printFailure(
-  error: AgentError,
-  isJson: boolean,
-  { surroundings: { terminal }, paint }: Session,
-): void {
+function printFailure(error: AgentError, isJson: boolean, session: Session): void {
+  const { terminal } = session.surroundings;
   const { code, message, hint, details } = error;
   if (isJson) {
     terminal.stdout.write(printableLines([JSON.stringify({ error: { code, message, hint, details } })]));
@@ -149,7 +147,9 @@ function printFailure(
   }
   const stack =
     code === 'INTERNAL' && error.cause instanceof Error ? messageLines(error.cause.stack ?? '') : [];
-  terminal.stderr.write(printableLines([...errorText(error, paint), ...stack], terminal.stderr));
+  terminal.stderr.write(
+    printableLines(session.shown([...errorText(error, session.paint), ...stack]), terminal.stderr),
+  );
 }
 
 /** Reads the raw arguments, because the error to report can be that they cannot be parsed. */

@@ -11,7 +11,7 @@ import type { ConfigChecks } from '../host/config/load-config.ts';
 import { callAgent } from './control-client.ts';
 import { readConfig } from './read-config.ts';
 import { paintFor, plain, type Paint } from './terminal/colour.ts';
-import { printableLines } from './terminal/printable.ts';
+import { inPlainWords, printableLines } from './terminal/printable.ts';
 import { openProgressDisplay, type ProgressDisplay } from './terminal/progress.ts';
 import { messageLines } from './terminal/table.ts';
 import { isInteractive, type Terminal } from './terminal/terminal.ts';
@@ -44,7 +44,6 @@ export interface Surroundings {
 }
 
 export interface GlobalOptions {
-  /** Only some commands have it. */
   readonly verbose?: boolean;
   readonly socket?: string;
   readonly config?: string;
@@ -177,13 +176,18 @@ export class Session {
   /** Prints one line for each entry, which only a terminal gets wrapped. Control characters in it become escapes. */
   printText(lines: readonly string[]): void {
     const { stdout } = this.surroundings.terminal;
-    stdout.write(printableLines(lines, stdout));
+    stdout.write(printableLines(this.shown(lines), stdout));
+  }
+
+  /** Returns lines as people get them: with the raw text of libraries only for `--verbose`. */
+  shown(lines: readonly string[]): readonly string[] {
+    return this.isVerbose ? lines : inPlainWords(lines);
   }
 
   /** Prints a note on stderr, except with JSON output. */
   note(lines: readonly string[]): void {
     const { stderr } = this.surroundings.terminal;
-    if (!this.isJson) stderr.write(printableLines(lines, stderr));
+    if (!this.isJson) stderr.write(printableLines(this.shown(lines), stderr));
   }
 
   /** Prints an error of a command that succeeded otherwise. JSON output contains it in the result. */

@@ -75,7 +75,7 @@ export class Listener {
       socket.destroy();
     });
     this.#server.on('tlsClientError', (error: Error, socket: Connection) => {
-      unauthenticated.report(socket, `the TLS handshake failed: ${error.message}`);
+      unauthenticated.report(socket, `the TLS handshake failed: ${messageOf(error)}`);
     });
   }
 

@@ -1,3 +1,5 @@
+import { withoutRawText } from '../../base/messages/raw-text.ts';
+
 type Child = Node | string | undefined;
 
 type Attributes = Readonly<Record<string, string | undefined>>;
@@ -31,6 +33,7 @@ const SVG = 'http://www.w3.org/2000/svg';
 function filled<T extends Element>(target: T, attributes: Attributes, children: readonly Child[]): T {
   for (const [name, value] of Object.entries(attributes))
     if (value !== undefined) target.setAttribute(name, value);
-  target.append(...children.filter((child) => child !== undefined));
+  for (const child of children)
+    if (child !== undefined) target.append(typeof child === 'string' ? withoutRawText(child) : child);
   return target;
 }

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { changeIn } from '../../base/directory-access.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { changedText } from '../../base/messages/hash-mismatch.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { AuthState } from '../../formats/auth-state.ts';
 import type { EncryptionNeed } from '../../formats/encryption-keys.ts';
@@ -342,7 +343,7 @@ export class Catalog {
     }
     const sha256 = hash.digest('hex');
     if (sha256 === manifest.sha256) return;
-    const problem = `SHA-256 is ${sha256}, expected ${manifest.sha256}`;
+    const problem = changedText('the file', sha256, manifest.sha256);
     throw await this.markFailed(manifest.id, new AgentError('SNAPSHOT_HASH_MISMATCH', problem));
   }
 

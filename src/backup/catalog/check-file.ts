@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { trailerText } from '../../base/messages/hash-mismatch.ts';
 import { checkStructure, type SoundKeyspace } from './check-structure.ts';
 import type { TrailerCheck } from './trailer-hash.ts';
 import type { FileVerification } from './verifier.ts';
@@ -29,10 +30,7 @@ export function checkFile({ bytes, keyspace }: FileVerification): FileCheck {
 
 function checkBytes(found: TrailerCheck): AgentError | undefined {
   if (found.hasTrailerSize && !found.trailerFits) {
-    return new AgentError(
-      'SNAPSHOT_HASH_MISMATCH',
-      `the SHA-256 of the data is ${found.bodySha256}, but the trailer contains ${found.trailer}`,
-    );
+    return new AgentError('SNAPSHOT_HASH_MISMATCH', trailerText('the file', found));
   }
   if (found.hasTrailerSize || found.sizeBytes % PAGE_DIVISOR === 0) return undefined;
   return new AgentError(

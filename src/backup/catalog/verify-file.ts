@@ -1,5 +1,6 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { sizeOf } from '../../base/files/if-present.ts';
+import { changedText, trailerText } from '../../base/messages/hash-mismatch.ts';
 import type { ThreadOptions } from '../../base/threads/run-in-thread.ts';
 import type { KeyspaceVerification } from '../../etcd/mvcc/verify-keyspace.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -54,14 +55,8 @@ export async function verifyStoredKeyspace(
 }
 
 function bytesProblems(found: TrailerCheck, manifest: SnapshotManifest): string[] {
-  const problems: string[] = [];
-  if (found.sha256 !== manifest.sha256)
-    problems.push(`SHA-256 is ${found.sha256}, expected ${manifest.sha256}`);
-  if (manifest.hasTrailer && !found.trailerFits)
-    problems.push(
-      `the SHA-256 of the data is ${found.bodySha256}, but the trailer contains ${found.trailer}`,
-    );
-  return problems;
+  if (found.sha256 !== manifest.sha256) return [changedText('the file', found.sha256, manifest.sha256)];
+  return manifest.hasTrailer && !found.trailerFits ? [trailerText('the file', found)] : [];
 }
 
 /** @param structure - Adds the place of the damage to the message. */

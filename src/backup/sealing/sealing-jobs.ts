@@ -2,6 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { changedText } from '../../base/messages/hash-mismatch.ts';
 import { takeLowestPriority } from '../../base/threads/lowest-priority.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { isThrottled, type Throttle } from '../../base/threads/throttle.ts';
@@ -80,7 +81,7 @@ async function sealFile(
   }
   const sha256 = hash.digest('hex');
   if (sha256 !== content.sha256) {
-    const message = `the SHA-256 of ${from} is ${sha256}, expected ${content.sha256}`;
+    const message = changedText(from, sha256, content.sha256);
     throw new AgentError('SNAPSHOT_HASH_MISMATCH', message);
   }
   return { ...target.finish(), encoding: recipients.length === 0 ? [COMPRESSION] : [COMPRESSION, 'age'] };
@@ -120,11 +121,11 @@ async function openSealed(file: FileToOpen, onBytes: OnBytes): Promise<void> {
   });
   const sealedSha256 = hash.digest('hex');
   if (sealedSha256 !== sealed.sha256) {
-    throw damaged(`the SHA-256 of the copy is ${sealedSha256}, expected ${sealed.sha256}`);
+    throw damaged(changedText('the copy', sealedSha256, sealed.sha256));
   }
   const found = target.finish();
   if (found.sha256 !== content.sha256) {
-    throw damaged(`the SHA-256 of the content is ${found.sha256}, expected ${content.sha256}`);
+    throw damaged(changedText('the content', found.sha256, content.sha256));
   }
 }
 

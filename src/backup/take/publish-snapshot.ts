@@ -1,4 +1,5 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { changedText } from '../../base/messages/hash-mismatch.ts';
 import type { KeyValueHash, MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { IncludedFiles } from '../../formats/included-files.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -175,10 +176,7 @@ async function verifyStored(
   );
   const sound = requireSound(name, keyspace);
   if (bytes.sha256 === hashed.sha256) return sound;
-  throw new AgentError(
-    'SNAPSHOT_DAMAGED',
-    `${name}: the SHA-256 of ${path} is ${bytes.sha256}, but ${hashed.sha256} was written`,
-  );
+  throw new AgentError('SNAPSHOT_DAMAGED', changedText(`${name}: ${path}`, bytes.sha256, hashed.sha256));
 }
 
 function verifiedBy({ method }: WrittenFile['origin'], isCompared: boolean): string {

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { atPath } from '../../base/file-system-error.ts';
 import { OverlappedWriter } from '../../base/files/overlapped-writer.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { trailerText } from '../../base/messages/hash-mismatch.ts';
 import type { SnapshotStream } from '../../etcd/client/snapshot-stream.ts';
 import { TRAILER_BYTES, TrailerHash, type TrailerCheck } from '../catalog/trailer-hash.ts';
 import { whileProgressing } from './progress-watch.ts';
@@ -112,8 +113,5 @@ function requireComplete(found: TrailerCheck, announcedBytes: number | undefined
     );
   }
   if (found.trailerFits) return;
-  throw new AgentError(
-    'SNAPSHOT_HASH_MISMATCH',
-    `the SHA-256 of the received data is ${found.bodySha256}, but the trailer contains ${found.trailer}`,
-  );
+  throw new AgentError('SNAPSHOT_HASH_MISMATCH', trailerText('the received data', found));
 }

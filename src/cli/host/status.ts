@@ -65,7 +65,7 @@ async function watchCluster(session: Session): Promise<void> {
       const status = await session.call('cluster.status', {}, { signal });
       const lines = clusterStatusText(status, session.paint);
       if (block === undefined) session.print(status, () => [...lines, '']);
-      else block.show(lines);
+      else block.show(session.shown(lines));
       await clock.sleep(WATCH_INTERVAL_MS, signal);
     } catch (error) {
       if (!isEnded()) throw error;
@@ -292,7 +292,7 @@ function offsiteFields(
 ): (readonly [string, string | undefined])[] {
   if (offsite === undefined) return [];
   const { newestAt, running, waiting, isReadOnly = false } = offsite;
-  const none = isReadOnly ? 'none: this host only reads the store' : 'none known';
+  const none = isReadOnly ? 'no new ones: this host only reads the store' : 'none known';
   return [
     ['off-site copy', newestAt === undefined ? none : formatAge(newestAt, nowMs)],
     ['off-site now', running && `${progressLine(running)}, last progress ${formatAge(running.at, nowMs)}`],

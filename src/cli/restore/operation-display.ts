@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import { paintFor } from '../terminal/colour.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
-import { printableLines } from '../terminal/printable.ts';
+import { inPlainWords, printableLines } from '../terminal/printable.ts';
 import { messageLines } from '../terminal/table.ts';
 import type { OutputStream } from '../terminal/terminal.ts';
 import { formatClockTime } from '../terminal/times.ts';
@@ -61,7 +61,7 @@ function openBlock(stream: OutputStream, clock: Clock): OperationDisplay {
       const nowMs = clock.now();
       const lasting = states.update(view, nowMs).map(({ text }) => text);
       const gate = view.gate.filter((finding) => lasting.includes(finding));
-      block.show(operationBlock({ ...view, gate }, nowMs, paint));
+      block.show(inPlainWords(operationBlock({ ...view, gate }, nowMs, paint)));
     },
     clear: () => {
       block.clear();
@@ -73,7 +73,8 @@ function openLines(stream: OutputStream, clock: Clock, lines: ChangeLines | Phas
   return {
     show: (view) => {
       const nowMs = clock.now();
-      for (const line of lines.next(view, nowMs))
+      const news = lines.next(view, nowMs);
+      for (const line of lines instanceof ChangeLines ? news : inPlainWords(news))
         stream.write(printableLines(messageLines(`${formatClockTime(nowMs)} ${line}`)));
     },
     clear: () => undefined,

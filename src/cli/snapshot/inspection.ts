@@ -1,4 +1,5 @@
 import type { TrailerCheck } from '../../backup/catalog/trailer-hash.ts';
+import { changedText, trailerText } from '../../base/messages/hash-mismatch.ts';
 import type { Finding } from '../../etcd/bbolt/finding.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
@@ -113,13 +114,13 @@ function trailerOf({ hasTrailerSize, trailerFits }: TrailerCheck): Inspection['t
 }
 
 function bytesFindings(found: TrailerCheck): SnapshotFinding[] {
-  const { sizeBytes, hasTrailerSize, trailerFits, trailer, bodySha256 } = found;
+  const { sizeBytes, hasTrailerSize, trailerFits } = found;
   if (hasTrailerSize) {
     if (trailerFits) return [];
     return [
       {
         kind: 'trailer',
-        message: `the trailer is ${trailer}, but the SHA-256 of the content is ${bodySha256}`,
+        message: trailerText('the file', found),
       },
     ];
   }
@@ -135,7 +136,7 @@ function manifestFindings(
   if (manifest === undefined) return [];
   const findings: SnapshotFinding[] = [];
   if (manifest.sha256 !== sha256) {
-    const message = `the SHA-256 is ${sha256}, but the manifest has ${manifest.sha256}`;
+    const message = changedText('the file', sha256, manifest.sha256);
     findings.push({ kind: 'manifest', message });
   }
   if (manifest.grade === 'failed')

@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { escapeControlCharacters } from '../../base/control-characters.ts';
+import { withoutRawText } from '../../base/messages/raw-text.ts';
 import type { OutputStream } from './terminal.ts';
 import { wrapLine } from './wrap-line.ts';
 
@@ -12,6 +13,11 @@ const VERBATIM = `${OWN}v`;
 /** Marks lines that are data, such as the content of a file, so that they are never wrapped. They can be indented afterwards. */
 export function verbatim(lines: readonly string[]): string[] {
   return lines.map((line) => (line === '' ? '' : line + VERBATIM));
+}
+
+/** Removes the raw text of libraries from messages. `verbatim` lines stay whole. */
+export function inPlainWords(lines: readonly string[]): string[] {
+  return lines.map((line) => (line.includes(VERBATIM) ? line : withoutRawText(line)));
 }
 
 /** Marks the escape sequences of a colour, so that `printable` lets them pass. */

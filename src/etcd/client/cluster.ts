@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { withoutRawText } from '../../base/messages/raw-text.ts';
 import { ClusterService, type Member } from '../generated/etcdserverpb/cluster.ts';
 import type { EtcdConnection } from './connection.ts';
 import { idToHex, unsignedIdOf } from './wire-numbers.ts';
@@ -83,7 +84,7 @@ async function unlessDone(message: RegExp, call: () => Promise<void>): Promise<v
   try {
     await call();
   } catch (error) {
-    const isDone = error instanceof AgentError && message.test(error.message.replace(/ \([A-Z_]+\)$/, ''));
+    const isDone = error instanceof AgentError && message.test(withoutRawText(error.message));
     if (!isDone) throw error;
   }
 }

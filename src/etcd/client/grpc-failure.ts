@@ -1,6 +1,8 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { AgentError } from '../../base/agent-error.ts';
 import type { ErrorCode } from '../../base/error-codes.ts';
+import { connectionCause } from '../../base/messages/connection-failure.ts';
+import { withRawText } from '../../base/messages/raw-text.ts';
 
 /** A gRPC call that ended with another status than OK. */
 export interface GrpcFailure {
@@ -56,19 +58,24 @@ const BY_STATUS: Readonly<Record<number, ErrorCode>> = {
 };
 
 const REASONS: Partial<Record<ErrorCode, string>> = {
-  ETCD_TIMEOUT: 'no response in time',
-  ETCD_UNREACHABLE: 'not reachable',
-  ETCD_AUTH_FAILED: 'not allowed',
-  ETCD_LEARNER: 'the member is a learner',
+  ETCD_TIMEOUT: 'no response in time from',
+  ETCD_UNREACHABLE: 'cannot reach',
+  ETCD_AUTH_FAILED: 'not allowed by',
+  ETCD_LEARNER: 'the member is a learner at',
 };
 
 /** Converts a failed call to an `AgentError`. The details contain the name of the gRPC status. */
 export function explainGrpcFailure(failure: GrpcFailure): AgentError {
   const code = codeOf(failure);
   const statusName = grpcStatus[failure.status] ?? String(failure.status);
+  const what = `${REASONS[code] ?? 'refused by'} ${failure.endpoint}`;
+  const why = plainCause(failure, code);
   return new AgentError(
     code,
-    `${REASONS[code] ?? 'refused'}: ${shortMethod(failure.method)} at ${failure.endpoint}: ${failure.message} (${statusName})`,
+    withRawText(
+      why === undefined ? what : `${what}: ${why}`,
+      `${shortMethod(failure.method)}: ${failure.message} (${statusName})`,
+    ),
     {
       cause: failure.cause,
       details: { endpoint: failure.endpoint, method: shortMethod(failure.method), grpcStatus: statusName },
@@ -85,7 +92,10 @@ export function explainAbort(endpoint: string, method: string, signal: AbortSign
   const timedOut = reason instanceof DOMException && reason.name === 'TimeoutError';
   return new AgentError(
     timedOut ? 'ETCD_TIMEOUT' : 'CANCELLED',
-    `${timedOut ? 'no response in time' : 'cancelled'}: ${shortMethod(method)} at ${endpoint}`,
+    withRawText(
+      `${timedOut ? 'no response in time from' : 'cancelled: a request to'} ${endpoint}`,
+      shortMethod(method),
+    ),
     { cause: reason, details: { endpoint, method: shortMethod(method) } },
   );
 }
@@ -112,6 +122,18 @@ export function isTimeout(error: unknown): boolean {
 /** Reports whether authentication is disabled in etcd. */
 export function isAuthOff(error: unknown): boolean {
   return error instanceof AgentError && error.message.includes('authentication is not enabled');
+}
+
+/** The sentences of etcd itself are kept, because its documentation uses them. */
+function plainCause({ message, status }: GrpcFailure, code: ErrorCode): string | undefined {
+  const ofEtcd = /^(?:(?:etcdserver|mvcc|auth): )+(.*)/.exec(message)?.[1];
+  const cause = ofEtcd ?? connectionCause(message);
+  if (cause !== undefined || code === 'ETCD_TIMEOUT') return cause;
+  if (status === grpcStatus.CANCELLED) return 'etcd ended the request';
+  if (status === grpcStatus.UNIMPLEMENTED) return 'the server does not know this request of etcd';
+  return code === 'ETCD_UNREACHABLE'
+    ? 'the connection failed: check the port, the scheme and the client certificate'
+    : message;
 }
 
 function codeOf(failure: GrpcFailure): ErrorCode {

@@ -4,6 +4,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { PARTIAL_SUFFIX } from '../../base/files/durable-file.ts';
 import { requireFreeSpace } from '../../base/free-space.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { changedText } from '../../base/messages/hash-mismatch.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { fetchRange, type RangeBody } from './fetch-range.ts';
 import { PartialFile } from './partial-file.ts';
@@ -81,11 +82,9 @@ async function fillAndVerify(partial: PartialFile, download: Download, port: Dow
     sha256 = await partial.finish();
   }
   if (sha256 === expected.sha256) return;
-  throw new AgentError(
-    'STORAGE_CORRUPTED',
-    `${fileId} from ${peer} has the SHA-256 ${sha256}, expected ${expected.sha256}`,
-    { details: { peer, fileId, sha256, expectedSha256: expected.sha256 } },
-  );
+  throw new AgentError('STORAGE_CORRUPTED', changedText(`${fileId} from ${peer}`, sha256, expected.sha256), {
+    details: { peer, fileId, sha256, expectedSha256: expected.sha256 },
+  });
 }
 
 async function fill(partial: PartialFile, download: Download, port: DownloadPort): Promise<void> {

@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { WebSocket, type ClientOptions } from 'ws';
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { mismatchError } from '../../base/key-mismatch.ts';
+import { explainConnectionText } from '../../base/messages/connection-failure.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer, OTHER_KEY } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';
@@ -58,16 +59,14 @@ function hasOtherKey({ certificateSha256 }: MeshPeer, error: unknown): boolean {
   );
 }
 
-/** Node.js recommends the CAs of the system, but agents never trust these. */
-const ADVICE_OF_NODE = /; if the root CA is installed locally.*/;
-
 /** Converts a connection error to `PEER_REFUSED` (rejected certificate) or `PEER_UNREACHABLE`. */
 export function dialError(peer: MeshPeer, error: unknown): AgentError {
   if (error instanceof AgentError) return error;
   const code = systemCodeOf(error) ?? '';
   const refused = /^(ERR_SSL|ERR_TLS|EPROTO|CERT_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code);
-  const [line = ''] = messageOf(error).split('\n', 1);
-  const text = `${peer.name} at ${peer.url}: ${line.replace(ADVICE_OF_NODE, '')}`;
+  // The error for a name with several addresses has only a code.
+  const raw = error instanceof Error ? error.message || code : String(error);
+  const text = `${peer.name} at ${peer.url}: ${explainConnectionText(raw)}`;
   return new AgentError(refused ? 'PEER_REFUSED' : 'PEER_UNREACHABLE', text, {
     cause: error,
     details: { peer: peer.name },

@@ -1,6 +1,7 @@
 import type { RawData, WebSocket } from 'ws';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { explainConnectionText } from '../../base/messages/connection-failure.ts';
 import { decodeFrame, encodeFrame, type DecodedFrame, type MeshFrame } from '../../formats/mesh-frame.ts';
 
 /** Why a socket was closed. `refused` is true if the peer rejected this agent. */
@@ -51,7 +52,7 @@ export class FrameSocket {
       });
     }
     socket.on('error', (error) => {
-      this.#ownReason ??= error.message;
+      this.#ownReason ??= explainConnectionText(error.message);
     });
     this.ended = new Promise((resolve) => {
       socket.once('close', (code, reason) => {

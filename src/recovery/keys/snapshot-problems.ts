@@ -1,6 +1,7 @@
 import { checkFile } from '../../backup/catalog/check-file.ts';
 import type { FileVerification } from '../../backup/catalog/verifier.ts';
 import { AgentError } from '../../base/agent-error.ts';
+import { changedText } from '../../base/messages/hash-mismatch.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 
 interface ManifestOrProblem {
@@ -24,9 +25,10 @@ export function problemsOf(
   const problems = 'refusal' in checked ? [checked.refusal.message] : [];
   if (manifestProblem !== undefined) problems.push(manifestProblem);
   if (manifest === undefined) return problems;
-  const { sha256 } = verification.bytes;
-  if (sha256 !== manifest.sha256) {
-    problems.push(`SHA-256 is ${sha256}, expected ${manifest.sha256}`);
+  const { sha256, hasTrailerSize, trailerFits } = verification.bytes;
+  const isReported = hasTrailerSize && !trailerFits;
+  if (sha256 !== manifest.sha256 && !isReported) {
+    problems.push(changedText('the file', sha256, manifest.sha256));
   }
   if (manifest.grade === 'failed') problems.push('an earlier verification failed');
   return problems;

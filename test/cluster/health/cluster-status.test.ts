@@ -2,6 +2,7 @@ import { execa } from 'execa';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { withoutRawText } from '../../../src/base/messages/raw-text.ts';
 import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
 import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
 import { RELEASE } from '../../package/package-files.ts';
@@ -31,7 +32,8 @@ async function expectStatus(scene: Scene, host: LabHost, headline: string): Prom
   const page = clusterStatusText(await readPageEvent(host), (style, text) =>
     style === 'command' ? advised(host, text) : text,
   ).join('\n');
-  expect(withoutNumbers(stdout)).toBe(withoutNumbers(page));
+  expect(withoutNumbers(stdout)).toBe(withoutNumbers(withoutRawText(page)));
+  expect(stdout).not.toContain('all members are running');
   expect(exitCode).toBe(0);
   const [table = ''] = stdout.split('\n\n').slice(1);
   for (const line of table.split('\n')) expect(line.length).toBeLessThan(81);

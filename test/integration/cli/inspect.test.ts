@@ -186,7 +186,7 @@ test('damage is told, each piece of it, and ends with the status of a damaged sn
   const text = await typed(['snapshot', 'inspect', flipped]);
   expect(text.exitCode).toBe(3);
   expect(text.stdout).toMatch(
-    /^1 problem: do not restore this snapshot\n.*\n {2}trailer {2}the trailer is /m,
+    /^1 problem: do not restore this snapshot\n.*\n {2}trailer {2}the file is damaged: .* at its end$/m,
   );
 
   // A page of the tree that is another kind of page.

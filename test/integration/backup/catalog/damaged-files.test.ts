@@ -157,7 +157,7 @@ test('of a damaged file with a trailer it is said that the trailer does not fit,
   const refusal = await refusalOf(place.catalog.importFile(path, {}, NEVER));
 
   expect(refusal.code).toBe('SNAPSHOT_HASH_MISMATCH');
-  expect(refusal.message).toMatch(/the trailer contains [0-9a-f]{64}; \d+ structural errors?: /);
+  expect(refusal.message).toMatch(/the trailer contains [0-9a-f]{64}\]; \d+ structural errors?: /);
 });
 
 test('a changed byte in a value is found where there is a trailer, and only there', async () => {

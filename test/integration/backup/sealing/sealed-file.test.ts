@@ -223,7 +223,7 @@ test.each([true, false])('refuses other content than expected (encrypted: %s)', 
   const { bytes, sealed, sealedBytes, open } = await sealAndOpen({ sizeBytes: 9_000_000, encrypted });
   for (const [content, problem] of [
     [factsOf(bytes.subarray(1)), 'more than the expected 8999999 bytes'],
-    [{ ...factsOf(bytes), sha256: '0'.repeat(64) }, 'the SHA-256 of the content'],
+    [{ ...factsOf(bytes), sha256: '0'.repeat(64) }, 'the content is damaged'],
   ] as const) {
     await expect(open(undefined, { content })).rejects.toMatchObject({
       code: 'SNAPSHOT_DAMAGED',
@@ -231,6 +231,6 @@ test.each([true, false])('refuses other content than expected (encrypted: %s)', 
     });
   }
   const sealedByOther = { ...sealed, sha256: '0'.repeat(64) };
-  await expect(open(undefined, { sealed: sealedByOther })).rejects.toThrow('the SHA-256 of the copy');
+  await expect(open(undefined, { sealed: sealedByOther })).rejects.toThrow('the copy is damaged');
   await expect(open(sealedBytes.subarray(1), { sealed })).rejects.toThrow('bytes, expected');
 });

@@ -12,7 +12,7 @@ test('an endpoint without a listener is unreachable, and the message contains it
   await expect(client.status(never)).rejects.toMatchObject({
     code: 'ETCD_UNREACHABLE',
     retryable: true,
-    message: expect.stringContaining(`Maintenance/Status at http://127.0.0.1:${port}: `) as string,
+    message: expect.stringContaining(`cannot reach http://127.0.0.1:${port}: nothing listens`) as string,
     details: { grpcStatus: 'UNAVAILABLE' },
   });
   client.close();

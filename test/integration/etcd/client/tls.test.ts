@@ -107,7 +107,7 @@ test('a server with a certificate from another CA is refused', async () => {
   const client = connect({ caFile: unrelated.caFile, ...filesOf(trusted, 'agent') });
   await expect(client.status(never)).rejects.toMatchObject({
     code: 'ETCD_UNREACHABLE',
-    message: expect.stringContaining('unable to verify') as string,
+    message: expect.stringContaining('not signed by a CA that this host trusts') as string,
   });
   await expect(bytesStreamed(client)).rejects.toMatchObject({ code: 'ETCD_UNREACHABLE' });
   client.close();

@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
+import { withoutRawText } from '../../../../src/base/messages/raw-text.ts';
 import {
   explainAbort,
   explainGrpcFailure,
@@ -63,7 +64,7 @@ test.for([
 test('the message contains the reason, the call, the endpoint and the message from etcd', () => {
   const error = explain(status.UNAVAILABLE, 'etcdserver: request timed out');
   expect(error.message).toBe(
-    'no response in time: KV/Range at http://10.0.0.1:2379: etcdserver: request timed out (UNAVAILABLE)',
+    'no response in time from http://10.0.0.1:2379: request timed out [raw detail: KV/Range: etcdserver: request timed out (UNAVAILABLE)]',
   );
   expect(error.details).toEqual({
     endpoint: 'http://10.0.0.1:2379',
@@ -100,10 +101,34 @@ test('an aborted call is cancelled, and a timeout signal is a timeout', () => {
   const cancelled = explainAbort('http://a:1', '/etcdserverpb.KV/Put', controller.signal);
   expect(cancelled).toMatchObject({
     code: 'CANCELLED',
-    message: 'cancelled: KV/Put at http://a:1',
+    message: 'cancelled: a request to http://a:1 [raw detail: KV/Put]',
     cause: reason,
   });
   controller.abort();
   const timeout = AbortSignal.abort(new DOMException('late', 'TimeoutError'));
   expect(explainAbort('http://a:1', '/etcdserverpb.KV/Put', timeout).code).toBe('ETCD_TIMEOUT');
+});
+
+test.for([
+  [
+    'Last error: Error: connect ECONNREFUSED [::1]:2379. Resolution note: ',
+    'nothing listens at this address',
+  ],
+  ['Name resolution failed for target dns:m1.test:2379', 'the name m1.test does not resolve'],
+  [
+    '80:error:0A00010B:SSL routines:ssl3_get_record:wrong version number:ssl3_record.c:354:\n',
+    'the other side does not use TLS at this port',
+  ],
+  [
+    'error:0A00045C:SSL routines::tlsv13 alert certificate required',
+    'the other side requires a client certificate',
+  ],
+  [
+    'No connection established. Last error: null',
+    'the connection failed: check the port, the scheme and the client certificate',
+  ],
+] as const)('people do not get the text %j', ([raw, plain]) => {
+  expect(withoutRawText(explain(status.UNAVAILABLE, raw).message)).toBe(
+    `cannot reach http://10.0.0.1:2379: ${plain}`,
+  );
 });

@@ -26,7 +26,7 @@ test('nothing speaks against a sound file, with its manifest or without one', ()
 
 test('a manifest that tells of another file, of a failed verification, or nothing at all speaks against it', () => {
   expect(problemsOf(SOUND, { manifest: { grade: 'failed', sha256: 'b'.repeat(64) } })).toEqual([
-    `SHA-256 is ${SHA256}, expected ${'b'.repeat(64)}`,
+    `the file is damaged: it does not have the recorded SHA-256 [raw detail: SHA-256 is ${SHA256}, expected ${'b'.repeat(64)}]`,
     'an earlier verification failed',
   ]);
   expect(problemsOf(SOUND, { manifestProblem: 'it is not JSON' })).toEqual(['it is not JSON']);
