@@ -85,7 +85,7 @@ export function buildProgram(
       'configuration file (default: LIFEBOAT_CONFIG, then /etc/etcd-lifeboat/config.yaml)',
     )
     .addOption(new Option('-o, --output <format>', 'output format').choices(['text', 'json']).default('text'))
-    .option('--verbose', 'also show the raw text of errors')
+    .option('--verbose', 'also show the raw details of failures')
     .addHelpText('after', EXIT_STATUS_HELP)
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({

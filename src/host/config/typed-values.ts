@@ -44,7 +44,12 @@ function corrected(value: unknown, issue: z.core.$ZodIssue, path: readonly Prope
 
 function correctedHere(value: unknown, issue: z.core.$ZodIssue): unknown {
   if (issue.code === 'invalid_union' && issue.errors.length > 0)
-    return issue.errors.flat().reduce((whole, inner) => corrected(whole, inner, inner.path), value);
+    return issue.errors
+      .flat()
+      .reduce(
+        (whole, inner) => corrected(whole, { ...inner, path: [...issue.path, ...inner.path] }, inner.path),
+        value,
+      );
   if (typeof value !== 'string') return value;
   if (issue.code === 'invalid_type') return converted(value.trim(), issue.expected) ?? value;
   const lower = value.toLowerCase();
