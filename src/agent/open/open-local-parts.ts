@@ -72,9 +72,8 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     },
   });
   const joinStore = await openJoinStore(config, clock, signal);
-  const { refuseStart, ...start } = await openStartGuard({ config, environment }, history, catalog);
-  const waitsForPeers = (): Promise<boolean> => start.emptyStart.mayBeNewHost();
-  const supervisor = await configuredKind(config).open({ clock, log, refuseStart, waitsForPeers }, signal);
+  const { startChecks, ...start } = await openStartGuard({ config, environment }, history, catalog);
+  const supervisor = await configuredKind(config).open({ clock, log, ...startChecks }, signal);
   // An agent that must stop during a reload does not open the supervisor again.
   const mayLeaveEtcd = (ending: Ending): boolean => ending === 'reload' && !signal.aborted;
   opened.onClose('supervisor', (ending) => supervisor.close({ leaveEtcd: mayLeaveEtcd(ending) }));

@@ -19,7 +19,10 @@ interface StartGuardParts {
   readonly stray: OwnStray;
   readonly ownLog: OwnLog | undefined;
   /** See `ProcessOptions`. */
-  readonly refuseStart: () => Promise<string | undefined>;
+  readonly startChecks: {
+    readonly refuseStart: () => Promise<string | undefined>;
+    readonly waitsForPeers: () => Promise<boolean>;
+  };
 }
 
 /** Opens the parts that prevent a start of etcd on missing or foreign data. */
@@ -55,7 +58,8 @@ export async function openStartGuard(
       isHeld: () => pathExists(join(stateDir, 'hold')),
       emptyStart,
     });
-  return { emptyStart, startMarks, stray: new OwnStray(etcd, history), ownLog, refuseStart };
+  const startChecks = { refuseStart, waitsForPeers: () => emptyStart.mayBeNewHost() };
+  return { emptyStart, startMarks, stray: new OwnStray(etcd, history), ownLog, startChecks };
 }
 
 /** Returns why this host knows that it had data of etcd before. */

@@ -15,8 +15,8 @@ const TAKE_OVER = commandText({
 });
 
 /**
- * Adds what the new cluster still needs: a repair if it refuses writes, and the store after the loss
- * of all hosts. Ignores failed calls: the restore has succeeded, and `lifeboat status` says the same.
+ * Adds what the new cluster still needs: a repair if it refuses writes, and the store after the
+ * loss of all hosts. Ignores failed calls, because `lifeboat status` says the same.
  */
 export async function withRemainingWork(
   session: Session,

@@ -5,7 +5,7 @@ const INVISIBLE = /(?![ \u202A-\u202E\u2066-\u2069])[\p{Zs}\p{Cf}]/u;
 const NO_BREAK = /[\u00A0\u2007\u202F]/;
 const MAX_FINDINGS = 20;
 
-/** Finds characters outside comments that look like a space or like nothing. For YAML they are text. */
+/** Finds characters outside comments that look like a space or like nothing. */
 export function findInvisible(text: string): (Place & { readonly message: string })[] {
   if (!INVISIBLE.test(text)) return [];
   return withLineFeeds(text.replace(/^\uFEFF/, ''))

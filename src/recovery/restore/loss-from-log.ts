@@ -21,7 +21,7 @@ export interface StoreForPlan {
   };
 }
 
-/** Counts the lost revisions that no member has any more, but the log of this host or of the store. */
+/** Counts the lost revisions that only the log of this host or of the store still has. */
 export async function addLossFromLog(
   { clock, localLog }: Planner,
   plan: RestorePlan,
