@@ -144,6 +144,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['List the old data on this host', 'restore clean --dry-run'],
     ['Remove the old data of one restore', `restore clean ${RESTORE}`],
   ],
+  'member check-data': [['Fence this node if it has lost its data', 'member check-data']],
   'member start': [
     ['Start etcd on this host', 'member start'],
     ['Create a new cluster although an agent does not answer', 'member start --new-cluster'],

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
+import { changedText } from '../../base/messages/hash-mismatch.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { replayEntries } from '../../host/temporary-etcd/replay-entries.ts';
@@ -98,7 +99,7 @@ export async function copyBase(
   const { sha256 } = await copyFileDurably(catalog.pathOf(base.id), to, copying);
   if (sha256 === base.sha256) return;
   await rm(to);
-  const problem = `SHA-256 is ${sha256 ?? ''}, expected ${base.sha256}`;
+  const problem = changedText('the file', sha256 ?? '', base.sha256);
   throw await catalog.markFailed(base.id, new AgentError('SNAPSHOT_HASH_MISMATCH', problem));
 }
 
