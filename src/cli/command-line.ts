@@ -10,6 +10,7 @@ import { addAgentCommand } from './host/agent.ts';
 import { addAuditCommands } from './host/audit.ts';
 import { addConfigCommand } from './host/config.ts';
 import { addDoctorCommand } from './host/doctor.ts';
+import { addHeartbeatCommand } from './host/heartbeat.ts';
 import { addHistoryCommands } from './host/history.ts';
 import { addInstallCommands } from './host/install-commands.ts';
 import { addMemberCommands } from './host/member.ts';
@@ -104,6 +105,7 @@ export function buildProgram(
   addAgentCommand(program, run);
   addStatusCommand(program, run);
   addDoctorCommand(program, run);
+  addHeartbeatCommand(program, run);
   addSnapshotCommands(program, run);
   addChangesCommand(program, run);
   addRestoreCommands(program, run);

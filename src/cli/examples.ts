@@ -31,6 +31,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Check every host of the cluster', 'doctor --all'],
     ['List every check, also those that are ok', 'doctor --verbose'],
   ],
+  heartbeat: [['Call the URL now, or show why not', 'heartbeat']],
   'snapshot save': [
     ['Take a snapshot now', 'snapshot save'],
     ['Take a snapshot only if etcd has new writes', 'snapshot save --skip-unchanged'],

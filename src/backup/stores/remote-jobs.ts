@@ -7,6 +7,7 @@ import type { OnBytes } from '../../base/hash-file.ts';
 import { takeLowestPriority } from '../../base/threads/lowest-priority.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { serveCalls } from '../../base/threads/thread-calls.ts';
+import { callUrl } from './call-url.ts';
 import { DirectoryStore } from './directory-store.ts';
 import type {
   AccessToCheck,
@@ -73,6 +74,7 @@ export const REMOTE_JOBS = {
   },
   'remove-unfinished-uploads': async (job: StoreJob & { readonly prefix: string }): Promise<string[]> =>
     await (await openStore(job)).removeUnfinishedUploads(job.prefix, signal),
+  'call-url': callUrl,
 } as const satisfies Record<string, RunJob>;
 
 async function openStore({ store }: StoreJob): Promise<RemoteStore> {

@@ -3,12 +3,13 @@ import { expect, test } from 'vitest';
 import { openStoredLog } from '../../../src/backup/offsite/stored-log.ts';
 import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
+import { startHeartbeatServer } from '../../support/heartbeat-server.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { keysIn } from '../../support/log/followed-member.ts';
 import { startS3Server, whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { bundleRemoteThread } from '../../support/thread-programs.ts';
 import { until } from '../../support/until.ts';
-import { openHealthyScene } from '../restore-scene.ts';
+import { openHealthyScene, PATIENT } from '../restore-scene.ts';
 
 const { signal } = new AbortController();
 const skipped = whyNoS3Server();
@@ -55,10 +56,16 @@ test.skipIf(skipped !== undefined)(
       'a base',
       async () => (await lab.ask(lab.host(0), 'snapshot.list-offsite', {})).copies.length > 0,
     );
+    await using monitor = await startHeartbeatServer();
+    const heartbeat = async (host: LabHost): Promise<string> =>
+      (await lab.cli(host, 'heartbeat', '--url-file', monitor.urlFile)).stdout;
+    await expect.poll(() => heartbeat(lab.host(0)), PATIENT).toContain('Called the URL.');
     const first = await uploaderFor(lab.host(0));
     const [lost, other] = lab.hosts.toSorted((a, b) => Number(b.name === first) - Number(a.name === first));
     if (lost === undefined || other === undefined) throw new Error('too few hosts');
     await lab.stopAgent(lost, 'SIGKILL');
+    expect(await heartbeat(other)).toContain(`${lost.name}: The agent does not answer`);
+    expect(monitor.calls).toHaveLength(1);
     await write(other);
     await write(other);
     expect(await uploaderFor(other)).not.toBe(first);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makeRecipients } from '../../support/age-recipients.ts';
 import { accessibilityProblems, openBrowser, openWindow, whyNoBrowser } from '../../support/browser.ts';
+import { startHeartbeatServer } from '../../support/heartbeat-server.ts';
 import { scrape } from '../../support/scrape.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -31,6 +32,9 @@ test('an idle cluster loses 0, and the loss grows while the store is away', asyn
   expect(await lab.ask(host, 'cluster.status', {})).toMatchObject({
     atRisk: { what: 'nothing', seconds: 0 },
   });
+  await using monitor = await startHeartbeatServer();
+  const heartbeat = async () => (await lab.cli(host, 'heartbeat', '--url-file', monitor.urlFile)).stdout;
+  await expect.poll(heartbeat, PATIENT).toContain('Called the URL.');
 
   await rename(path, `${path}.away`);
   await writeFile(path, '');
@@ -41,6 +45,8 @@ test('an idle cluster loses 0, and the loss grows while the store is away', asyn
   expect((await lab.cli(host, 'status')).stdout).toMatch(
     /at risk +the last \d+ s of writes[^]*goes back +from \S+Z to \S+Z\n/,
   );
+  expect(await heartbeat()).toContain('Did not call the URL');
+  expect(monitor.calls).toHaveLength(1);
 
   await rm(path);
   await rename(`${path}.away`, path);
