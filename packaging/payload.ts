@@ -61,7 +61,7 @@ export function vendorPathOf(file: string): string {
   const name = basename(file);
   if (name === 'etcd-hold.conf') return 'lib/systemd/system/etcd.service.d/50-lifeboat-hold.conf';
   if (name === 'etcd-hold@.conf') return 'lib/systemd/system/etcd@.service.d/50-lifeboat-hold.conf';
-  if (name.endsWith('.service')) return `lib/systemd/system/${name}`;
+  if (/\.(service|timer)$/.test(name)) return `lib/systemd/system/${name}`;
   if (name.endsWith('.rules')) return `usr/share/polkit-1/rules.d/${name}`;
   throw new Error(`${file}: say in packaging/payload.ts where a package puts it`);
 }

@@ -140,6 +140,7 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
   });
 
   test('a purge removes all that init added to systemd', async () => {
+    await autobase.run('systemctl', 'enable', '--now', 'lifeboat-heartbeat.timer');
     await autobase.shell('systemctl stop etcd; dpkg --purge etcd-lifeboat');
     expect(await autobase.run('find', '/etc/systemd', '/etc/polkit-1', '-name', '*lifeboat*')).toBe('');
     expect((await autobase.try('ls', HELPER)).exitCode).toBe(2);

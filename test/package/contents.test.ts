@@ -27,6 +27,8 @@ test.each(['amd64', 'arm64'] as const)(
         'drwxr-x--- root/root ./etc/etcd-lifeboat/',
         '-rw-r--r-- root/root ./lib/systemd/system/lifeboat.service',
         '-rw-r--r-- root/root ./lib/systemd/system/lifeboat@.service',
+        '-rw-r--r-- root/root ./lib/systemd/system/lifeboat-heartbeat.service',
+        '-rw-r--r-- root/root ./lib/systemd/system/lifeboat-heartbeat.timer',
         '-rw-r--r-- root/root ./lib/systemd/system/etcd.service.d/50-lifeboat-hold.conf',
         '-rw-r--r-- root/root ./lib/systemd/system/etcd@.service.d/50-lifeboat-hold.conf',
         '-rw-r--r-- root/root ./usr/share/polkit-1/rules.d/50-etcd-lifeboat.rules',
@@ -85,6 +87,9 @@ test('the tarball is one tree, in order, of root', async () => {
   expect(files.every((line) => line.split(' ')[1] === '0/0')).toBe(true);
   expect(files).toContain(`-rwxr-xr-x 0/0 ${treeName('x64')}/bin/lifeboat`);
   expect(files).toContain(`-rw-r--r-- 0/0 ${treeName('x64')}/lib/etcd-lifeboat/systemd/lifeboat.service`);
+  expect(files).toContain(
+    `-rw-r--r-- 0/0 ${treeName('x64')}/lib/etcd-lifeboat/systemd/lifeboat-heartbeat.timer`,
+  );
 });
 
 test('every package has its sum', async () => {

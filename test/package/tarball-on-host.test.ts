@@ -49,7 +49,7 @@ test.skipIf(!mayMount)(
     expect(await host.run(`umask 077; ${UNPACKED} install --yes`)).toMatchObject({ exitCode: 0 });
     expect(await host.run('lifeboat --version')).toMatchObject({ exitCode: 0, stdout: RELEASE });
     expect(await host.run('su nobody -s /bin/sh -c "lifeboat --version"')).toMatchObject({ exitCode: 0 });
-    const verified = await host.run('systemd-analyze verify lifeboat.service 2>&1');
+    const verified = await host.run('systemd-analyze verify lifeboat.service lifeboat-heartbeat.timer 2>&1');
     expect(verified).toMatchObject({ exitCode: 0, stdout: expect.not.stringMatching(/lifeboat/i) as string });
     const first = (await host.run(SNAPSHOT)).stdout;
 
@@ -59,6 +59,7 @@ test.skipIf(!mayMount)(
     expect(new Set(again.files.map(({ change }) => change))).toEqual(new Set(['same']));
     expect((await host.run(SNAPSHOT)).stdout).toBe(first);
 
+    expect(await host.run('systemctl enable lifeboat-heartbeat.timer')).toMatchObject({ exitCode: 0 });
     expect(await host.run('lifeboat uninstall --yes')).toMatchObject({ exitCode: 0 });
     expect((await host.run(names)).stdout).toBe('');
   },

@@ -6,9 +6,13 @@ const MARK = '# Installed by `lifeboat install`; `lifeboat uninstall` removes it
 
 /** Adapts a unit of the agent to the prefix of the program and to the user of etcd. */
 export function agentUnitText(text: string, { prefix, user }: InstallInput): string {
+  return serviceUnitText(replaced(text, '\nUser=etcd\n', `\nUser=${user}\n`), prefix);
+}
+
+/** Adapts a unit to the prefix of the program. */
+export function serviceUnitText(text: string, prefix: string): string {
   const withProgram = replaced(text, 'ExecStart=/usr/bin/lifeboat ', `ExecStart=${prefix}/bin/lifeboat `);
-  const withUser = replaced(withProgram, '\nUser=etcd\n', `\nUser=${user}\n`);
-  return MARK + withUser.replaceAll('file:///usr/share/doc/', `file://${prefix}/share/doc/`);
+  return MARK + withProgram.replaceAll('file:///usr/share/doc/', `file://${prefix}/share/doc/`);
 }
 
 /** Returns the prefix in an installed unit of the agent. `undefined` if `lifeboat install` did not write the unit. */

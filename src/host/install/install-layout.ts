@@ -1,5 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { agentUnitText, polkitRuleText } from './adapt-unit.ts';
+import { agentUnitText, polkitRuleText, serviceUnitText } from './adapt-unit.ts';
 import type { InstallInput } from './install-input.ts';
 
 /** One file of an installation. */
@@ -64,6 +64,9 @@ function systemFile(name: string, text: string, input: InstallInput): InstallFil
     return file(`/etc/systemd/system/${input.unit}.d/50-lifeboat-hold.conf`, text);
   if (name === 'etcd-hold@.conf')
     return file('/etc/systemd/system/etcd@.service.d/50-lifeboat-hold.conf', text);
+  if (name === 'lifeboat-heartbeat.timer') return file(`/etc/systemd/system/${name}`, text);
+  if (name === 'lifeboat-heartbeat.service')
+    return file(`/etc/systemd/system/${name}`, serviceUnitText(text, input.prefix));
   if (name.endsWith('.service')) return file(`/etc/systemd/system/${name}`, agentUnitText(text, input));
   if (name.endsWith('.rules')) return file(`/etc/polkit-1/rules.d/${name}`, polkitRuleText(text, input));
   throw new AgentError('INTERNAL', `unknown file ${name} in the distribution`);

@@ -57,6 +57,7 @@ export async function checkUninstall(programFile: string, guards: Guards): Promi
 export async function carryOutUninstall(record: InstalledRecord, signal: AbortSignal): Promise<void> {
   const usesSystemd = await hasSystemd();
   if (usesSystemd) await stopAgents(signal);
+  await rm('/etc/systemd/system/timers.target.wants/lifeboat-heartbeat.timer', { force: true });
   const files = record.files.toSorted((a, b) => Number(isUnit(b)) - Number(isUnit(a)));
   for (const path of files) await removeDurably(path);
   await forgetData();
@@ -76,6 +77,8 @@ async function stopAgents(signal: AbortSignal): Promise<void> {
     for (const agent of agents) await systemctl(['start', '--no-block', agent], signal);
     throw error;
   }
+  // With a pattern, units that are not loaded are no error.
+  for (const verb of ['stop', 'reset-failed']) await systemctl([verb, 'lifeboat-heartbeat.*'], signal);
   await systemctl(['disable', '--quiet', 'lifeboat.service'], signal);
 }
 

@@ -11,6 +11,7 @@ import { PATIENT, type Host } from '../host.ts';
 import { DATA_DIR } from '../operator-files.ts';
 import { inBrackets, whyNoHosts } from '../why-no-hosts.ts';
 import { expectWhole, type Cluster } from './cluster.ts';
+import { expectHeartbeatUntil } from './heartbeat.ts';
 import { Site } from './site.ts';
 import { Story } from './story.ts';
 import { leadOutOfWrongSteps } from './wrong-steps.ts';
@@ -86,7 +87,9 @@ describe.skipIf(reason !== undefined)(
 
     test('a cluster that lost quorum loses no key, also if all hosts lose power right after the restore', async () => {
       const { production } = site;
-      const [survivor, ...lost] = await loseTwoHosts('quorum');
+      const [survivor, ...lost] = await expectHeartbeatUntil(production.hosts[0], () =>
+        loseTwoHosts('quorum'),
+      );
       for (const host of lost) await host.wipe(DATA_DIR);
       await Promise.all(lost.map((host) => host.boot()));
       await expect

@@ -41,6 +41,9 @@ test('adapts the units to the prefix and user', () => {
     expect(text).toContain('\nUser=kv\n');
     expect(text).not.toContain('/usr/bin/lifeboat');
   }
+  const heartbeat = '/etc/systemd/system/lifeboat-heartbeat';
+  expect(textAt(files, `${heartbeat}.service`)).toContain('\nExecStart=/opt/x/bin/lifeboat heartbeat\n');
+  expect(textAt(files, `${heartbeat}.timer`)).toContain('\nWantedBy=timers.target\n');
   expect(textAt(files, '/opt/x/bin/lifeboat')).toContain("library='/opt/x/lib/etcd-lifeboat'");
 });
 
