@@ -15,7 +15,7 @@ interface HeartbeatServer extends AsyncDisposable {
   readonly calls: readonly string[];
 }
 
-/** A monitoring service on loopback. It answers with `statuses`, and then with 200. 0 is no answer. */
+/** A monitoring service on loopback. It answers with `statuses`, then 200. 0 is no answer. */
 export async function startHeartbeatServer(statuses: readonly number[] = []): Promise<HeartbeatServer> {
   const calls: string[] = [];
   const server = createServer(({ url = '', headers: { authorization = '' } }, response) => {

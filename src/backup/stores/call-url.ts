@@ -46,6 +46,8 @@ async function statusOf({ url, timeoutMs: _, ...proxies }: UrlToCall): Promise<n
   const connections = new S3Connections({ ...proxies, ca: undefined, timeouts });
   const { protocol, host, hostname, port, pathname, search, username, password } = new URL(url);
   const headers: Record<string, string> = { host, 'user-agent': 'etcd-lifeboat' };
+  // The handler only reads these fields, and its package does not export the class.
+  /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment */
   const { response } = await connections.handle({
     method: 'GET',
     protocol,
@@ -55,6 +57,7 @@ async function statusOf({ url, timeoutMs: _, ...proxies }: UrlToCall): Promise<n
     path: pathname + search,
     headers,
   } as Parameters<typeof connections.handle>[0]);
+  /* eslint-enable @typescript-eslint/no-unsafe-class-instance-assignment */
   (response.body as Readable).destroy();
   return response.statusCode;
 }
