@@ -10,9 +10,10 @@ import { backoffMs } from '../../base/backoff.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
 import { withTimeLimit } from '../../base/time-limit.ts';
-import { formatBytes } from '../../base/units.ts';
+import { formatBytes, formatDuration } from '../../base/units.ts';
 import { noAnswerText, withinTime } from '../../base/within-time.ts';
 import type { BackupFindings } from '../../formats/log-status.ts';
+import { MAX_CHECK_AGE_MS } from '../../health/advice/why-no-heartbeat.ts';
 import { findPrograms } from '../../host/temporary-etcd/find-programs.ts';
 import type { AgentParts, BackupCheck } from '../parts/agent-parts.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
@@ -46,7 +47,11 @@ export class RegularBackupCheck implements BackupCheck {
   }
 
   get found(): BackupCheck['found'] {
-    return this.#found;
+    const ageMs = this.#parts.clock.now() - Date.parse(this.#found.checkedAt ?? '');
+    const isOld = ageMs > MAX_CHECK_AGE_MS && !this.#isDamaged;
+    return isOld
+      ? { unchecked: `the last check was ${formatDuration(ageMs)} ago`, ...this.#found }
+      : this.#found;
   }
 
   async lookNow(signal: AbortSignal): Promise<void> {

@@ -92,8 +92,8 @@ export function windowCutText({ by, until, limitBytes, neededBytes }: WindowCut)
   return `${cause} removed the log up to ${momentText(Date.parse(until))}. At that rate of writes, \`windowHours\` needs ${inMiB(neededBytes)} MiB`;
 }
 
-/** The other problems are about etcd or the audit log, or leave the snapshots as the protection. */
-const ABOUT_BACKUPS = /^(log-(?!stays-on-hosts)|offsite-|backups-|history-ended)/;
+/** With the others, the backups still hold the one true data, at least as snapshots. */
+const ABOUT_BACKUPS = /^(log-(?!stays-on-hosts)|offsite-|backups-|history-|fork|two-|members-|alarm-corrupt)/;
 
 /** Says whether a recovery would work now. `copyProblem`: why the last upload of a copy failed. */
 export function judgeRecovery(

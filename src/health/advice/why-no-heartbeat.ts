@@ -3,7 +3,7 @@ import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { RecoveryVerdict } from '../../formats/log-status.ts';
 
 /** Three times the longest interval between two checks. */
-const MAX_AGE_MS = 15 * 60_000;
+export const MAX_CHECK_AGE_MS = 15 * 60_000;
 
 /**
  * Returns no reason only if a recent recovery check has passed on all hosts. Pure.
@@ -29,6 +29,6 @@ function whyNotPassed(verdict: RecoveryVerdict | undefined, nowMs: number): stri
   const { passed, why = 'The recovery check has not passed', checkedAt } = verdict;
   if (!passed || checkedAt === undefined) return why;
   const ageMs = nowMs - Date.parse(checkedAt);
-  if (ageMs < -MAX_AGE_MS) return 'The last recovery check is in the future. Correct the clocks';
-  return ageMs > MAX_AGE_MS ? `The last recovery check was ${formatDuration(ageMs)} ago` : undefined;
+  if (ageMs < -MAX_CHECK_AGE_MS) return 'The last recovery check is in the future. Correct the clocks';
+  return ageMs > MAX_CHECK_AGE_MS ? `The last recovery check was ${formatDuration(ageMs)} ago` : undefined;
 }
