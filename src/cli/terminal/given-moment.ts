@@ -1,17 +1,17 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { localZoneAt } from '../../base/local-zone.ts';
 import { momentText } from '../../base/moment-text.ts';
-import { givenTimeMs } from './option-values.ts';
+import { countedTimeMsOf, DAY_MS, timePartsOf, wallMsOf, type TimeParts } from './time-forms.ts';
 
-const DAY_MS = 86_400_000;
-const MOMENT =
-  /^(?:(\d{4}-\d\d-\d\d)[Tt ])?(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?(Z|z|UTC|[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?)?$/;
 const FORMS = 'must be a time like 2026-12-26T16:59:57Z, 16:59:57 (local time) or "10m ago", or now';
+const USE_UTC = 'Give the time in UTC, with Z';
 
-/** How far the clocks of a time zone are ahead of UTC at a time, in milliseconds. */
+/** How far a time zone is ahead of UTC at a time, in milliseconds. NaN if unknown. */
 export type ZoneOffset = (timeMs: number) => number;
 
 function localOffsetMs(timeMs: number): number {
-  return -new Date(timeMs).getTimezoneOffset() * 60_000;
+  const zone = localZoneAt(timeMs);
+  return zone === undefined ? NaN : offsetOfZone(zone.offset);
 }
 
 /**
@@ -26,23 +26,52 @@ export function givenMomentMs(
   nowMs: number,
   localOffset: ZoneOffset = localOffsetMs,
 ): number {
+  const timeMs = anyMomentMs(option, text, nowMs, localOffset);
+  if (timeMs >= 0 && timeMs <= nowMs) return timeMs;
+  const why = timeMs < 0 ? FORMS : `this is in the future. It is now ${momentText(nowMs)}`;
+  throw new AgentError('USAGE', `${option} ${text}: ${why}`);
+}
+
+/** Like `givenMomentMs`, but also takes a time in the future or before 1970. */
+export function anyMomentMs(
+  option: string,
+  text: string,
+  nowMs: number,
+  localOffset: ZoneOffset = localOffsetMs,
+): number {
   const refuse = (why: string): AgentError => new AgentError('USAGE', `${option} ${text}: ${why}`);
-  const times = readingsOf(text.trim(), nowMs, localOffset);
+  const words = text.trim().replace(/\s+/g, ' ');
+  const countedMs = countedTimeMsOf(words, nowMs);
+  if (countedMs !== undefined) return countedMs;
+  const parts = timePartsOf(words);
+  if (parts === undefined) throw refuse(FORMS);
+  const { offset: given, name } = parts;
+  const offset = (atMs: number): number => {
+    const offsetMs = given === undefined ? localOffset(atMs) : offsetOfZone(given);
+    if (!Number.isNaN(offsetMs)) return offsetMs;
+    throw refuse(`\`date\` cannot tell the local time zone from TZ. ${USE_UTC}`);
+  };
+  const times = readingsOf(parts, nowMs, offset);
   if (times === undefined) throw refuse(FORMS);
-  const [timeMs, otherMs] = times.filter((each) => each <= nowMs);
-  if (times.length === 0)
-    throw refuse('this local time does not exist, because summer time began. Give the time in UTC, with Z');
-  if (timeMs === undefined) throw refuse(`this is in the future. It is now ${momentText(nowMs)}`);
-  if (timeMs < 0) throw refuse(FORMS);
-  if (otherMs === undefined) return timeMs;
+  // Only local names count, because several zones share a name such as CST or IST.
+  const [timeMs, otherMs = Infinity] = times.filter(
+    (each) => name === undefined || localZoneAt(each)?.name.toUpperCase() === name,
+  );
+  if (timeMs === undefined)
+    throw refuse(
+      name === undefined
+        ? `this local time does not exist, because summer time began. ${USE_UTC}`
+        : `the local time zone (TZ) is not ${name} at this time. Replace ${name} with its offset, as +HH:MM or -HH:MM`,
+    );
+  if (otherMs > nowMs) return timeMs;
   throw refuse(
     `this local time occurred twice, because summer time ended. Write ${momentText(timeMs)} or ${momentText(otherMs)}`,
   );
 }
 
-/** `2026-12-26 17:59:57 +01:00`. */
+/** `2026-12-26 17:59:57 +01:00`. In UTC if the local time zone is unknown. */
 export function formatLocalTime(timeMs: number, localOffset: ZoneOffset = localOffsetMs): string {
-  const offsetMs = localOffset(timeMs);
+  const offsetMs = localOffset(timeMs) || 0;
   const zone = `${offsetMs < 0 ? '-' : '+'}${new Date(Math.abs(offsetMs)).toISOString().slice(11, 16)}`;
   return `${momentText(timeMs + offsetMs)
     .replace('T', ' ')
@@ -50,29 +79,12 @@ export function formatLocalTime(timeMs: number, localOffset: ZoneOffset = localO
 }
 
 /** Returns the times that a text can mean, the earliest first. `undefined` if it is no time. */
-function readingsOf(text: string, nowMs: number, localOffset: ZoneOffset): number[] | undefined {
-  const match = MOMENT.exec(text);
-  if (match === null) return ageOf(text, nowMs);
-  const [, date, hour, minute, second = '00', fraction = '', zone] = match;
-  const offset = zone === undefined ? localOffset : (): number => offsetOfZone(zone);
-  const time = `${String(hour).padStart(2, '0')}:${minute}:${second}.${fraction.padEnd(3, '0').slice(0, 3)}Z`;
-  const written = `${date ?? new Date(nowMs + offset(nowMs)).toISOString().slice(0, 10)}T${time}`;
-  const wallMs = Date.parse(written);
-  // `Date.parse` takes February 30 for a day in March.
-  if (new Date(wallMs).toJSON() !== written) return undefined;
+function readingsOf(parts: TimeParts, nowMs: number, offset: ZoneOffset): number[] | undefined {
+  const wallMs = wallMsOf(parts, nowMs + offset(nowMs));
+  if (wallMs === undefined) return undefined;
   const times = timesOnWall(wallMs, offset);
   const isPast = (times[0] ?? wallMs - offset(nowMs)) <= nowMs;
-  return date !== undefined || isPast ? times : timesOnWall(wallMs - DAY_MS, offset);
-}
-
-function ageOf(text: string, nowMs: number): number[] | undefined {
-  // A date alone is not precise enough.
-  if (/^\d{4}-/.test(text)) return undefined;
-  try {
-    return [givenTimeMs('', text, nowMs)];
-  } catch {
-    return undefined;
-  }
+  return parts.day !== undefined || isPast ? times : timesOnWall(wallMs - DAY_MS, offset);
 }
 
 /** Returns the times at which the clocks of a zone show `wallMs`. */

@@ -1,43 +1,28 @@
 import { AgentError } from '../../base/agent-error.ts';
 import { withoutFinalSlashes } from '../../base/final-slashes.ts';
-
-const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-const AGE = /^(\d{1,6}) ?([smhd]|min|(?:second|minute|hour|day)s?)(?: ago)?$/;
-const TIME = /^(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))(?:$|[Tt ]\d)/;
+import { anyMomentMs } from './given-moment.ts';
+import { durationMsOf } from './time-forms.ts';
 
 /**
- * Parses a duration: `90s`, `30m`, `12h` or `14d`.
+ * Parses a duration such as `90s`, `1h30m` or `14d`, or an age as lists print it.
  *
  * @returns Milliseconds.
  * @throws {AgentError} `USAGE` for anything else.
  */
 export function givenDurationMs(option: string, text: string): number {
-  const [, count = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-  if (count !== '' && (unit === 's' || unit === 'm' || unit === 'h' || unit === 'd')) {
-    return Number(count) * UNIT_MS[unit];
-  }
+  const durationMs = durationMsOf(text.replace(/ ago$/, ''));
+  if (durationMs !== undefined) return durationMs;
   throw new AgentError('USAGE', `${option} ${text}: must be a duration like 90s, 30m, 12h or 14d`);
 }
 
-/**
- * Parses an ISO 8601 time, `now`, or an age such as `12h` or `3 days ago`. A time without a zone is local, and a date
- * alone is midnight in UTC.
- *
- * @returns Milliseconds since the epoch.
- * @throws {AgentError} `USAGE` for anything else.
- */
+/** Release 0.2.0 took these from `Date.parse`: zones of the USA, `GMT+2`, and the hour 24. */
+const FORMER_FORM = /^\d{4}-\d\d-\d\d[T ](24:00.*|[\d:.]+ ([ECMP][SD]T|(GMT|UTC)[+-][\d:]+))$/;
+
+/** Like `anyMomentMs`, but also takes a date alone, as midnight in UTC. */
 export function givenTimeMs(option: string, text: string, nowMs: number): number {
-  if (text === 'now') return nowMs;
-  const [, count, unit] = AGE.exec(text) ?? [];
-  if (count !== undefined) return nowMs - givenDurationMs(option, `${count}${unit?.[0] ?? ''}`);
-  const date = TIME.exec(text)?.[1];
-  const timeMs = Date.parse(text);
-  // `Date.parse` takes February 30 for a day in March.
-  if (date !== undefined && !Number.isNaN(timeMs) && new Date(date).toJSON().startsWith(date)) return timeMs;
-  throw new AgentError(
-    'USAGE',
-    `${option} ${text}: must be a time like 2026-11-23T15:00:00Z, or how long ago: 12h, 7d`,
-  );
+  const date = new Date(text);
+  if (FORMER_FORM.test(text) && !Number.isNaN(date.getTime())) return date.getTime();
+  return date.toJSON() === `${text}T00:00:00.000Z` ? date.getTime() : anyMomentMs(option, text, nowMs);
 }
 
 /**
