@@ -1,3 +1,4 @@
+import { LEASE_JOBS } from './backup/changes/find-revived-keys.ts';
 import { CHANGE_JOBS } from './backup/changes/read-changes.ts';
 import { COPY_JOBS } from './backup/take/copy-state.ts';
 import { FILE_JOBS } from './base/files/copy-in-thread.ts';
@@ -7,6 +8,14 @@ import { API_SERVER_JOBS } from './etcd/kubernetes/api-servers.ts';
 import { REPLAY_JOBS } from './host/temporary-etcd/drive-etcd.ts';
 
 serveThreadJob(
-  { ...MEMBER_JOBS, ...COPY_JOBS, ...FILE_JOBS, ...API_SERVER_JOBS, ...CHANGE_JOBS, ...REPLAY_JOBS },
+  {
+    ...MEMBER_JOBS,
+    ...COPY_JOBS,
+    ...FILE_JOBS,
+    ...API_SERVER_JOBS,
+    ...CHANGE_JOBS,
+    ...LEASE_JOBS,
+    ...REPLAY_JOBS,
+  },
   async () => (await import('./backup/catalog/verification-jobs.ts')).VERIFICATION_JOBS,
 );

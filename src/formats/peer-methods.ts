@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { hostFingerprint, hostSummary } from './cluster-status.ts';
 import { clockAnswer, hostReport } from './doctor-report.ts';
 import { hostKeys, keysRequest, snapshotEncryption } from './encryption-keys.ts';
+import { leasesRequest, memberLeases, revivedKeys } from './ended-leases.ts';
 import { generationExchange } from './generation.ts';
 import { committedEnd, endComparison, historyAnnouncement } from './history.ts';
 import {
@@ -76,6 +77,7 @@ export const PEER_METHODS = {
   'host.next-start': { since: 2, params: nextStartRequest, result: nextStartFacts },
   /** The operation that runs or is stuck on the host, or else the newest one that ended within a day. */
   'host.operation': { since: 1, params: nothing, result: z.object({ operation: operationView.optional() }) },
+  'host.leases': { since: 3, params: nothing, result: memberLeases },
   'host.probe': { since: 0, params: probeRequest, result: probeResponse },
   'host.summary': { since: 1, params: nothing, result: hostSummary },
   'host.replay': { since: 2, params: nothing, result: replayedLog },
@@ -111,6 +113,7 @@ export const PEER_METHODS = {
   'snapshot.encryption': { since: 2, params: manifestRequest, result: snapshotEncryption },
   /** The files of `snapshots.include` that are stored with a snapshot. Only with mutual TLS. */
   'snapshot.files': { since: 2, params: includedPartRequest, result: includedPartAnswer },
+  'snapshot.leases': { since: 3, params: leasesRequest, result: revivedKeys },
   'snapshot.manifest': { since: 2, params: manifestRequest, result: snapshotManifest },
   /** The newest verified snapshots of the current cluster on the host, newest first. */
   'snapshot.newest': {

@@ -21,6 +21,7 @@ import {
 } from '../../health/survey/collect-facts.ts';
 import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import { askForLeaseWarnings } from '../keys/ended-leases.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
 import { askForKeyWarnings } from './encryption/ask-for-keys.ts';
@@ -58,9 +59,10 @@ export async function planOperation(
   );
   const plan = await addLossFromLog(planner, ofMembers, { facts: seen.facts, store: await store }, signal);
   await requireDeadHosts(planner.call, plan, signal);
-  const [starts, lackingKeys] = await Promise.all([
+  const [starts, lackingKeys, ofLeases] = await Promise.all([
     askNextStarts(planner.call, plan.decided, signal, { findsKubernetes: true }),
     askForKeyWarnings(planner.call, plan.decided, signal),
+    askForLeaseWarnings(planner.call, plan, signal),
   ]);
   refuseReusedRevisions(plan.decided, seen.facts, starts);
   refuseFailingStarts(plan.decided, starts);
@@ -71,6 +73,7 @@ export async function planOperation(
     ...startWarnings(plan.decided, starts),
     ...kubernetesWarnings(plan.decided, seen.facts, starts),
     ...plan.measured.warnings,
+    ...ofLeases,
   ];
   return { ...plan, measured: { ...plan.measured, warnings, proposals: proposals.map(proposalOf) } };
 }

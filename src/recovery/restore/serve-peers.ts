@@ -14,12 +14,14 @@ type RestoreMethod = Exclude<
   | 'host.doctor'
   | 'host.encryption'
   | 'host.fingerprint'
+  | 'host.leases'
   | 'host.next-start'
   | 'host.operation'
   | 'host.replay'
   | 'host.summary'
   | 'snapshot.encryption'
   | 'snapshot.files'
+  | 'snapshot.leases'
   | 'snapshot.newest'
 >;
 
