@@ -81,9 +81,11 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
   ],
   'snapshot get': [
     ['Write the value of a key to a file', 'snapshot get latest /registry/configmaps/default/app > app'],
+    ['Read an earlier value from the log', "snapshot get /app/config --at '20m ago'"],
   ],
   'snapshot diff': [
     ['List the keys that changed since a snapshot', `snapshot diff ${SNAPSHOT} latest`],
+    ['Compare a point with the running cluster', "snapshot diff --at '20m ago' --prefix /app/"],
     ['Compare two files', 'snapshot diff monday.db tuesday.db --prefix /registry/secrets/'],
     ['Compare a Kubernetes namespace', `snapshot diff ${SNAPSHOT} latest --namespace shop`],
   ],
@@ -93,6 +95,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
       'Show which deleted Deployments would be restored',
       'snapshot restore-keys latest --prefix /registry/deployments/ --dry-run',
     ],
+    ['Make a prefix what it was', "snapshot restore-keys --prefix /app/ --at '20m ago' --exact"],
     ['Undo a deletion', 'snapshot restore-keys latest --prefix /app/ --before-deletion --missing'],
     [
       'Bring a deleted Kubernetes namespace back',

@@ -1,17 +1,20 @@
+import { etcdOptions } from '../../agent/parts/settings.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
+import { connectEtcd } from '../../etcd/client/client.ts';
 import { idToHex } from '../../etcd/client/wire-numbers.ts';
 import { diffKeys, type KeyDifference } from '../../etcd/mvcc/diff-keys.ts';
 import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
-import { BUDGET_BYTES, liveKeys } from '../../etcd/mvcc/live-keys.ts';
+import { BUDGET_BYTES, liveKeys, type LiveKeysOptions } from '../../etcd/mvcc/live-keys.ts';
+import { clusterKeys, presentRevision } from '../../recovery/keys/cluster-keys.ts';
 import type { Session } from '../session.ts';
 import { paintFor, type Paint } from '../terminal/colour.ts';
 import { writeLines } from '../terminal/write-lines.ts';
 import { keyFacts, keyFields } from './key-document.ts';
 import type { KeysInput } from './keys.ts';
-import { lookInto, type OpenSnapshot, showReading, type SnapshotReading } from './open-snapshot.ts';
+import { lookInto, showReading, type OpenSnapshot, type SnapshotReading } from './open-snapshot.ts';
 import { selectObjects, type SelectedObjects } from './select-objects.ts';
 
 /** Both snapshots share the memory budget. */
@@ -22,18 +25,19 @@ const DIFFERENT_EXIT_STATUS = 1;
 
 /**
  * `lifeboat snapshot diff`: prints one line for each added, removed or changed key, and one line with the counts.
- * Reads both files in parallel, key by key.
+ * Reads both sides key by key. Without a second snapshot, that side is the running cluster.
  *
  * @returns 0 when every key has the same value in both, 1 when not.
  */
 export async function diffSnapshots(
   session: Session,
-  words: readonly [before: string, after: string],
+  words: readonly string[],
   { prefix, objects, scratchDirectory }: Omit<KeysInput, 'revision'>,
 ): Promise<number> {
-  return await lookInto(session, words, async ([before, after], signal) => {
-    if (before === undefined || after === undefined) return 0;
-    const { filter, fieldsOf } = await selectObjects([before, after], objects, signal);
+  return await lookInto(session, words, async (snapshots, signal) => {
+    const [before, after] = snapshots;
+    if (before === undefined) return 0;
+    const { filter, fieldsOf } = await selectObjects(snapshots, objects, signal);
     const ranges = prefix === undefined ? {} : { ranges: [rangeOfPrefix(prefix)] };
     const readings: SnapshotReading[] = [];
     const keysOf = (snapshot: OpenSnapshot): ReturnType<typeof liveKeys> => {
@@ -49,16 +53,41 @@ export async function diffSnapshots(
       };
       return liveKeys(snapshot.file, options, signal);
     };
+    using later =
+      after === undefined
+        ? await openCluster(session, { ...ranges, ...filter }, signal)
+        : { side: sideOf(after), keys: keysOf(after), [Symbol.dispose]: () => undefined };
     const counts = { added: 0, removed: 0, changed: 0, rewritten: 0, same: 0 };
     try {
-      const differences = diffKeys(keysOf(before), keysOf(after));
+      const differences = diffKeys(keysOf(before), later.keys);
       await writeLines(lines(session, differences, counts, fieldsOf), session.surroundings);
     } finally {
       for (const reading of readings) reading.onRead();
     }
-    sum(session, { before: sideOf(before), after: sideOf(after), ...counts });
+    sum(session, { before: sideOf(before), after: later.side, ...counts });
     return counts.added + counts.removed + counts.changed === 0 ? 0 : DIFFERENT_EXIT_STATUS;
   });
+}
+
+async function openCluster(
+  session: Session,
+  { ranges = [rangeOfPrefix(Buffer.of())], only = () => true }: Pick<LiveKeysOptions, 'ranges' | 'only'>,
+  signal: AbortSignal,
+): Promise<{ readonly side: DiffSummary['after']; readonly keys: AsyncGenerator<LiveKey> } & Disposable> {
+  const etcd = connectEtcd(etcdOptions(await session.readConfig()));
+  const revision = await presentRevision(etcd, ranges, signal).catch((error: unknown) => {
+    etcd.close();
+    throw error;
+  });
+  async function* keys(): AsyncGenerator<LiveKey> {
+    for await (const each of clusterKeys(etcd, { ranges, revision }, signal))
+      if (only(each.key.toString('latin1'))) yield each;
+  }
+  return {
+    side: { name: 'the running cluster', revision },
+    keys: keys(),
+    [Symbol.dispose]: etcd.close.bind(etcd),
+  };
 }
 
 async function* lines(
@@ -78,7 +107,7 @@ async function* lines(
 
 interface DiffSummary extends DiffCounts {
   readonly before: ReturnType<typeof sideOf>;
-  readonly after: ReturnType<typeof sideOf>;
+  readonly after: Omit<ReturnType<typeof sideOf>, 'path'>;
 }
 
 function sum(session: Session, summary: DiffSummary): void {

@@ -6,24 +6,26 @@ import type { ControlResult } from '../../formats/control.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
+import { wholeSnapshotFor, withLastArgument, withPointOptions, type PointOptions } from './point-options.ts';
 import { warnIfDisputed } from './warn-disputed.ts';
 
 /** `lifeboat snapshot export` */
 export function addExportCommand(snapshot: Command, run: RunInSession): void {
-  snapshot
-    .command('export')
-    .description('Copy a snapshot to a new file')
-    .argument('<id>', 'snapshot ID, or latest')
-    .argument('<path>', 'new file; must not exist')
-    .action((id: string, path: string, _options: object, command: Command) =>
-      run(command, async (session) => {
-        const absolute = resolve(session.surroundings.workingDirectory, path);
-        const whole = await wholeId(session, 'snapshots', id);
-        const exported = await receive(session, whole, absolute);
-        warnIfDisputed(session, exported.id, exported.disputed);
-        session.print({ ...exported, path: absolute }, exportText);
-        return 0;
-      }),
+  withPointOptions(snapshot.command('export'))
+    .description('Copy a snapshot or a point to a new file')
+    .argument('[id]', 'snapshot ID, or latest')
+    .argument('[path]', 'new file; must not exist')
+    .action(
+      (first: string | undefined, second: string | undefined, options: PointOptions, command: Command) =>
+        run(command, async (session) => {
+          const { named, last: path } = withLastArgument([first, second], 'path', options);
+          const absolute = resolve(session.surroundings.workingDirectory, path);
+          const whole = await wholeId(session, 'snapshots', await wholeSnapshotFor(session, named, options));
+          const exported = await receive(session, whole, absolute);
+          warnIfDisputed(session, exported.id, exported.disputed);
+          session.print({ ...exported, path: absolute }, exportText);
+          return 0;
+        }),
     );
 }
 

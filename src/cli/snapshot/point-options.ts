@@ -1,3 +1,4 @@
+import type { Command } from 'commander';
 import { formatAge } from '../../base/age.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
@@ -8,7 +9,8 @@ import { wholeId } from '../ids/whole-id.ts';
 import type { Session } from '../session.ts';
 import { formatLocalTime, givenMomentMs } from '../terminal/given-moment.ts';
 import { wholeNumber } from '../terminal/option-values.ts';
-import { formatFields } from '../terminal/table.ts';
+import { formatFields, indent } from '../terminal/table.ts';
+import { warningPrinter } from '../terminal/warning.ts';
 
 export interface PointOptions {
   readonly at?: string;
@@ -59,7 +61,9 @@ function pointOf({ at, revision }: PointOptions, nowMs: number, snapshot?: strin
       `use either --at or ${revision === undefined ? 'a snapshot' : '--revision'}`,
     );
   if (at !== undefined)
-    return at.trim() === 'now' ? { by: 'now' } : { by: 'time', atMs: givenMomentMs('--at', at, nowMs) };
+    return /^(just )?now$/.test(at.trim())
+      ? { by: 'now' }
+      : { by: 'time', atMs: givenMomentMs('--at', at, nowMs) };
   if (revision === undefined) return undefined;
   // The agent finds the best snapshot for a revision by itself.
   return {
@@ -99,4 +103,65 @@ export function pointLines(
     ['made from', madeFrom],
     ['checked', check?.summary],
   ]);
+}
+
+/** Returns the name of a snapshot. For a point, the agent makes one, or has it from an earlier look. */
+export async function snapshotFor(
+  session: Session,
+  which: string | WantedPoint,
+  { signal = session.surroundings.stdoutGone, keysOnly = true } = {},
+): Promise<string> {
+  if (typeof which === 'string') return which;
+  const { manifest, point } = await session.call(
+    'snapshot.point',
+    { point: which, identities: [], ...(which.by === 'revision' && keysOnly ? { keysOnly: true } : {}) },
+    { signal },
+  );
+  session.note(['Point in time', ...indent(pointLines(point, session.surroundings.clock.now()))]);
+  point.warnings.forEach(warningPrinter(session.surroundings.terminal));
+  return manifest.id;
+}
+
+/** Adds the options with which a command takes a point in place of a snapshot. */
+export function withPointOptions(command: Command): Command {
+  return command
+    .option('--at <time>', `use this point in place of a snapshot: ${TIME_FORMS}`)
+    .option('--revision <n>', 'use this revision, from the log or from inside the snapshot')
+    .option('--history <id>', HISTORY_OPTION);
+}
+
+/** Returns the named snapshot, or else the point. @throws {AgentError} `USAGE` */
+export function snapshotOrPoint(
+  session: Session,
+  named: string | undefined,
+  options: PointOptions,
+): string | WantedPoint {
+  const point = wantedPointOf(options, session.surroundings.clock.now(), named);
+  const which = named ?? point;
+  if (which === undefined) throw new AgentError('USAGE', 'name a snapshot, or use --at TIME or --revision N');
+  return which;
+}
+
+/** Returns a snapshot that ends at `--revision`, for commands that use the whole file. */
+export async function wholeSnapshotFor(
+  session: Session,
+  named: string | undefined,
+  options: PointOptions,
+): Promise<string> {
+  const which = snapshotOrPoint(session, named, options);
+  if (named !== undefined && options.revision !== undefined)
+    throw new AgentError('USAGE', 'use either --revision or a snapshot');
+  return await snapshotFor(session, which, { keysOnly: false });
+}
+
+/** Splits `[SNAPSHOT] LAST`. With a point, the snapshot can be missing. @throws {AgentError} `USAGE` */
+export function withLastArgument(
+  [first, second]: readonly (string | undefined)[],
+  name: string,
+  { at, revision, history }: PointOptions,
+): { readonly named: string | undefined; readonly last: string } {
+  if (second !== undefined) return { named: first, last: second };
+  if (first !== undefined && (at ?? revision ?? history) !== undefined)
+    return { named: undefined, last: first };
+  throw new AgentError('USAGE', `name a snapshot and a ${name}, or a ${name} with --at TIME or --revision N`);
 }

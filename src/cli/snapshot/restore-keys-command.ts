@@ -21,6 +21,8 @@ interface RestoreKeysOptions extends ObjectOptions, PointOptions {
   readonly beforeDeletion?: boolean;
   readonly missing?: boolean;
   readonly overwrite?: boolean;
+  readonly exact?: boolean;
+  readonly continue?: string;
   readonly leased?: boolean;
   readonly allowDamaged?: boolean;
   readonly allowUnchecked?: boolean;
@@ -52,6 +54,8 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     .option('--before-deletion', 'restore the keys as of the revision before they were deleted')
     .option('--missing', 'write only absent keys, and leave other values as they are')
     .option('--overwrite', 'replace keys that have another value in the cluster')
+    .option('--exact', 'make the selection what it was: overwrite, and delete newer keys; can be undone')
+    .option('--continue <id>', 'with --exact: finish the interrupted run that has kept this snapshot')
     .option('--leased', 'also restore keys that had a lease; they get no lease and never expire')
     .option('--scratch <directory>', 'directory for temporary sort files (default: TMPDIR, then /tmp)')
     .option('--allow-damaged', 'restore the readable keys of a damaged snapshot')
@@ -108,6 +112,7 @@ function inputOf(
     which,
     selection: { keys: keys.map(keyOfText), prefixes: prefix.map(keyOfText) },
     namespace,
+    exact: exactOf(options),
     ...(revision === undefined ? {} : { revision: parseRevision(revision) }),
     scratchDirectory: scratch,
     beforeDeletion: options.beforeDeletion === true,
@@ -118,6 +123,24 @@ function inputOf(
     dryRun: dryRun === true,
     yes: yes === true,
   };
+}
+
+function exactOf(options: RestoreKeysOptions): RestoreKeysInput['exact'] {
+  const { exact = false, missing, leased, allowDamaged, namespace, continue: keptId } = options;
+  if (!exact && keptId !== undefined) throw new AgentError('USAGE', '--continue needs --exact');
+  if (!exact) return undefined;
+  if (namespace !== undefined)
+    throw new AgentError(
+      'USAGE',
+      '--exact refuses objects of Kubernetes, because deleting them would bypass finalizers. Use --overwrite',
+    );
+  for (const [flag, isSet] of Object.entries({
+    '--missing': missing,
+    '--leased': leased,
+    '--allow-damaged': allowDamaged,
+  }))
+    if (isSet === true) throw new AgentError('USAGE', `use either --exact or ${flag}`);
+  return { keptId };
 }
 
 function namespaceOf(options: RestoreKeysOptions): RestoreKeysInput['namespace'] {

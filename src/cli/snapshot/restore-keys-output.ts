@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { AgentError } from '../../base/agent-error.ts';
-import { formatBytes, formatCount } from '../../base/units.ts';
+import { formatBytes, formatCount, formatCounted } from '../../base/units.ts';
 import type { Deletion } from '../../etcd/mvcc/find-deletions.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { RunningCluster, Comparability } from '../../recovery/keys/compare-history.ts';
@@ -21,7 +21,7 @@ export interface RestoreKeysOutput {
   readonly leftAlone: (key: SkippedKey) => void;
   /** Called when the audit log of this host could not record the command. */
   readonly unaudited: (problem: AgentError) => void;
-  readonly report: (report: WriteReport) => void;
+  readonly report: (report: WriteReport, newerCount: number | undefined) => void;
 }
 
 export function openRestoreKeysOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysOutput {
@@ -33,17 +33,21 @@ const KEYS_SHOWN = 20;
 
 function textOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysOutput {
   const toWrite: KeyPlan[] = [];
+  const toDelete: KeyPlan[] = [];
   const conflicts: KeyPlan[] = [];
   const leftAlone: SkippedKey[] = [];
   return {
     key: (key) => {
       const { kind } = key.decision;
       if (kind === 'create' && toWrite.length < KEYS_SHOWN) toWrite.push(key);
+      if (kind === 'delete' && toDelete.length < KEYS_SHOWN) toDelete.push(key);
       if ((kind === 'conflict' || kind === 'overwrite') && conflicts.length < KEYS_SHOWN) conflicts.push(key);
       return Promise.resolve();
     },
     plan: (plan) => {
-      session.print(plan, (made, paint) => planLines({ heading, plan: made, toWrite, conflicts }, paint));
+      session.print(plan, (made, paint) =>
+        planLines({ heading, plan: made, toWrite, toDelete, conflicts }, paint),
+      );
     },
     leftAlone: (key) => {
       if (leftAlone.length < KEYS_SHOWN) leftAlone.push(key);
@@ -51,8 +55,16 @@ function textOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysO
     unaudited: ({ message }) => {
       session.note([`warning: the audit log of this host does not record this command: ${message}`]);
     },
-    report: (report) => {
-      session.print(report, (made, paint) => reportLines(made, leftAlone, paint));
+    report: (report, newerCount = 0) => {
+      const newer = `Not deleted: ${formatCounted(newerCount, 'key')} that only the cluster has (see --exact).`;
+      const way =
+        heading.input.exact === undefined
+          ? 'run the command again to continue'
+          : 'continue with the command above';
+      session.print(report, (made, paint) => [
+        ...reportLines(made, { leftAlone, way }, paint),
+        ...(newerCount > 0 ? [newer] : []),
+      ]);
     },
   };
 }
@@ -75,8 +87,8 @@ function jsonOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysO
     unaudited: ({ code, message }) => {
       session.printJson({ kind: 'unaudited', code, message });
     },
-    report: ({ failure: _, ...counts }) => {
-      session.printJson({ kind: 'summary', ...counts });
+    report: ({ failure: _, ...counts }, newerCount) => {
+      session.printJson({ kind: 'summary', ...counts, newerCount });
     },
   };
 }
@@ -87,7 +99,7 @@ function keyDocument({ key, modRevision, valueSizeBytes, decision }: KeyPlan): o
     kind,
     ...keyFields(key),
     valueSizeBytes,
-    snapshotRevision: modRevision,
+    [kind === 'delete' ? 'clusterRevision' : 'snapshotRevision']: modRevision,
     ...('modRevision' in cluster ? { clusterRevision: cluster.modRevision, newer: cluster.newer } : {}),
   };
 }
@@ -108,6 +120,7 @@ function planDocument(
     endpoint: cluster.endpoint,
     ...lineage,
     ...counts,
+    newerCount: plan.newerCount,
     leaseless,
     valueBytes,
     dryRun: input.dryRun,
@@ -124,6 +137,7 @@ interface RestoreKeysHeading {
   readonly input: {
     readonly selection: Selection;
     readonly namespace: { readonly name: string } | undefined;
+    readonly exact: object | undefined;
     readonly beforeDeletion: boolean;
     readonly dryRun: boolean;
   };
@@ -142,6 +156,7 @@ interface RestoreKeysView {
   readonly plan: RestoreKeysPlan;
   /** The first keys, in key order. */
   readonly toWrite: readonly KeyPlan[];
+  readonly toDelete: readonly KeyPlan[];
   readonly conflicts: readonly KeyPlan[];
 }
 
@@ -150,9 +165,10 @@ function planLines(view: RestoreKeysView, paint: Paint): string[] {
   const { counts } = plan;
   return [
     ...headingLines(heading, paint),
-    ...indent(formatFields(countFields(plan))),
-    ...createdLines(view.toWrite, counts.create),
+    ...indent(formatFields(countFields(plan, heading.input.exact !== undefined))),
+    ...keyLines(view.toWrite, counts.create, ['CREATE', 'SNAPSHOT']),
     ...conflictLines(view.conflicts, counts.conflict + counts.overwrite, paint),
+    ...keyLines(view.toDelete, counts.delete, ['DELETE', 'CLUSTER']),
   ];
 }
 
@@ -197,31 +213,36 @@ function chosenText({ keys, prefixes }: Selection): string {
   return [...below, ...named].join(', ');
 }
 
-function countFields({
-  counts,
-  leaseless,
-  valueBytes,
-}: RestoreKeysPlan): (readonly [string, string | undefined])[] {
+function countFields(
+  { counts, leaseless, valueBytes, newerCount = 0 }: RestoreKeysPlan,
+  isExact: boolean,
+): (readonly [string, string | undefined])[] {
   const { create, overwrite, conflict, present, unchanged, leased } = counts;
   const ifAny = (count: number, text: string): string | undefined =>
     count === 0 ? undefined : `${formatCount(count)}${text}`;
   return [
     ['create', ifAny(create, ' missing in the cluster')],
     ['overwrite', ifAny(overwrite, ' with another value in the cluster')],
+    ['delete', ifAny(counts.delete, ' only in the cluster')],
+    ['newer', ifAny(newerCount, ' only in the cluster: they stay')],
     ['conflict', ifAny(conflict, ' with another value in the cluster')],
     ['present', ifAny(present, ' with another value in the cluster: skipped')],
     ['unchanged', ifAny(unchanged, ' with the same value: skipped')],
-    ['leased', ifAny(leased, ' with a lease: skipped (see --leased)')],
+    ['leased', ifAny(leased, ` with a lease: skipped${isExact ? '' : ' (see --leased)'}`)],
     ['without lease', ifAny(leaseless, ' had a lease: they will never expire')],
     ['to write', formatBytes(valueBytes)],
   ];
 }
 
-function createdLines(keys: readonly KeyPlan[], count: number): string[] {
+function keyLines(
+  keys: readonly KeyPlan[],
+  count: number,
+  [action, side]: readonly [string, string],
+): string[] {
   if (count === 0) return [];
   const columns = [
-    { header: 'CREATE' },
-    { header: 'SNAPSHOT', align: 'right' },
+    { header: action },
+    { header: side, align: 'right' },
     { header: 'SIZE', align: 'right' },
   ] as const;
   const rows = keys.map(({ key, modRevision, valueSizeBytes }) => [
@@ -261,9 +282,13 @@ function conflictLines(keys: readonly KeyPlan[], count: number, paint: Paint): s
   ];
 }
 
-function reportLines(report: WriteReport, leftAlone: readonly SkippedKey[], paint: Paint): string[] {
+function reportLines(
+  report: WriteReport,
+  { leftAlone, way }: { readonly leftAlone: readonly SkippedKey[]; readonly way: string },
+  paint: Paint,
+): string[] {
   const { written, writtenBytes, unchanged, overtaken, tooLarge, uncertain, remaining, revision } = report;
-  if (written + unchanged + overtaken + tooLarge + uncertain + remaining === 0) {
+  if (written + report.deleted + unchanged + overtaken + tooLarge + uncertain + remaining === 0) {
     return ['', 'Nothing to write.'];
   }
   const at = revision === undefined ? '' : `, revision ${formatCount(revision)}`;
@@ -273,9 +298,10 @@ function reportLines(report: WriteReport, leftAlone: readonly SkippedKey[], pain
     '',
     `restored ${formatCount(written)} ${written === 1 ? 'key' : 'keys'}, ${formatBytes(writtenBytes)}${at}`,
     ...indent([
+      ...ifAny(report.deleted, 'deleted'),
       ...ifAny(unchanged, 'already had the same value'),
       ...ifAny(uncertain, 'unknown: etcd did not confirm the write'),
-      ...ifAny(remaining, 'not written yet: run the command again to continue'),
+      ...ifAny(remaining, `not written yet: ${way}`),
       ...leftAlone.map((left) => paint('red', leftAloneLine(left))),
       ...moreLine(overtaken + tooLarge - leftAlone.length),
     ]),

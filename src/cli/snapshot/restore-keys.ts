@@ -1,14 +1,20 @@
 import { etcdOptions } from '../../agent/parts/settings.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { formatCount } from '../../base/units.ts';
+import { formatCount, formatCounted } from '../../base/units.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { RestoreKeysNote } from '../../formats/audit-record.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { findDeletionToUndo } from '../../recovery/keys/before-deletion.ts';
+import { NewerKeys } from '../../recovery/keys/cluster-keys.ts';
 import { comparabilityOf, type Comparability } from '../../recovery/keys/compare-history.ts';
-import { planRestoreKeys, type RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
+import {
+  planRestoreKeys,
+  type KeyPlan,
+  type Planning,
+  type RestoreKeysPlan,
+} from '../../recovery/keys/plan-restore-keys.ts';
 import { readCluster } from '../../recovery/keys/read-cluster.ts';
 import type { Selection } from '../../recovery/keys/selection.ts';
 import { writePlanned, type WriteReport } from '../../recovery/keys/write-planned.ts';
@@ -17,9 +23,8 @@ import { READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
-import { indent } from '../terminal/table.ts';
-import { warningPrinter } from '../terminal/warning.ts';
-import { pointLines } from './point-options.ts';
+import { snapshotFor } from './point-options.ts';
+import { openStateBefore, planExactly, type ExactInput } from './restore-exact.ts';
 import { openRestoreKeysOutput, type RestoreKeysOutput } from './restore-keys-output.ts';
 import {
   openRestoreKeysSnapshot,
@@ -34,6 +39,7 @@ export interface RestoreKeysInput {
   /** Empty with `namespace`. */
   readonly selection: Selection;
   readonly namespace: NamespaceInput | undefined;
+  readonly exact: ExactInput | undefined;
   readonly revision?: number;
   readonly scratchDirectory: string;
   readonly beforeDeletion: boolean;
@@ -46,7 +52,7 @@ export interface RestoreKeysInput {
 }
 
 /**
- * Shows the plan, asks for confirmation, and writes the keys to the configured etcd. Needs an agent only for a point in time.
+ * Shows the plan, asks for confirmation, and writes the keys to the configured etcd. Needs an agent only for a point in time, and for `--exact`.
  *
  * @returns The exit status.
  * @throws {AgentError} `RESTORE_KEYS_CONFLICT`, `KEY_UNKNOWN`, `NAMESPACE_UNKNOWN`, `NAMESPACE_REFUSED`, `SNAPSHOT_DAMAGED`,
@@ -99,7 +105,7 @@ async function planAndWrite(
   const findDeletion: SnapshotInput['findDeletion'] = (opened) =>
     namespace?.findDeletion(opened, input.scratchDirectory, signals.planning) ??
     findDeletionToUndo(opened.file, { ...input, etcd }, signals.planning);
-  const which = await snapshotOf(session, input.which, signals.planning);
+  const which = await snapshotFor(session, input.which, { signal: signals.planning });
   const wanted = { ...input, which, ...(input.beforeDeletion ? { findDeletion } : {}) };
   using snapshot = await openRestoreKeysSnapshot(session, wanted, signals.planning);
   const lineage = comparabilityOf(snapshot.origin, cluster);
@@ -110,7 +116,9 @@ async function planAndWrite(
     cluster: { ...cluster, endpoint },
     lineage,
   });
-  const task: Task = { session, input, etcd, snapshot, output, namespace, clusterId: cluster.clusterId };
+  const opened = { session, input, etcd, snapshot, output, namespace, clusterId: cluster.clusterId };
+  using kept = await openStateBefore(opened, signals.planning);
+  const task: Task = { ...opened, kept };
   const plan = await showPlan(task, lineage, signals.planning);
   if (input.dryRun) return undefined;
   if (plan.writes.count === 0) return await write(task, plan, signals.writing);
@@ -124,22 +132,6 @@ async function planAndWrite(
   return report;
 }
 
-async function snapshotOf(
-  session: Session,
-  which: RestoreKeysInput['which'],
-  signal: AbortSignal,
-): Promise<string> {
-  if (typeof which === 'string') return which;
-  const { manifest, point } = await session.call(
-    'snapshot.point',
-    { point: which, identities: [], ...(which.by === 'revision' ? { keysOnly: true } : {}) },
-    { signal },
-  );
-  session.note(['Point in time', ...indent(pointLines(point, session.surroundings.clock.now()))]);
-  point.warnings.forEach(warningPrinter(session.surroundings.terminal));
-  return manifest.id;
-}
-
 /** Only the plan for a namespace has guards. */
 type Plan = RestoreKeysPlan & Partial<GuardedPlan>;
 
@@ -148,16 +140,15 @@ interface Task {
   readonly input: RestoreKeysInput;
   readonly etcd: EtcdClient;
   readonly snapshot: RestoreKeysSnapshot;
+  /** With `--exact`: the state before the writes. */
+  readonly kept: RestoreKeysSnapshot | undefined;
   readonly output: RestoreKeysOutput;
   readonly namespace: NamespaceRestore | undefined;
   readonly clusterId: string;
 }
 
-async function showPlan(
-  { session, input, etcd, snapshot, output, namespace }: Task,
-  { comparable }: Comparability,
-  signal: AbortSignal,
-): Promise<Plan> {
+async function showPlan(task: Task, { comparable }: Comparability, signal: AbortSignal): Promise<Plan> {
+  const { session, input, etcd, snapshot, output, namespace } = task;
   const display = session.openProgress();
   display?.show({ phase: 'comparing' });
   let plan: Plan;
@@ -166,7 +157,7 @@ async function showPlan(
     const rules = { overwrite, missingOnly, leased, comparable };
     const planning = { source: snapshot.source, etcd, rules, onKey: output.key };
     plan = await (namespace?.plan(snapshot, planning, signal) ??
-      planRestoreKeys(input.selection, planning, signal));
+      (input.exact === undefined ? planAndCount : planExactly)(task, planning, signal));
   } finally {
     display?.clear();
   }
@@ -179,6 +170,17 @@ async function showPlan(
   throw new AgentError('RESTORE_KEYS_CONFLICT', `${values} in the cluster`, {
     details: { conflicts: conflict },
   });
+}
+
+async function planAndCount(
+  { input, etcd, output }: Task,
+  planning: Planning,
+  signal: AbortSignal,
+): Promise<Plan> {
+  const newer = new NewerKeys(etcd, input.selection, signal);
+  const onKey = (each: KeyPlan): Promise<void> => newer.pass(each.key).then(() => output.key(each));
+  const plan = await planRestoreKeys(input.selection, { ...planning, onKey }, signal);
+  return { ...plan, newerCount: await newer.pass() };
 }
 
 /** Rejects keys and prefixes that the snapshot does not contain: they are probably typing errors. */
@@ -207,6 +209,7 @@ async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Pr
   const display = session.openProgress();
   const writing = {
     source: snapshot.source,
+    present: task.kept?.source,
     etcd,
     onSkipped: output.leftAlone,
     onBytes: (bytes: number) => display?.show({ phase: 'writing', bytes, totalBytes: plan.valueBytes }),
@@ -218,7 +221,7 @@ async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Pr
   };
   const noted = { snapshot, clusterId, plan, accepting: acceptedBy(input), onUnaudited: output.unaudited };
   const report = plan.writes.count === 0 ? await run() : await audited(session, noted, run);
-  output.report(report);
+  output.report(report, plan.newerCount);
   if (report.failure !== undefined) throw report.failure;
   const { overtaken, tooLarge } = report;
   if (overtaken + tooLarge === 0) return report;
@@ -228,8 +231,9 @@ async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Pr
 }
 
 /** The flags that accept a risk. */
-function acceptedBy({ overwrite, leased, allowDamaged, namespace }: RestoreKeysInput): string[] {
+function acceptedBy({ exact, overwrite, leased, allowDamaged, namespace }: RestoreKeysInput): string[] {
   return [
+    ...(exact ? ['--exact'] : []),
     ...(overwrite ? ['--overwrite'] : []),
     ...(leased ? ['--leased'] : []),
     ...(allowDamaged ? ['--allow-damaged'] : []),
@@ -247,9 +251,10 @@ function leftAloneText(overtaken: number, tooLarge: number): string {
 }
 
 function consequencesOf({ writes, counts }: RestoreKeysPlan, cluster: string): Consequences {
-  const { overwrite } = counts;
+  const overwrite = counts.overwrite + counts.delete;
+  const deleting = counts.delete === 0 ? '' : `, and delete ${formatCount(counts.delete)}`;
   return {
-    action: `Write ${writes.count === 1 ? '1 key' : `${formatCount(writes.count)} keys`}`,
+    action: `Write ${formatCounted(writes.count - counts.delete, 'key')}${deleting}`,
     hosts: `all members of ${cluster}`,
     lost:
       overwrite === 0
@@ -309,7 +314,7 @@ function noteOf(
     sha256: snapshot.sha256,
     clusterId,
     keys: plan.writes.count,
-    overwrites: plan.counts.overwrite,
+    overwrites: plan.counts.overwrite + plan.counts.delete,
     requestedBy: surroundings.requestedBy.slice(0, 256),
     ...(accepting.length === 0 ? {} : { accepting: [...accepting] }),
   };
@@ -319,7 +324,11 @@ type Outcome = Pick<RestoreKeysNote, 'stage' | 'written' | 'skipped' | 'uncertai
 
 function outcomeOf(report: WriteReport): Outcome {
   const { written, unchanged, overtaken, tooLarge, uncertain, remaining, failure } = report;
-  const counts = { written, skipped: unchanged + overtaken + tooLarge + remaining, uncertain };
+  const counts = {
+    written: written + report.deleted,
+    skipped: unchanged + overtaken + tooLarge + remaining,
+    uncertain,
+  };
   if (failure !== undefined)
     return { stage: 'failed', ...counts, reason: `${failure.code}: ${failure.message}`.slice(0, 8192) };
   return remaining === 0

@@ -10,7 +10,7 @@ export type KeyDifference =
   | { readonly kind: 'changed'; readonly before: LiveKey; readonly after: LiveKey }
   /** Written again with the same value and the same lease. */
   | { readonly kind: 'rewritten'; readonly before: LiveKey; readonly after: LiveKey }
-  | { readonly kind: 'same' };
+  | { readonly kind: 'same'; readonly before: LiveKey; readonly after: LiveKey };
 
 /**
  * Compares two snapshots key by key. Both inputs must be in key order and contain the hashes of the
@@ -53,5 +53,5 @@ function differenceOf(before: LiveKey | undefined, after: LiveKey | undefined): 
   if (before.valueHash !== after.valueHash || before.lease !== after.lease) {
     return { kind: 'changed', before, after };
   }
-  return before.modRevision === after.modRevision ? { kind: 'same' } : { kind: 'rewritten', before, after };
+  return { kind: before.modRevision === after.modRevision ? 'same' : 'rewritten', before, after };
 }

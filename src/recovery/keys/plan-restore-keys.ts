@@ -10,8 +10,8 @@ export interface RestoreKeysRules extends DecisionRules {
   readonly leased: boolean;
 }
 
-/** The decision for one key from the snapshot. `leased`: the key had a lease and is skipped. */
-export type KeyPlan = SnapshotKey & { readonly decision: Decision | { readonly kind: 'leased' } };
+/** The decision for one key. `leased`: it is skipped. `delete`: only the cluster has it. */
+export type KeyPlan = SnapshotKey & { readonly decision: Decision | { readonly kind: 'leased' | 'delete' } };
 
 export type KeyCounts = Readonly<Record<KeyPlan['decision']['kind'], number>>;
 
@@ -22,6 +22,8 @@ export interface RestoreKeysPlan {
   /** Total size of the values to write. */
   readonly valueBytes: number;
   readonly writes: PlannedWrites;
+  /** How many selected keys only the cluster has, and keeps. */
+  readonly newerCount?: number;
   /** Selected keys and prefixes that match no key in the snapshot. */
   readonly unmet: Selection;
 }
@@ -69,14 +71,16 @@ export async function planRestoreKeys(
   return { ...plan.result(), unmet: tally.unmet };
 }
 
-class PlanBuilder {
+export class PlanBuilder {
   readonly #writes = new PlannedWrites();
-  readonly #counts = { create: 0, unchanged: 0, overwrite: 0, conflict: 0, present: 0, leased: 0 };
+  readonly #counts = { create: 0, unchanged: 0, overwrite: 0, conflict: 0, present: 0, leased: 0, delete: 0 };
   #leaseless = 0;
   #valueBytes = 0;
 
   add({ decision, lease, valueSizeBytes, modRevision, sub }: KeyPlan): void {
     this.#counts[decision.kind] += 1;
+    if (decision.kind === 'delete')
+      this.#writes.add({ modRevision, sub, guardRevision: modRevision, isDeletion: true });
     if (decision.kind === 'create' || decision.kind === 'overwrite') {
       const guardRevision = decision.kind === 'create' ? 0 : decision.modRevision;
       this.#writes.add({ modRevision, sub, guardRevision });

@@ -20,6 +20,7 @@ export type SkippedKey = { readonly key: Buffer } & (
 export interface WriteReport {
   readonly written: number;
   readonly writtenBytes: number;
+  readonly deleted: number;
   /** Another client has written the same value in the meantime. */
   readonly unchanged: number;
   readonly overtaken: number;
@@ -36,6 +37,8 @@ export interface WriteReport {
 
 export interface Writing {
   readonly source: KeySource;
+  /** Has the keys to delete. */
+  readonly present?: KeySource | undefined;
   readonly etcd: KeyClient;
   readonly onSkipped?: (key: SkippedKey) => void;
   /** Called after each request with the total size of the processed values. */
@@ -58,7 +61,7 @@ export async function writePlanned(
   const run = new WriteRun(writing);
   let settledBytes = 0;
   try {
-    for await (const batch of batchesOf(read(writes, writing.source), bytesOf)) {
+    for await (const batch of batchesOf(read(writes, writing), bytesOf)) {
       if (signal.aborted) break;
       await run.write(batch);
       settledBytes += batch.reduce((sum, { value }) => sum + value.length, 0);
@@ -70,10 +73,15 @@ export async function writePlanned(
   return run.report(writes.count);
 }
 
-type Guarded = KeyAndValue & Pick<PlannedWrite, 'guardRevision'>;
+type Guarded = KeyAndValue & PlannedWrite;
 
-function* read(writes: PlannedWrites, source: KeySource): Generator<Guarded> {
-  for (const write of writes) yield { ...source.read(write), guardRevision: write.guardRevision };
+function* read(writes: PlannedWrites, { source, present }: Writing): Generator<Guarded> {
+  for (const write of writes) {
+    if (!write.isDeletion) yield { ...write, ...source.read(write) };
+    // The key is copied, because it would keep the whole value in memory.
+    else if (present !== undefined)
+      yield { ...write, key: Buffer.from(present.read(write).key), value: Buffer.of() };
+  }
 }
 
 function bytesOf({ key, value }: Guarded): number {
@@ -85,6 +93,7 @@ class WriteRun {
   readonly #sent = new AbortController().signal;
   #written = 0;
   #writtenBytes = 0;
+  #deleted = 0;
   #unchanged = 0;
   #overtaken = 0;
   #tooLarge = 0;
@@ -96,7 +105,7 @@ class WriteRun {
   }
 
   get settled(): number {
-    return this.#written + this.#unchanged + this.#overtaken + this.#tooLarge;
+    return this.#written + this.#deleted + this.#unchanged + this.#overtaken + this.#tooLarge;
   }
 
   /** Each round completes at least one key, so the loop ends. */
@@ -116,7 +125,9 @@ class WriteRun {
         rest.filter(({ guardRevision }, index) => found[index] === guardRevision),
         rest.filter(({ guardRevision }, index) => found[index] !== guardRevision),
       ];
-      for (const entry of changed) await this.#settleChanged(entry);
+      const toCompare = changed.map(({ key, value }) => ({ key, value: () => value }));
+      const compared = await compareKeys(this.#writing.etcd, toCompare, this.#sent);
+      for (const [index, entry] of changed.entries()) this.#settleChanged(entry, compared[index]);
       rest = unchanged;
     }
   }
@@ -125,6 +136,7 @@ class WriteRun {
     return {
       written: this.#written,
       writtenBytes: this.#writtenBytes,
+      deleted: this.#deleted,
       unchanged: this.#unchanged,
       overtaken: this.#overtaken,
       tooLarge: this.#tooLarge,
@@ -137,7 +149,7 @@ class WriteRun {
 
   async #send(batch: readonly Guarded[]) {
     try {
-      return await this.#writing.etcd.txn(guardedPuts(batch), this.#sent);
+      return await this.#writing.etcd.txn(guardedWrites(batch), this.#sent);
     } catch (thrown) {
       const error = asAgentError(thrown);
       if (error.code === 'ETCD_REQUEST_TOO_LARGE') return 'too-large';
@@ -160,9 +172,8 @@ class WriteRun {
     await this.write(batch.slice(middle));
   }
 
-  async #settleChanged({ key, value, guardRevision }: Guarded): Promise<void> {
-    const [found] = await compareKeys(this.#writing.etcd, [{ key, value: () => value }], this.#sent);
-    if (found?.kind === 'present' && found.sameValue) {
+  #settleChanged({ key, guardRevision, isDeletion }: Guarded, found: ClusterKey = { kind: 'absent' }): void {
+    if (isDeletion ? found.kind === 'absent' : found.kind === 'present' && found.sameValue) {
       this.#unchanged += 1;
       return;
     }
@@ -171,12 +182,14 @@ class WriteRun {
       key,
       reason: 'overtaken',
       plannedRevision: guardRevision,
-      found: found ?? { kind: 'absent' },
+      found,
     });
   }
 
   #noteWritten(batch: readonly Guarded[], revision: number): void {
-    this.#written += batch.length;
+    const deleted = batch.filter(({ isDeletion }) => isDeletion).length;
+    this.#deleted += deleted;
+    this.#written += batch.length - deleted;
     this.#writtenBytes += batch.reduce((sum, { value }) => sum + value.length, 0);
     this.#revision = revision;
   }
@@ -186,7 +199,7 @@ class WriteRun {
   }
 }
 
-function guardedPuts(batch: readonly Guarded[]): Transaction {
+function guardedWrites(batch: readonly Guarded[]): Transaction {
   return {
     compare: batch.map(({ key, guardRevision }) => ({
       key,
@@ -194,7 +207,9 @@ function guardedPuts(batch: readonly Guarded[]): Transaction {
       is: 'equal',
       to: guardRevision,
     })),
-    success: batch.map(({ key, value }) => ({ kind: 'put', key, value })),
+    success: batch.map(({ key, value, isDeletion }) =>
+      isDeletion ? { kind: 'deleteRange', key } : { kind: 'put', key, value },
+    ),
     failure: batch.map(({ key }) => keyOnlyRange(key)),
   };
 }

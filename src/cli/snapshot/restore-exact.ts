@@ -1,0 +1,146 @@
+import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { shellCommand } from '../../base/shell-word.ts';
+import { findPrefixes, PAGES_SEARCHED } from '../../etcd/kubernetes/find-prefixes.ts';
+import { keyText } from '../../etcd/mvcc/key-text.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
+import { BUDGET_BYTES, liveKeys } from '../../etcd/mvcc/live-keys.ts';
+import { clusterKeys, presentRevision } from '../../recovery/keys/cluster-keys.ts';
+import type { KeyClient } from '../../recovery/keys/compare-keys.ts';
+import { planExact } from '../../recovery/keys/plan-exact.ts';
+import type { Planning, RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
+import { rangesOf, type Selection } from '../../recovery/keys/selection.ts';
+import type { Session } from '../session.ts';
+import { indent } from '../terminal/table.ts';
+import {
+  openRestoreKeysSnapshot,
+  type RestoreKeysSnapshot,
+  type SnapshotInput,
+} from './restore-keys-snapshot.ts';
+import type { GuardedPlan } from './restore-namespace.ts';
+
+export interface ExactInput {
+  /** `--continue`: the snapshot that an interrupted run has kept. */
+  readonly keptId: string | undefined;
+}
+
+interface ExactTask {
+  readonly session: Session;
+  readonly input: Pick<SnapshotInput, 'scratchDirectory'> & {
+    readonly selection: Selection;
+    readonly dryRun: boolean;
+    readonly exact: ExactInput | undefined;
+  };
+  readonly etcd: KeyClient;
+  readonly snapshot: RestoreKeysSnapshot;
+  readonly clusterId: string;
+}
+
+const BUSY_WAIT_MS = 500;
+
+/**
+ * Returns a verified snapshot of the state before `--exact`. The plan is made against it, so it has
+ * each value that the command replaces. `undefined` without `--exact`, and for a first dry run.
+ *
+ * @throws {AgentError} The errors of `snapshot save` and `openRestoreKeysSnapshot`.
+ */
+export async function openStateBefore(
+  task: ExactTask,
+  signal: AbortSignal,
+): Promise<RestoreKeysSnapshot | undefined> {
+  const { exact, dryRun, scratchDirectory } = task.input;
+  if (exact === undefined || (dryRun && exact.keptId === undefined)) return undefined;
+  const which = exact.keptId ?? (await savePresent(task, signal).catch(refuseWithoutUndo));
+  const kept = await openRestoreKeysSnapshot(
+    task.session,
+    { which, scratchDirectory, allowDamaged: false },
+    signal,
+  );
+  if (kept.origin.clusterId === task.clusterId) return kept;
+  kept[Symbol.dispose]();
+  throw new AgentError('USAGE', `${kept.name} is not a snapshot of the running cluster; nothing was written`);
+}
+
+async function savePresent({ session, etcd, input }: ExactTask, signal: AbortSignal): Promise<string> {
+  // After this read, the local member has all acknowledged writes.
+  await presentRevision(etcd, rangesOf(input.selection), signal);
+  for (;;) {
+    try {
+      return (await session.call('snapshot.save', { skipUnchanged: false }, { signal })).manifest?.id ?? '';
+    } catch (error) {
+      if (asAgentError(error).code !== 'SNAPSHOT_RUNNING') throw error;
+    }
+    await session.surroundings.clock.sleep(BUSY_WAIT_MS, signal);
+  }
+}
+
+function refuseWithoutUndo(cause: unknown): never {
+  if (!(cause instanceof AgentError)) throw cause;
+  throw new AgentError(
+    cause.code,
+    `nothing was written, because --exact cannot keep the present state for an undo: ${cause.message}`,
+    { cause, details: cause.details },
+  );
+}
+
+/** @throws {AgentError} The errors of `planExact`. */
+export async function planExactly(
+  task: ExactTask & { readonly kept: RestoreKeysSnapshot | undefined },
+  planning: Planning,
+  signal: AbortSignal,
+): Promise<RestoreKeysPlan & Partial<GuardedPlan>> {
+  const { input, etcd, snapshot, kept } = task;
+  const ranges = rangesOf(input.selection);
+  const options = {
+    ranges,
+    scratchDirectory: input.scratchDirectory,
+    hashValues: true,
+    budgetBytes: BUDGET_BYTES / 2,
+  };
+  const keysOf = ({ file, revision }: RestoreKeysSnapshot): AsyncGenerator<LiveKey> =>
+    liveKeys(file, { ...options, revision }, signal);
+  const found = await Promise.all(
+    [snapshot, kept ?? []].flat().map(({ file }) => findPrefixes(file, PAGES_SEARCHED, signal)),
+  );
+  const present = kept === undefined ? clusterKeys(etcd, { ranges }, signal) : keysOf(kept);
+  const plan = await planExact({
+    ...planning,
+    wanted: keysOf(snapshot),
+    present,
+    kubernetesPrefixes: found.flat(),
+  });
+  return { ...plan, ...(kept && { beforeWrite: () => keepWayBack(task, kept) }) };
+}
+
+async function keepWayBack(
+  { session, input, snapshot }: ExactTask,
+  kept: RestoreKeysSnapshot,
+): Promise<void> {
+  const pin = {
+    id: kept.name,
+    reason: 'the state before restore-keys --exact',
+    requestedBy: session.surroundings.requestedBy,
+  };
+  await session.call('snapshot.pin', pin).catch(refuseWithoutUndo);
+  const { keys, prefixes } = input.selection;
+  const selected = [
+    // A dash would begin an option.
+    ...keys.map((key) => keyText(key).replace(/^-/, String.raw`\x2d`)),
+    ...prefixes.flatMap((prefix) => ['--prefix', keyText(prefix)]),
+  ];
+  const typed = (...words: string[]): string => `${session.commandPrefix} snapshot ${shellCommand(words)}`;
+  const leadingTo = ({ name, revision }: RestoreKeysSnapshot, ...more: string[]): string =>
+    typed('restore-keys', name, ...selected, '--revision', `${revision}`, '--exact', ...more);
+  const commands = { undo: leadingTo(kept), continue: leadingTo(snapshot, '--continue', kept.name) };
+  session.print({ kind: 'kept', snapshot: kept.name, revision: kept.revision, ...commands }, () => [
+    '',
+    `The present state is kept until you run \`${typed('unpin', kept.name)}\`.`,
+    'To go back to it:',
+    ...indent([commands.undo]),
+    'To continue after an interruption:',
+    ...indent([commands.continue]),
+  ]);
+  // A pipe can hold the lines back, and a kill would then lose them.
+  await new Promise((resolve) => {
+    session.surroundings.terminal.stdout.write('', resolve);
+  });
+}
