@@ -143,7 +143,7 @@ const PURE = {
     'point-bases',
     'point-manifest',
   ],
-  'cli/changes': ['find-deletions', 'way-back'],
+  'cli/changes': ['count-activity', 'find-bursts', 'find-deletions', 'way-back'],
   'host/config': ['find-kit-gap'],
   'recovery/sources': ['choose-history', 'choose-source', 'find-unread'],
   'recovery/rejoin': ['assess-etcd', 'decide-join', 'lost-hosts', 'may-add-member'],

@@ -10,8 +10,12 @@ export const MAX_PREFIXES = 16;
 const timeMs = z.int().nonnegative();
 const key = z.string().max(MAX_KEY_BYTES);
 
-/** `doom`: a put of a Kubernetes object with a deletion timestamp. The deletion of the key follows later. */
-const keyChange = z.tuple([revision, z.enum(['put', 'doom', 'delete']), key]);
+/**
+ * - `doom`: a put of a Kubernetes object with a deletion timestamp. Its deletion follows later.
+ * - `expire`: the end of its lease deleted the key.
+ * - `release`: another deletion of a key with a lease.
+ */
+const keyChange = z.tuple([revision, z.enum(['put', 'doom', 'delete', 'expire', 'release']), key]);
 export type KeyChange = z.infer<typeof keyChange>;
 
 /** Revisions that no source has. */

@@ -35,6 +35,7 @@ export const COMMANDS = {
   'restore undo': ['ARG'],
   'restore watch': ['ARG'],
   'snapshot copy': [],
+  'snapshot diff': ['--prefix', '--revision'],
   'snapshot fetch': ['ARG', ...POINT, '--identity-file'],
   'snapshot list': ['--offsite'],
   'snapshot push': [],

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatCount } from '../../src/base/units.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
 import { startLab, type LabCluster } from '../../test/support/lab-cluster.ts';
 import { until } from '../../test/support/until.ts';
@@ -101,6 +102,42 @@ export async function benchmarkLogMemory(
       pairs: [pair],
       peakRssMib: await peakRssMib(pids.parentPid),
       remark: `anonymous memory of the temporary etcd for ${writes} writes, against ${short} writes`,
+    },
+  ];
+}
+
+/** Times `changes` for ten minutes of 200 writes a second, without and with an older log. */
+export async function benchmarkChanges(
+  run: LogRun & { readonly rounds: number; readonly seconds: number },
+): Promise<readonly BenchmarkResult[]> {
+  const writes = 10 * run.seconds * 200;
+  await using lab = await startFollowing(run, 1);
+  using load = new SameKeysLoad([lab.host(0).clientUrl]);
+  const measure = async (): Promise<number[]> => {
+    await saveBase(lab, load);
+    await sleep(2000);
+    const since = new Date().toISOString();
+    await load.write(writes);
+    const times: number[] = [];
+    while (times.length < run.rounds)
+      times.push(
+        await timed(async () => {
+          const { stdout } = await lab.cli(lab.host(0), 'changes', '--since', since, '--limit', '5');
+          if (!stdout.includes(`\n${formatCount(writes)} writes`))
+            throw new Error(`the list is wrong: ${stdout}`);
+        }),
+      );
+    run.say(`changes: ${times.map(Math.round).join(', ')} ms for ${writes} writes`);
+    return times;
+  };
+  const [first, later] = [await measure(), await measure()];
+  const pairs = later.map((oursMs, round) => ({ oursMs, theirsMs: first[round] ?? NaN }));
+  return [
+    {
+      name: 'changes',
+      limit: GROWTH_LIMIT,
+      pairs,
+      remark: 'after an older log of the same length, against none',
     },
   ];
 }

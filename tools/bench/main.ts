@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isWithinLimits, type BenchmarkResult } from './benchmark-result.ts';
 import type { ValueSizes } from './fill-database.ts';
-import { benchmarkLog, benchmarkLogMemory } from './log-benchmark.ts';
+import { benchmarkChanges, benchmarkLog, benchmarkLogMemory } from './log-benchmark.ts';
 import { parseOptions, USAGE, type BenchOptions } from './options.ts';
-import { formatJson, formatTable } from './report.ts';
 import { benchmarkPage } from './page-benchmark.ts';
 import { benchmarkRecovery, type RecoveryRun } from './recovery-benchmark.ts';
+import { formatJson, formatTable } from './report.ts';
 import { benchmarkRestore } from './restore-benchmark.ts';
-import { benchmarkStage } from './stage-benchmark.ts';
 import { benchmarkNoWait, benchmarkSave } from './save-benchmark.ts';
+import { benchmarkStage } from './stage-benchmark.ts';
 import { benchmarkBusyUpload, benchmarkUpload } from './upload-benchmark.ts';
 import { benchmarkVerify } from './verify-benchmark.ts';
 
@@ -56,6 +56,7 @@ function benchmarksOf({
     'upload-busy': (directory) => benchmarkBusyUpload({ sizeMib, rounds, directory, say }),
     restore: (directory) => benchmarkRestore({ sizeMib, rounds, directory, say }),
     log: (directory) => benchmarkLog({ rounds, seconds, directory, say }),
+    changes: (directory) => benchmarkChanges({ rounds, seconds, directory, say }),
     'log-memory': (directory) => benchmarkLogMemory({ writes, directory, say }),
   };
 }

@@ -23,11 +23,11 @@ const QUICK = { sizeMib: 128, objects: 5000, rounds: 3, seconds: 20, writes: 200
 export const USAGE = `npm run bench -- [options]
   --only NAME    recovery, recovery-large, snapshot-save, snapshot-save-no-wait,
                  snapshot-save-large, snapshot-verify, snapshot-verify-small, restore-stage, page,
-                 upload, upload-busy, restore, log or log-memory
+                 upload, upload-busy, restore, log, changes or log-memory
   --objects N    recovery: objects in etcd (default ${FULL.objects}; the large one has ten times as many)
   --size-mib N   size of the database (default ${FULL.sizeMib}; the large one has four times as much)
   --rounds N     paired rounds (default ${FULL.rounds})
-  --seconds N    log: the length of a round (default ${FULL.seconds})
+  --seconds N    log: the length of a round; changes: a tenth of the listed time (default ${FULL.seconds})
   --writes N     log-memory: writes in the long log (default ${FULL.writes}; the short one has a tenth)
   --quick        ${QUICK.objects} objects, ${QUICK.sizeMib} MiB, ${QUICK.rounds} rounds, ${QUICK.seconds} seconds and ${QUICK.writes} writes
   --json FILE    also write the results there

@@ -7,6 +7,7 @@ import { readCompactionState } from '../../etcd/mvcc/compaction-state.ts';
 import { etcdBucket } from '../../etcd/mvcc/etcd-bucket.ts';
 import { keyspacePages, type ChangePlace, type KeyspaceEntry } from '../../etcd/mvcc/keyspace-entries.ts';
 import type { KeyChange } from '../../formats/changes.ts';
+import { markLeases } from './mark-leases.ts';
 
 export interface ChangesToRead {
   readonly path: string;
@@ -33,6 +34,7 @@ export interface Compacted {
 
 /** The memory that one changed key needs in addition to its name. */
 const CHANGE_BYTES = 120;
+const SKIPPED_BYTES = 8;
 const PROTOBUF_MARK = 'k8s\0';
 
 export const CHANGE_JOBS = { 'read-changes': readChanges } as const satisfies Record<string, RunJob>;
@@ -54,6 +56,11 @@ function readChanges(wanted: ChangesToRead): ChangeBatch | Compacted {
     }
     return found;
   });
+  try {
+    markLeases(path, batch.changes);
+  } catch {
+    // A compaction has changed the older pages. The deletions are still right, only less exact.
+  }
   // The compacted revision is read last, because a compaction can begin during the read.
   const { compactRevision } = readLiveFile(path, (file) => {
     const state = readCompactionState(etcdBucket(file, 'meta'));
@@ -74,6 +81,8 @@ function fillBatch(file: PageFile, wanted: ChangesToRead, batch: ChangeBatch): v
     if (modRevision > lastRevision || sizeBytes >= batchBytes) return;
     const key = bytes.toString('latin1', head.keyStart, Math.min(head.keyEnd, head.keyStart + maxKeyBytes));
     batch.next = { modRevision, sub: sub + 1 };
+    // A change that is left out counts a little, so that a batch ends and progress shows.
+    sizeBytes += SKIPPED_BYTES;
     if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
     batch.changes.push([modRevision, kindOf(change), key]);
     sizeBytes += CHANGE_BYTES + key.length;

@@ -1,5 +1,6 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
+import { formatCount } from '../../base/units.ts';
 import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
 import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/changes.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -86,7 +87,6 @@ export class HistoryWalk {
   }
 
   async #readFile(file: HistoryFile): Promise<void> {
-    this.#history.onProgress({ phase: `reading ${file.name}` });
     const compacted = await this.#attempt(file.name, async () => {
       using _lock = file.snapshot === undefined ? undefined : this.#context.catalog.use(file.snapshot);
       return await this.#read(file.path, file.revision);
@@ -102,6 +102,9 @@ export class HistoryWalk {
     const { prefixes, onChanges } = this.#history;
     const lastRevision = Math.min(revision, this.#history.lastRevision);
     while (this.#next.modRevision <= lastRevision) {
+      const { afterRevision, lastRevision: endRevision, onProgress } = this.#history;
+      const [done, all] = [this.#next.modRevision - 1 - afterRevision, endRevision - afterRevision];
+      onProgress({ phase: `reading the writes: ${formatCount(done)} of ${formatCount(all)}` });
       const limits = { maxKeyBytes: MAX_KEY_BYTES, batchBytes: BATCH_BYTES };
       const params: ChangesToRead = { path, from: this.#next, lastRevision, prefixes, ...limits };
       const batch = (await runInThread(

@@ -1,17 +1,24 @@
 import { momentText } from '../../base/moment-text.ts';
-import { formatCount, formatCounted } from '../../base/units.ts';
+import { formatCount, formatCounted, formatDuration } from '../../base/units.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import type { ChangesResult, HistoryGap } from '../../formats/changes.ts';
 import { keyFields } from '../snapshot/key-document.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { verbatim } from '../terminal/printable.ts';
 import { formatTable, indent } from '../terminal/table.ts';
-import { LARGE_KEYS, type DeletionRun } from './find-deletions.ts';
+import type { WriteActivity, ChangeCounts, PrefixCounts } from './count-activity.ts';
+import type { Burst } from './find-bursts.ts';
+import { LARGE_KEYS, MAX_LARGEST, type DeletionRun } from './find-deletions.ts';
 import type { Write } from './group-writes.ts';
 import { namespaceOf } from './way-back.ts';
 
 export type Row = Write | { readonly gap: HistoryGap };
 
-export interface Summary extends Omit<ChangesResult, 'restorable'> {
+type Advised<T> = T & { readonly next: readonly string[] };
+
+export interface Summary extends Omit<ChangesResult, 'restorable'>, WriteActivity {
+  readonly isOverview: boolean;
+  readonly bursts: readonly Advised<Burst>[];
   readonly sinceMs: number;
   readonly untilMs: number | undefined;
   readonly writes: number;
@@ -19,7 +26,7 @@ export interface Summary extends Omit<ChangesResult, 'restorable'> {
   readonly withoutTime: number;
   readonly gaps: number;
   /** The largest first. */
-  readonly deletions: readonly DeletionRun[];
+  readonly deletions: readonly Advised<DeletionRun>[];
   readonly etcdPrefix: string;
   readonly selectsObjects: boolean;
   /** The commands that bring the largest deletion back. */
@@ -51,6 +58,8 @@ export class RowText {
       const text = `gap: the writes of ${revisionsText(row.gap)} are unknown`;
       return [...header, this.#paint('yellow', text)];
     }
+    if (row.endsLease)
+      return [...header, line(timeText(row.atMs), `${revision}`, 'lease', `ended, with ${keysText(row)}`)];
     const isLarge = row.deleteCount >= LARGE_KEYS;
     const kind = isLarge ? kindOf(row).toUpperCase() : kindOf(row);
     const text = line(timeText(row.atMs), `${revision}`, kind, keysText(row));
@@ -62,7 +71,15 @@ export function rowDocument(row: Row): object {
   if ('gap' in row) return { kind: 'gap', ...row.gap };
   const { revision, atMs, putCount, deleteCount, firstKeys } = row;
   const keys = firstKeys.map((key) => keyFields(Buffer.from(key, 'latin1')));
-  return { kind: kindOf(row), ...timeField('time', atMs), revision, putCount, deleteCount, firstKeys: keys };
+  return {
+    kind: kindOf(row),
+    ...timeField('time', atMs),
+    revision,
+    putCount,
+    deleteCount,
+    firstKeys: keys,
+    endsLease: row.endsLease,
+  };
 }
 
 export function summaryDocument(summary: Summary): object {
@@ -74,6 +91,17 @@ export function summaryDocument(summary: Summary): object {
     keyCount: run.keyCount,
     prefix: shownName(run.prefix),
     namespace: run.namespace && shownName(run.namespace),
+    next: run.next,
+  }));
+  const bursts = summary.bursts.map(({ atMs, lastMs: _, ...burst }) => ({
+    ...timeField('time', atMs),
+    ...burst,
+    prefix: shownName(burst.prefix),
+  }));
+  const prefixes = summary.prefixes.map(({ lastMs, ...counts }) => ({
+    ...counts,
+    prefix: shownName(counts.prefix),
+    ...timeField('lastTime', lastMs),
   }));
   const times = { ...timeField('since', sinceMs), ...timeField('until', untilMs) };
   return {
@@ -84,6 +112,8 @@ export function summaryDocument(summary: Summary): object {
     withoutTime,
     gaps,
     deletions,
+    bursts,
+    prefixes,
     followsLog,
     problems,
     next,
@@ -113,34 +143,90 @@ export function notesOf(summary: Summary): string[] {
   ];
 }
 
-export function summaryLines(summary: Summary, paint: Paint): string[] {
-  const { deletions, etcdPrefix, next, listed, gaps } = summary;
-  const [largest] = deletions;
-  const total = [...(listed + gaps > 0 ? [''] : []), totalText(summary)];
-  if (largest === undefined) return total;
-  const large = deletions.filter(({ keyCount }) => keyCount >= LARGE_KEYS);
-  const rows = large.map((run) => [
-    timeText(run.atMs),
-    revisionsText(run),
-    `${formatCount(run.keyCount)} keys`,
-    placeText(run, etcdPrefix),
-  ]);
-  const columns = [{ header: '' }, { header: '' }, { header: '', align: 'right' }, { header: '' }] as const;
-  const table = indent(formatTable(columns, rows).slice(1));
-  const what =
-    large.length > 0 ? 'the largest deletion' : `the ${formatCounted(largest.keyCount, 'key')} deleted in`;
+const BARS = ' ▁▂▃▄▅▆▇█';
+
+/** The chart and the busiest prefixes, which a terminal shows above the writes. */
+export function overviewLines({ chart, prefixes }: Summary, paint: Paint): string[] {
+  if (prefixes.length === 0) return [];
+  if (chart === undefined) return [...prefixLines(prefixes), ''];
+  const line = (title: string, field: keyof ChangeCounts): string => {
+    const most = Math.max(...chart.columns.map((column) => column[field]));
+    const bars = chart.columns.map((column) =>
+      BARS.charAt(Math.ceil(((BARS.length - 1) * column[field]) / (most || 1))),
+    );
+    return `${title} |${bars.join('')}| ${most === 0 ? 'none' : `up to ${formatCount(most)}`}`;
+  };
   return [
-    ...total,
-    ...(large.length > 0 ? [paint('red', 'Large deletions:'), ...table] : []),
-    `To bring back ${what}${large.length > 0 ? '' : ` ${revisionsText(largest)}`}:`,
-    ...indent(next),
+    paint('bold', `Keys in each ${formatDuration(chart.columnMs)}, from ${momentText(chart.fromMs)}`),
+    ...verbatim([line('written', 'putCount'), line('deleted', 'deleteCount')]),
+    '',
+    ...prefixLines(prefixes),
+    '',
   ];
 }
 
-function totalText({ sinceMs, untilMs, writes, listed, gaps }: Summary): string {
+function prefixLines(prefixes: readonly PrefixCounts[]): string[] {
+  const columns = [
+    { header: 'BUSIEST PREFIXES' },
+    { header: 'WRITTEN', align: 'right' },
+    { header: 'DELETED', align: 'right' },
+    { header: 'LAST' },
+  ] as const;
+  return formatTable(
+    columns,
+    prefixes.map(({ prefix, putCount, deleteCount, lastMs }) => [
+      `${shortKey(prefix)}*`,
+      formatCount(putCount),
+      formatCount(deleteCount),
+      timeText(lastMs),
+    ]),
+  );
+}
+
+export function summaryLines(summary: Summary, paint: Paint): string[] {
+  const { listed, gaps, prefixes, bursts, isOverview } = summary;
+  return [
+    ...(listed + gaps > 0 ? [''] : []),
+    ...(isOverview || prefixes.length === 0 ? [] : [...prefixLines(prefixes), '']),
+    totalText(summary),
+    ...bursts.flatMap(({ atMs, putCount, prefix, next }) => [
+      `${paint('yellow', 'Burst')} at ${timeText(atMs)}: ${formatCount(putCount)} puts, ${shortKey(prefix)}*. To compare:`,
+      ...indent(next),
+    ]),
+    ...deletionLines(summary, paint),
+  ];
+}
+
+/** The largest comes last, where the output ends. */
+function deletionLines({ deletions, etcdPrefix }: Summary, paint: Paint): string[] {
+  const large = deletions.filter(({ keyCount }) => keyCount >= LARGE_KEYS);
+  if (large.length === 0)
+    return deletions
+      .slice(0, 1)
+      .flatMap((run) => [
+        `To bring back the ${formatCounted(run.keyCount, 'key')} deleted in ${revisionsText(run)}:`,
+        ...indent(run.next),
+      ]);
+  return [
+    ...(large.length < MAX_LARGEST
+      ? []
+      : [`These are the ${MAX_LARGEST} largest deletions. For others, use --prefix or --since.`]),
+    ...large
+      .toReversed()
+      .flatMap((run) => [
+        `${paint('red', 'Large deletion')} at ${timeText(run.atMs)}: ${formatCount(run.keyCount)} keys, ${placeText(run, etcdPrefix)}. To bring them back:`,
+        ...indent(run.next),
+      ]),
+  ];
+}
+
+function totalText({ sinceMs, untilMs, writes, listed, gaps, isOverview }: Summary): string {
   const until = untilMs === undefined ? '' : ` until ${secondText(untilMs)}`;
   const count = `${gaps > 0 ? 'At least ' : ''}${formatCounted(writes, 'write')}`;
-  const shown = listed < writes ? `; the list has the newest ${formatCount(listed)}` : '';
+  const shown =
+    listed < writes
+      ? `; the list has the newest ${formatCount(listed)}${isOverview ? ' (see --all)' : ''}`
+      : '';
   return `${count} since ${secondText(sinceMs)}${until}${shown}.`;
 }
 

@@ -18,10 +18,12 @@ interface ChangesOptions extends ObjectOptions {
   readonly since: string;
   readonly until?: string;
   readonly limit?: string;
+  readonly all?: true;
 }
 
 /** The newest writes wait in memory until the list ends. */
 const MAX_LIMIT = 10_000;
+const TERMINAL_LIMIT = 5;
 
 /** `lifeboat changes` */
 export function addChangesCommand(program: Command, run: RunInSession): void {
@@ -39,9 +41,12 @@ export function addChangesCommand(program: Command, run: RunInSession): void {
     .option('--since <time>', 'from this time on: 1h, 16:59:57 (local time) or 2026-12-26T16:59:57Z', '1h')
     .option('--until <time>', 'up to this time (default: now)')
     .option('--limit <n>', 'list only the newest n writes; the summary counts all')
+    .option('--all', 'list every write, also on a terminal')
     .action((options: ChangesOptions, command: Command) =>
       run(command, async (session) => {
-        const input = inputOf(options, session.surroundings.clock.now());
+        const { clock, terminal } = session.surroundings;
+        const isOverview = terminal.stdout.isTTY === true && !session.isJson && options.all !== true;
+        const input = { ...inputOf(options, clock.now()), isOverview, limit: limitOf(options, isOverview) };
         // On demand, so that other commands start fast.
         const { listChanges } = await import('./list-changes.ts');
         return await listChanges(session, input);
@@ -49,8 +54,8 @@ export function addChangesCommand(program: Command, run: RunInSession): void {
     );
 }
 
-function inputOf(options: ChangesOptions, nowMs: number): ChangesInput {
-  const { prefix = [], since, until, limit } = options;
+function inputOf(options: ChangesOptions, nowMs: number): Omit<ChangesInput, 'isOverview' | 'limit'> {
+  const { prefix = [], since, until } = options;
   const sinceMs = givenMomentMs('--since', since, nowMs);
   const untilMs = until === undefined ? undefined : givenMomentMs('--until', until, nowMs);
   if (untilMs !== undefined && untilMs < sinceMs)
@@ -66,6 +71,12 @@ function inputOf(options: ChangesOptions, nowMs: number): ChangesInput {
     untilMs,
     prefixes,
     objects: objectQueryOf(options),
-    limit: limit === undefined ? undefined : wholeNumber('--limit', limit, MAX_LIMIT),
+    nowMs,
   };
+}
+
+function limitOf({ limit, all }: ChangesOptions, isOverview: boolean): number | undefined {
+  if (limit === undefined) return isOverview ? TERMINAL_LIMIT : undefined;
+  if (all) throw new AgentError('USAGE', 'use either --all or --limit');
+  return wholeNumber('--limit', limit, MAX_LIMIT);
 }

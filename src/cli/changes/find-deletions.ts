@@ -7,7 +7,7 @@ import type { KeyChange } from '../../formats/changes.ts';
 /** A deletion of so many keys stands out. */
 export const LARGE_KEYS = 10;
 
-const MAX_LARGEST = 5;
+export const MAX_LARGEST = 20;
 const MAX_OPEN = 64;
 /** Limits the memory to 16 MiB. More keys end all runs. */
 const MAX_WRITTEN_KEYS = 500_000;
@@ -67,6 +67,8 @@ export class DeletionFinder {
   /** @param isCounted - False for a Namespace that the operator did not select. It still begins a run. */
   add([revision, kind, key]: KeyChange, atMs: number | undefined, isCounted = true): void {
     if (this.#removal?.revision !== revision) this.#endWrite();
+    // `restore-keys` skips keys with a lease, because their owners create them.
+    if (kind === 'expire' || kind === 'release') return;
     if (kind === 'put') {
       this.#addPut(key, revision);
       return;
@@ -166,7 +168,7 @@ function keptLongest(a: DeletionRun, b: DeletionRun): number {
   return Number(b.isTermination) - Number(a.isTermination) || largestFirst(a, b);
 }
 
-function commonPrefix(one: string, other: string): string {
+export function commonPrefix(one: string, other: string): string {
   if (other.startsWith(one)) return one;
   let length = 0;
   while (one[length] === other[length]) length += 1;

@@ -8,6 +8,7 @@ export interface Write {
   readonly atMs: number | undefined;
   putCount: number;
   deleteCount: number;
+  endsLease?: true;
   readonly firstKeys: string[];
 }
 
@@ -19,7 +20,8 @@ export class WriteGroups {
   add([revision, kind, key]: KeyChange, atMs: number | undefined): Write | undefined {
     const ended = this.#open?.revision === revision ? undefined : this.end();
     const write = (this.#open ??= { revision, atMs, putCount: 0, deleteCount: 0, firstKeys: [] });
-    write[kind === 'delete' ? 'deleteCount' : 'putCount'] += 1;
+    write[kind === 'put' || kind === 'doom' ? 'putCount' : 'deleteCount'] += 1;
+    if (kind === 'expire') write.endsLease = true;
     if (write.firstKeys.length < FIRST_KEYS) write.firstKeys.push(key);
     return ended;
   }

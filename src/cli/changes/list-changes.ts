@@ -10,16 +10,18 @@ import { paintFor } from '../terminal/colour.ts';
 import { printableLines } from '../terminal/printable.ts';
 import {
   notesOf,
-  RowText,
+  overviewLines,
   rowDocument,
+  RowText,
   summaryDocument,
   summaryLines,
   type Row,
   type Summary,
 } from './changes-text.ts';
-import { DeletionFinder } from './find-deletions.ts';
+import { ActivityCounter } from './count-activity.ts';
+import { commonPrefix, DeletionFinder } from './find-deletions.ts';
 import { WriteGroups, type Write } from './group-writes.ts';
-import { wayBack } from './way-back.ts';
+import { wayBack, wayToCompare } from './way-back.ts';
 
 export interface ChangesInput {
   readonly sinceMs: number;
@@ -28,6 +30,9 @@ export interface ChangesInput {
   readonly prefixes: readonly string[];
   readonly objects: ObjectQuery | undefined;
   readonly limit: number | undefined;
+  readonly nowMs: number;
+  /** The output begins with a chart, so the rows wait until the end. Needs a `limit`. */
+  readonly isOverview: boolean;
 }
 
 /** Prints the writes while the agent reads them. @throws {AgentError} The errors of `callAgent`. */
@@ -56,8 +61,13 @@ export async function listChanges(session: Session, input: ChangesInput): Promis
       onData: (chunk) => print(list.add(changeRecord.parse(JSON.parse(chunk.toString())))),
     });
     display?.clear();
-    await print(list.end());
-    printSummary(session, list.summary(result));
+    const [rows, summary] = [
+      list.end(),
+      list.summary(result, (command) => session.paint('command', command)),
+    ];
+    if (input.isOverview) session.printText(overviewLines(summary, session.paint));
+    await print(rows);
+    printSummary(session, summary);
     return 0;
   } catch (error) {
     display?.clear();
@@ -66,8 +76,7 @@ export async function listChanges(session: Session, input: ChangesInput): Promis
   }
 }
 
-function printSummary(session: Session, found: Summary): void {
-  const summary = { ...found, next: found.next.map((command) => session.paint('command', command)) };
+function printSummary(session: Session, summary: Summary): void {
   session.note(notesOf(summary));
   if (session.isJson) session.printJson(summaryDocument(summary));
   else session.printText(summaryLines(summary, session.paint));
@@ -79,6 +88,7 @@ export class ChangeList {
   readonly #etcdPrefix: string;
   readonly #groups = new WriteGroups();
   readonly #deletions: DeletionFinder;
+  readonly #activity: ActivityCounter;
   readonly #counts = { writes: 0, withoutTime: 0, gaps: 0 };
   #rows: Row[] = [];
 
@@ -86,6 +96,11 @@ export class ChangeList {
     this.#input = input;
     this.#etcdPrefix = input.objects?.etcdPrefix ?? DEFAULT_PREFIX;
     this.#deletions = new DeletionFinder(this.#etcdPrefix);
+    const { prefixes, sinceMs: fromMs, nowMs, untilMs: toMs = nowMs } = input;
+    this.#activity = new ActivityCounter(prefixes.reduce(commonPrefix, prefixes[0] ?? this.commonPrefix), {
+      fromMs,
+      toMs,
+    });
   }
 
   /** What all selected keys begin with, apart from `--prefix`. */
@@ -103,7 +118,9 @@ export class ChangeList {
       for (const change of record.changes) {
         const choice = this.#choose(change[2]);
         if (choice !== 'no') this.#deletions.add(change, record.atMs, choice === 'yes');
-        if (choice === 'yes') this.#addWrite(this.#groups.add(change, record.atMs));
+        if (choice !== 'yes') continue;
+        this.#activity.add(change, record.atMs);
+        this.#addWrite(this.#groups.add(change, record.atMs));
       }
     }
     if (this.#input.limit === undefined) return this.#rows.splice(0);
@@ -118,20 +135,27 @@ export class ChangeList {
     return this.#rows.splice(0);
   }
 
-  summary({ restorable, ...result }: ChangesResult): Summary {
+  /** @param typed - Adds the options that select the agent to a command. */
+  summary({ restorable, ...result }: ChangesResult, typed = (command: string) => command): Summary {
     const { sinceMs, untilMs, objects, limit = Infinity } = this.#input;
-    const deletions = this.#deletions.finish();
-    const [largest] = deletions;
+    const ways = { restorable, etcdPrefix: objects?.etcdPrefix };
+    const deletions = this.#deletions
+      .finish()
+      .map((run) => ({ ...run, next: wayBack(run, ways).map(typed) }));
+    const { bursts, ...activity } = this.#activity.finish();
     return {
       ...result,
       ...this.#counts,
       sinceMs,
       untilMs,
       deletions,
+      ...activity,
+      bursts: bursts.map((burst) => ({ ...burst, next: wayToCompare(burst, ways).map(typed) })),
+      isOverview: this.#input.isOverview,
       listed: Math.min(limit, this.#counts.writes),
       etcdPrefix: this.#etcdPrefix,
       selectsObjects: objects !== undefined,
-      next: largest === undefined ? [] : wayBack(largest, { restorable, etcdPrefix: objects?.etcdPrefix }),
+      next: deletions[0]?.next ?? [],
     };
   }
 

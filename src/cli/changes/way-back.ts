@@ -3,6 +3,7 @@ import { shownName } from '../../etcd/kubernetes/resources.ts';
 import type { ChangesResult } from '../../formats/changes.ts';
 import { commandText } from '../../formats/next-command.ts';
 import { SAVE_COMMAND } from '../../health/advice/commands.ts';
+import type { Burst } from './find-bursts.ts';
 import type { DeletionRun } from './find-deletions.ts';
 
 export interface WayBackOptions extends Pick<ChangesResult, 'restorable'> {
@@ -33,4 +34,15 @@ export function wayBack(run: DeletionRun, { restorable, etcdPrefix }: WayBackOpt
   const source = restorable.find((each) => each.firstRevision <= revision && revision <= each.lastRevision);
   // Only the member has this revision, until etcd compacts it.
   return source === undefined ? [SAVE_COMMAND, command('latest')] : [command(source.snapshot)];
+}
+
+/** Returns the commands that compare the state before a burst with the running cluster. Pure. */
+export function wayToCompare({ firstRevision, prefix }: Burst, { restorable }: WayBackOptions): string[] {
+  const revision = firstRevision - 1;
+  const command = commandText({
+    name: 'snapshot diff',
+    options: { '--prefix': shownName(prefix), '--revision': String(revision) },
+  });
+  const isStored = restorable.some((each) => each.firstRevision <= revision && revision <= each.lastRevision);
+  return isStored ? [command] : [SAVE_COMMAND, command];
 }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import {
   notesOf,
+  overviewLines,
   RowText,
   summaryLines,
   type Row,
@@ -32,7 +33,15 @@ function listed(
   input: Partial<ChangesInput> = {},
   result = WITH_LOG,
 ): { readonly rows: Row[]; readonly summary: Summary } {
-  const all = { sinceMs: 0, untilMs: undefined, prefixes: [], objects: undefined, limit: undefined };
+  const all = {
+    sinceMs: 0,
+    untilMs: undefined,
+    prefixes: [],
+    objects: undefined,
+    limit: undefined,
+    nowMs: 3_600_000,
+    isOverview: false,
+  };
   const list = new ChangeList({ ...all, ...input });
   const rows = [...records.flatMap((record) => list.add(record)), ...list.end()];
   return { rows, summary: list.summary(result) };
@@ -61,10 +70,12 @@ test('a write is one line, a large deletion stands out, and the last line brings
     '1970-01-01T00:00:01Z         9  mixed   2 keys, 1 deleted: /app/a, /app/b',
     "1970-01-01T00:00:02Z        10  DELETE  1,200 keys: /app/it's/0, /app/it's/1, /app/it's/2, …",
     '',
+    'BUSIEST PREFIXES  WRITTEN  DELETED  LAST',
+    "/app/it's/*             0    1,200  1970-01-01T00:00:02Z",
+    '/app/*                  2        1  1970-01-01T00:00:01Z',
+    '',
     'At least 3 writes since 1970-01-01T00:00:00Z.',
-    'Large deletions:',
-    "  1970-01-01T00:00:02Z  revision 10  1,200 keys  /app/it's/*",
-    'To bring back the largest deletion:',
+    "Large deletion at 1970-01-01T00:00:02Z: 1,200 keys, /app/it's/*. To bring them back:",
     String.raw`  ${RESTORE} --prefix '/app/it'\''s/' --revision 9 --missing`,
   ]);
 });
@@ -175,3 +186,46 @@ test.each([
   expect(stderr).toContain(message);
   expect(exitCode).toBe(2);
 });
+
+test('each large deletion gets a command, and the end of a lease gets none', () => {
+  const { rows, summary } = listed(
+    recordsOf([
+      ['delete', keysOf('/a/', 12)],
+      ['expire', keysOf('/b/', 30)],
+      ['release', keysOf('/c/', 30)],
+      ['delete', keysOf('/d/', 20)],
+    ]),
+  );
+  expect(summaryLines(summary, plain).filter((line) => line.includes(RESTORE))).toEqual([
+    `  ${RESTORE} --prefix /a/ --revision 9 --missing`,
+    `  ${RESTORE} --prefix /d/ --revision 12 --missing`,
+  ]);
+  expect(rows.flatMap((row) => new RowText(plain).linesOf(row)).join('\n')).toMatch(
+    /11 +lease +ended, with 30 keys/,
+  );
+});
+
+test.each([
+  ['a quiet prefix', '/rules/', 1810],
+  ['a busy prefix', '/load/', 1809],
+])(
+  'a burst under %s gets a diff from before its first write, and regular writes get none',
+  (_, prefix, revision) => {
+    const steady = Array.from({ length: 3600 }, (__, second): Step => [
+      'put',
+      second % 60 === 30 ? keysOf('/cron/', 50) : keysOf('/load/', 3),
+      second,
+    ]);
+    const steps = steady.toSpliced(
+      1801,
+      0,
+      ['delete', `${prefix}old`, 1800],
+      ['put', keysOf(prefix, 100), 1801],
+    );
+    const { summary } = listed(recordsOf(steps), { isOverview: true, limit: 5 });
+    expect(summary.bursts.flatMap(({ next }) => next)).toEqual([
+      `lifeboat snapshot diff --prefix ${prefix} --revision ${revision}`,
+    ]);
+    expect(overviewLines(summary, plain)[2]).toContain(`deleted |${' '.repeat(24)}█`);
+  },
+);
