@@ -14,7 +14,7 @@ until_ok() {
 }
 
 case $1 in
-  tools) tar -xOf "/srv/lab/images/etcd-$(</srv/lab/etcd-version).tar" layer.tar | tar -x -C /root --strip-components=4 ./usr/local/bin ;;
+  tools) tar -xOf "/srv/lab/images/etcd-$(</srv/lab/etcd-version)-0.tar" layer.tar | tar -x -C /root --strip-components=4 ./usr/local/bin ;;
   save)
     /root/etcdctl --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key \
       --endpoints https://127.0.0.1:2379 snapshot save /root/plain.db
