@@ -84,7 +84,7 @@ function fillBatch(file: PageFile, wanted: ChangesToRead, batch: ChangeBatch): v
     // A change that is left out counts a little, so that a batch ends and progress shows.
     sizeBytes += SKIPPED_BYTES;
     if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
-    batch.changes.push([modRevision, kindOf(change), key]);
+    batch.changes.push([modRevision, change.isTombstone ? 'delete' : kindOfPut(valueOfChange(change)), key]);
     sizeBytes += CHANGE_BYTES + key.length;
   }
   file.requireUnchanged();
@@ -105,9 +105,7 @@ function follows({ modRevision, sub }: ChangePlace, next: ChangePlace): boolean 
   return modRevision === next.modRevision + 1 && sub === 0 && next.sub > 0;
 }
 
-function kindOf(change: KeyspaceEntry): KeyChange[1] {
-  if (change.isTombstone) return 'delete';
-  const value = valueOfChange(change);
+export function kindOfPut(value: Buffer): KeyChange[1] {
   // JSON is parsed only if it has `deletionTimestamp`, because parsing all would take much longer.
   const canBeDoomed =
     value.toString('latin1', 0, PROTOBUF_MARK.length) === PROTOBUF_MARK ||

@@ -1,6 +1,6 @@
 import { asAgentError } from '../../base/agent-error.ts';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
-import { formatCount } from '../../base/units.ts';
+import { formatCounted } from '../../base/units.ts';
 import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
 import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/changes.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -10,6 +10,7 @@ import { readChain, type EntryRun } from '../pieces/read-chain.ts';
 import type { Route } from '../points/point-bases.ts';
 import type { OnPointProgress, PointContext } from '../points/point-context.ts';
 import { replayLog } from '../points/replay-log.ts';
+import { readLoggedSpans } from './logged-changes.ts';
 import type { ChangeBatch, ChangesToRead, Compacted } from './read-changes.ts';
 
 /** A file with all changes after `compactRevision`, up to `revision`. */
@@ -55,8 +56,8 @@ export function replaysOf(routes: readonly Route<Piece>[]): RouteToReplay[] {
 }
 
 /**
- * Reports the changes of keys in the order of their revisions, and the revisions that no source has. Only
- * applying an entry tells its effect, so it replays the log where all files are compacted.
+ * Reports the changes of keys in the order of their revisions, and the revisions that no source has. Where
+ * all files are compacted, it reads the log, and replays the entries whose effect depends on the data.
  */
 export class HistoryWalk {
   readonly #context: PointContext;
@@ -65,6 +66,7 @@ export class HistoryWalk {
   #files: readonly HistoryFile[];
   #replays: readonly RouteToReplay[];
   #next: ChangePlace;
+  #shownTenths = -1;
 
   constructor(context: PointContext, history: HistoryToWalk, signal: AbortSignal) {
     this.#context = context;
@@ -102,9 +104,7 @@ export class HistoryWalk {
     const { prefixes, onChanges } = this.#history;
     const lastRevision = Math.min(revision, this.#history.lastRevision);
     while (this.#next.modRevision <= lastRevision) {
-      const { afterRevision, lastRevision: endRevision, onProgress } = this.#history;
-      const [done, all] = [this.#next.modRevision - 1 - afterRevision, endRevision - afterRevision];
-      onProgress({ phase: `reading the writes: ${formatCount(done)} of ${formatCount(all)}` });
+      this.#showProgress();
       const limits = { maxKeyBytes: MAX_KEY_BYTES, batchBytes: BATCH_BYTES };
       const params: ChangesToRead = { path, from: this.#next, lastRevision, prefixes, ...limits };
       const batch = (await runInThread(
@@ -119,9 +119,46 @@ export class HistoryWalk {
     return undefined;
   }
 
+  /** Reports each tenth, because a pipe gets a line for each report. */
+  #showProgress(): void {
+    const { afterRevision, lastRevision, onProgress } = this.#history;
+    const count = lastRevision - afterRevision;
+    const tenths = Math.floor((10 * (this.#next.modRevision - 1 - afterRevision)) / count);
+    if (tenths !== this.#shownTenths)
+      onProgress({ phase: `reading ${formatCounted(count, 'write')}: ${10 * tenths} %` });
+    this.#shownTenths = tenths;
+  }
+
+  /** Reports changes while the log alone proves them. Returns the last revision that needs a replay. */
+  async #readLog(replay: RouteToReplay, lastRevision: number): Promise<number> {
+    const { prefixes, onChanges } = this.#history;
+    const isWanted = ([revision, , key]: KeyChange): boolean =>
+      revision >= this.#next.modRevision &&
+      revision <= lastRevision &&
+      prefixes.some((prefix) => key.startsWith(prefix));
+    let unprovenRevision = this.#next.sub > 0 ? this.#next.modRevision : 0;
+    for await (const span of readLoggedSpans(replay, this.#next.modRevision, this.#signal)) {
+      const endRevision = Math.min(lastRevision, span.lastRevision);
+      if (endRevision < this.#next.modRevision) continue;
+      this.#showProgress();
+      if (span.changes === undefined) unprovenRevision = endRevision;
+      else if (unprovenRevision === 0) {
+        await onChanges(span.changes.filter(isWanted));
+        this.#next = { modRevision: endRevision + 1, sub: 0 };
+      }
+      if (endRevision === lastRevision) return unprovenRevision;
+    }
+    return lastRevision;
+  }
+
   async #replay(replay: RouteToReplay): Promise<void> {
     const { base } = replay;
-    const lastRevision = this.#lastBefore(this.#files.map(({ compactRevision }) => compactRevision));
+    const wanted = this.#lastBefore(this.#files.map(({ compactRevision }) => compactRevision));
+    const { modRevision: firstRevision } = this.#next;
+    // The replay meets a damaged piece too, and reports it.
+    const lastRevision = await this.#readLog(replay, wanted).catch(() => wanted);
+    // A later base can fit now.
+    if (this.#next.modRevision > firstRevision) return;
     await this.#attempt(`the log after ${base.id}`, async () => {
       await using _replayed = await replayLog(
         this.#context,
@@ -151,6 +188,7 @@ export class HistoryWalk {
       for await (const run of readChain(pieces, range, this.#signal)) {
         if (this.#next.modRevision > lastRevision) return;
         yield run;
+        if (run.note?.checkpoints.some(({ revision }) => revision >= lastRevision) === true) return;
       }
     } catch (error) {
       this.#note('the log', error);

@@ -5,11 +5,12 @@ import { changesAuth, requestTypeOf, writeKindOf } from './write-kind.ts';
 // The requests whose effect can depend on more than the log and the database. Pure.
 // The numbers are fields of etcd's api/etcdserverpb/raft_internal.proto and rpc.proto.
 
-const [RANGE, TRANSACTION, ALARM, LEASE_CHECKPOINT, HEADER] = [3, 6, 10, 11, 100];
+const [RANGE, PUT, TRANSACTION, ALARM, LEASE_CHECKPOINT, HEADER] = [3, 4, 6, 10, 11, 100];
 const USER = 2;
 const ALARM_ACTION = 1;
 const OF_TRANSACTION = { compare: 1, success: 2, failure: 3 } as const;
-const OF_OPERATION = { range: 1, transaction: 4 } as const;
+const OF_OPERATION = { range: 1, put: 2, transaction: 4 } as const;
+const OF_PUT = { key: 1, value: 2 } as const;
 const OF_RANGE = { key: 1, end: 2, revision: 4, countOnly: 9 } as const;
 const OF_COMPARE = { result: 1, key: 3, version: 4, end: 64 } as const;
 const LESS = 2;
@@ -86,6 +87,32 @@ export function isKnownTo(request: Buffer, replaying: MinorRelease, member: Mino
 interface MinorRelease {
   readonly major: number;
   readonly minor: number;
+}
+
+/**
+ * Returns what a request has put if it raised the revision. `undefined` if that depends on the data:
+ * for a deletion, the end of a lease, and a transaction that writes in both branches.
+ */
+export function certainPutsOf(
+  request: Buffer,
+): { readonly key: Buffer; readonly value: Buffer }[] | undefined {
+  const puts = typeOf(request) === TRANSACTION ? putsOfTransaction(request) : partsOf(request, PUT);
+  const fieldOf = (put: Buffer, field: number): Buffer => partsOf(put, field).at(-1) ?? Buffer.of();
+  return puts.length === 0
+    ? undefined
+    : puts.map((put) => ({ key: fieldOf(put, OF_PUT.key), value: fieldOf(put, OF_PUT.value) }));
+}
+
+function putsOfTransaction(request: Buffer): Buffer[] {
+  const [writes = [], other] = [OF_TRANSACTION.success, OF_TRANSACTION.failure]
+    .map((branch) =>
+      partsOf(request, TRANSACTION)
+        .flatMap((transaction) => partsOf(transaction, branch))
+        .filter((operation) => partsOf(operation, OF_OPERATION.range).length === 0),
+    )
+    .filter((operations) => operations.length > 0);
+  const puts = writes.flatMap((operation) => partsOf(operation, OF_OPERATION.put));
+  return other === undefined && puts.length === writes.length ? puts : [];
 }
 
 /** Whether a request can raise the revision. It then raises it by 1. */

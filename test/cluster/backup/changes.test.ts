@@ -85,6 +85,32 @@ test('with the log, compacted writes are listed with their times, the last line 
   expect((await restored.range({ ...APP, countOnly: true }, signal)).count).toBe(200);
 });
 
+test('the log alone, and a replay among its puts, give the same list as the database did', async () => {
+  await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
+  using etcd = clientOf(scene);
+  const host = scene.lab.host(0);
+  await putKeys(host, 1);
+  await save(scene, host);
+  const put = (key: string) => ({ kind: 'put', key, value: 'v' }) as const;
+  const compare = [{ key: '/none', target: 'version', is: 'greater', to: 0 } as const];
+  const steps = [
+    { compare, success: [], failure: [put('/app/a'), put('/app/b')] },
+    { compare, success: [put('/app/never')] },
+    { compare, success: [put('/app/never')], failure: [put('/app/c')] },
+    { compare: [], success: [put('/app/d')] },
+  ];
+  let fromDatabase: Line[] = [];
+  for (const step of steps) {
+    await etcd.txn(step, signal);
+    await etcd.put(put('/app/plain'), signal);
+    fromDatabase = await changes(scene, '--prefix', '/app');
+  }
+  await compact(etcd);
+
+  expect(fromDatabase).toHaveLength(8);
+  expect((await changes(scene, '--prefix', '/app')).slice(0, -1)).toEqual(fromDatabase.slice(0, -1));
+});
+
 test('without the log, snapshots and the member have the writes, and compacted ones are a gap', async () => {
   await using scene = await openHealthyScene({ hosts: 1 });
   using etcd = clientOf(scene);
