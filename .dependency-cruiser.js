@@ -132,9 +132,9 @@ const PURE = {
     'upload-time',
     'log/(expire-pieces|piece-names|stored-facts)',
   ],
-  'backup/archive': ['choose-start', 'piece-retention'],
+  'backup/archive': ['find-hole', 'choose-start', 'piece-retention'],
   'backup/changes': ['choose-cluster'],
-  'backup/pieces': ['coverage', 'find-hole'],
+  'backup/pieces': ['coverage'],
   'backup/points': [
     'choose-point',
     'compare-replayed',
@@ -197,8 +197,8 @@ export default {
       from: { path: '^src/', pathNot: '^src/(host/config|agent|cli)/|^src/main[.]ts$' },
       to: {
         path: '^src/host/config/',
-        // These read or edit the settings of etcd, not those of the agent.
-        pathNot: '^src/host/config/(etcd-command|etcd-config-file|pod-manifest-edit)[.]ts$',
+        // These read or edit the settings of etcd and Kubernetes, not those of the agent.
+        pathNot: '^src/host/config/(etcd-command|etcd-config-file|kubeconfig|pod-manifest-edit)[.]ts$',
         dependencyTypesNot: ['type-only'],
       },
     },

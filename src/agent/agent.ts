@@ -4,7 +4,7 @@ import { AgentError, ignoreFullDisk } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
-import { leaseMethods } from '../recovery/keys/ended-leases.ts';
+import { leaseMethods } from '../recovery/restore/ended-leases.ts';
 import { withoutStraySnapshots } from '../recovery/start-guard/own-stray.ts';
 import { RegularBackupCheck } from './background/check-backups.ts';
 import { followLog } from './background/follow-log.ts';

@@ -23,3 +23,6 @@ export const processRecord = z.object({
   bootId: z.string(),
   command: z.array(z.string()).exactOptional(),
 });
+
+/** Stands in the place of an operation, for a host that lost its data. */
+export const LOST_DATA = 'lost-data';

@@ -3,7 +3,7 @@ import { findDamagedPiece } from '../../backup/archive/check-pieces.ts';
 import { knowsRightToWrite } from '../../backup/offsite/look-at-store.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { StoreCheck, type StoreBelief } from '../../backup/offsite/store-check.ts';
-import { lastBaseOf } from '../../backup/pieces/find-hole.ts';
+import { lastBaseOf } from '../../backup/archive/find-hole.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';

@@ -1,5 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { LOST_DATA } from '../../health/advice/describe-fence.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import { strayText } from '../../health/assessment/find-strays.ts';
 import { hasProcess } from '../../host/supervisor/supervisor.ts';
 import { REFILLED_TEXT } from '../../recovery/start-guard/own-log.ts';

@@ -2,7 +2,7 @@ import type { ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { logStartOf } from '../catalog/base-index.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import { continuationOf, holeText, withinReadLimit } from '../pieces/find-hole.ts';
+import { continuationOf, holeText, withinReadLimit } from './find-hole.ts';
 import type { StoredPieces } from './stored-pieces.ts';
 
 /**

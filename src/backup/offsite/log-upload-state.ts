@@ -1,6 +1,6 @@
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
-import type { Hole } from '../pieces/find-hole.ts';
+import type { Hole } from '../archive/find-hole.ts';
 
 /** The newest entries without a gap that the store has. */
 export interface StoredEnd extends ChainId {

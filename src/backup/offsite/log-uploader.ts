@@ -6,7 +6,7 @@ import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import type { Hole } from '../pieces/find-hole.ts';
+import type { Hole } from '../archive/find-hole.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';

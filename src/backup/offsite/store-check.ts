@@ -4,7 +4,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { logStartOf } from '../catalog/base-index.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import { continuationOf, holeText, lastBaseOf, withinReadLimit, type Hole } from '../pieces/find-hole.ts';
+import { continuationOf, holeText, lastBaseOf, withinReadLimit, type Hole } from '../archive/find-hole.ts';
 import { hasAllDataOf } from './choose-copy.ts';
 import { readTrustInStore } from './copy-trust.ts';
 import { isUsable, listLiveCopies, type OffsiteCopies } from './list-copies.ts';

@@ -6,7 +6,7 @@ import {
   holeText,
   withinReadLimit,
   type Continuation,
-} from '../../backup/pieces/find-hole.ts';
+} from '../../backup/archive/find-hole.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { isUnread, readChain } from '../../backup/pieces/read-chain.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';

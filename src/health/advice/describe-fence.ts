@@ -4,13 +4,11 @@ import type { MemberIdentity } from '../../formats/generation.ts';
 import type { JoinRecord } from '../../formats/membership.ts';
 import { commandTexts, type NextCommand } from '../../formats/next-command.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { strayText } from '../assessment/find-strays.ts';
 import type { HistoryStatus } from '../history/history-status.ts';
 import { PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
-
-/** Stands in the place of an operation, for a host that lost its data. */
-export const LOST_DATA = 'lost-data';
 
 export function isAboutLostData({ operations }: { readonly operations: readonly string[] }): boolean {
   return operations.includes(LOST_DATA);

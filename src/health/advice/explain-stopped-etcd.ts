@@ -1,8 +1,8 @@
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import type { EtcdState } from '../../host/supervisor/supervisor.ts';
 import { emptyStartText, type EmptyStart } from '../assessment/assess-empty-start.ts';
 import { NEW_CLUSTER_COMMAND, PLAN_COMMAND, REJOIN_COMMAND, STATUS_COMMAND } from './commands.ts';
-import { LOST_DATA } from './describe-fence.ts';
 
 /** What is known about an etcd that is not running. */
 export interface StoppedEtcdFacts {

@@ -3,8 +3,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { Generation, MemberIdentity } from '../../formats/generation.ts';
 import type { MemberQuorum } from '../../formats/running-member.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
-import { isRestoreConfirmed, LOST_DATA, type FenceView } from '../../health/advice/describe-fence.ts';
+import { isRestoreConfirmed, type FenceView } from '../../health/advice/describe-fence.ts';
 import {
   clustersSince,
   historyStatus,

@@ -1,6 +1,6 @@
 import type { MemberIdentity } from '../../formats/generation.ts';
 import type { HostRelease } from '../../formats/host-release.ts';
-import { LOST_DATA } from '../../health/advice/describe-fence.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 
 /** What holds this host: a restore, a rejoin, or a hold without a journal. */
 export interface ReleaseSubject extends Pick<HostRelease, 'operation' | 'kind' | 'phase' | 'failure'> {

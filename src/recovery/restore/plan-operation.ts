@@ -21,7 +21,7 @@ import {
 } from '../../health/survey/collect-facts.ts';
 import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { askForLeaseWarnings } from '../keys/ended-leases.ts';
+import { askForLeaseWarnings } from './ended-leases.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
 import { askForKeyWarnings } from './encryption/ask-for-keys.ts';

@@ -2,7 +2,7 @@ import { basename, join } from 'node:path';
 import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { hasBlankLog } from '../../etcd/data-directory/wiped.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
-import { LOST_DATA } from '../../health/advice/describe-fence.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import { HistoryStore } from '../../health/history/history-store.ts';
 import { isFoundedAgain, isFoundedAlone } from '../../health/member-data/founded-alone.ts';
 import type { Config } from '../../host/config/config-schema.ts';

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import { STATUS_COMMAND } from '../../health/advice/commands.ts';
-import { LOST_DATA } from '../../health/advice/describe-fence.ts';
 import type { EmptyStart } from '../../health/assessment/assess-empty-start.ts';
 import type { HostEvidence } from '../../health/assessment/evidence.ts';
 import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessment/find-strays.ts';

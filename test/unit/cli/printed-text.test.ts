@@ -34,6 +34,8 @@ test('only a few files write to the terminal without printableLines', () => {
   expect([...new Set(places.map((place) => place.replace(/:\d+$/, '')))].sort()).toEqual([
     // The exact bytes of a value, for a pipe or a file.
     'snapshot/keys.ts',
+    // An empty text, to wait for the earlier lines.
+    'snapshot/restore-exact.ts',
     // These two call `printable` for each line.
     'terminal/live-block.ts',
     'terminal/write-lines.ts',

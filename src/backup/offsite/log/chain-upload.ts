@@ -3,7 +3,7 @@ import type { ChainId } from '../../../formats/log-piece.ts';
 import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
 import type { LogArchive } from '../../archive/log-archive.ts';
 import { isWrite } from '../../pieces/entry-kinds.ts';
-import type { Hole } from '../../pieces/find-hole.ts';
+import type { Hole } from '../../archive/find-hole.ts';
 import { entriesOf, type LogBlock } from '../../pieces/log-block.ts';
 import type { Withheld } from '../log-upload-state.ts';
 import { endOf, gapsOf, mergeFacts } from './stored-facts.ts';

@@ -1,5 +1,5 @@
 import { MAX_STORED_RANGES, type StoredFacts } from '../../../formats/offsite/log-upload.ts';
-import type { Hole } from '../../pieces/find-hole.ts';
+import type { Hole } from '../../archive/find-hole.ts';
 
 export function endOf({ ranges }: StoredFacts): number {
   return ranges.at(-1)?.lastIndex ?? 0;

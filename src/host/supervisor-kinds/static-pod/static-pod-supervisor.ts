@@ -4,7 +4,7 @@ import { whileLocked } from '../../../base/directory-lock.ts';
 import { OneAtATime } from '../../../base/one-at-a-time.ts';
 import { directoriesOf, memberDirOf, walDirOf } from '../../../etcd/data-directory/paths.ts';
 import { hasLog } from '../../../etcd/wal/wal-entries.ts';
-import { LOST_DATA } from '../../../health/advice/describe-fence.ts';
+import { LOST_DATA } from '../../../formats/supervisor-records.ts';
 import { etcdOfManifest } from '../../discovery/pod-etcd.ts';
 import { describeUsers, processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';

@@ -2,7 +2,7 @@ import { momentText } from '../../base/moment-text.ts';
 import type { PieceSummary, ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isBaseFrom, logStartOf } from '../catalog/base-index.ts';
-import { stretchesOf } from './coverage.ts';
+import { stretchesOf } from '../pieces/coverage.ts';
 
 // How far the pieces of one chain continue a base. Pure.
 
