@@ -64,7 +64,7 @@ test.each<[ErrorCode, number]>([
 test.each([
   [['nonsense'], "unknown command 'nonsense'"],
   [['restore', 'plan', '--everything'], "unknown option '--everything'"],
-  [['snapshot', 'export', 'only-an-id'], "missing required argument 'path'"],
+  [['snapshot', 'export', 'only-an-id'], 'name a snapshot and a path'],
   [['snapshot', 'list', 'more'], 'too many arguments'],
   [['status', '-o', 'yaml'], "option '-o, --output <format>' argument 'yaml' is invalid"],
   [['restore', 'plan', '--skip-hash-check'], '--skip-hash-check and --reason must be used together'],

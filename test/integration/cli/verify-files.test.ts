@@ -104,7 +104,7 @@ test('a stored file is held against the manifest beside it, which is left alone'
   const { exitCode, stdout } = await typed(['snapshot', 'verify', path]);
 
   expect(exitCode).toBe(3);
-  expect(stdout).toContain(`expected ${manifest.sha256}`);
+  expect(stdout).toContain('does not have the recorded SHA-256');
   expect(await sha256Of(join(stored, 'manifest.json'))).toBe(manifestSum);
 });
 

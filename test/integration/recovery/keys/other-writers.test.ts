@@ -75,6 +75,7 @@ test('each way in which another client can be first is told apart', async () => 
   const planned = await plan(scene, source);
   expect(planned.counts).toEqual({
     create: 4,
+    delete: 0,
     overwrite: 1,
     unchanged: 0,
     conflict: 0,
@@ -141,7 +142,15 @@ test('many keys of which a few differ are told apart exactly', async () => {
     },
     never,
   );
-  expect(counts).toEqual({ create: 10, unchanged: 287, conflict: 3, present: 0, overwrite: 0, leased: 0 });
+  expect(counts).toEqual({
+    create: 10,
+    delete: 0,
+    unchanged: 287,
+    conflict: 3,
+    present: 0,
+    overwrite: 0,
+    leased: 0,
+  });
   expect(touched.slice(0, 4)).toEqual([
     'conflict key-000007',
     'conflict key-000130',

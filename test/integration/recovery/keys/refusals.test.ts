@@ -122,7 +122,9 @@ test('from a damaged snapshot nothing is taken, unless that was asked for', asyn
 
   const refused = await scene.restoreKeys([damaged, ...ALL]);
   expect(refused.exitCode).toBe(3);
-  expect(refused.stderr).toMatch(/^.*error SNAPSHOT_DAMAGED: .*damaged\.db: .*trailer.*--allow-damaged/ms);
+  expect(refused.stderr).toMatch(
+    /^.*error SNAPSHOT_DAMAGED: .*damaged\.db: .*SHA-256 at its end.*--allow-damaged/ms,
+  );
   expect(await scene.get()).toEqual({});
 
   const accepted = await scene.restoreKeys([damaged, ...ALL, '--allow-damaged']);
