@@ -25,7 +25,7 @@ const STEP_MS = 1000;
 const LONGEST_INTERVAL_MS = 5 * 60_000;
 /** With frequent uploads, a check follows after this many. */
 const UPLOADS_PER_CHECK = 30;
-const TIMEOUT_MS = { regular: 120_000, asked: 20_000 };
+const TIMEOUT_MS = { regular: 120_000, asked: 45_000 };
 const FAILED_RETRY = { firstMs: 2000, longestMs: 60_000 };
 /** A store that loses all that it gets must not keep the agent taking snapshots. */
 const MEND_RETRY = { firstMs: 5000, longestMs: 30 * 60_000 };

@@ -4,7 +4,7 @@ import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
-import { CALLS_AT_ONCE } from '../stores/store-session.ts';
+import { CALLS_AT_ONCE, type StoreSession } from '../stores/store-session.ts';
 import {
   fileIn,
   markTimeOf,
@@ -67,6 +67,8 @@ interface Selection {
   readonly readsAgain: boolean;
   /** See `MarkedRuns`. */
   readonly skipsRuns?: boolean;
+  /** Default: a new one. */
+  readonly session?: StoreSession | undefined;
 }
 
 interface Listed extends OffsiteCopies {
@@ -103,8 +105,16 @@ export async function listCopies(
  * reads no file that this agent has seen. Among thousands of marked copies, it can miss a new pin or
  * copy for some calls: see `MarkedRuns`.
  */
-export async function listLiveCopies(context: ListContext, signal: AbortSignal): Promise<OffsiteCopies> {
-  return await list(context, { readsMarked: () => false, readsAgain: false, skipsRuns: true }, signal);
+export async function listLiveCopies(
+  context: ListContext,
+  signal: AbortSignal,
+  session?: StoreSession,
+): Promise<OffsiteCopies> {
+  return await list(
+    context,
+    { readsMarked: () => false, readsAgain: false, skipsRuns: true, session },
+    signal,
+  );
 }
 
 /**
@@ -148,7 +158,7 @@ export async function listCopyIds(
 async function list(context: ListContext, selection: Selection, signal: AbortSignal): Promise<Listed> {
   const { store, lineage, isReader } = context;
   const { id, readsAgain, skipsRuns = false } = selection;
-  const listed = await store.inSession(signal, async (session) => {
+  const listIn = async (session: StoreSession): Promise<Listed> => {
     const trust = await readTrustInStore(context, session);
     const { seen, runs } = memoryOf(store, trust.fingerprint);
     if (id !== undefined) runs.forget(id);
@@ -159,7 +169,10 @@ async function list(context: ListContext, selection: Selection, signal: AbortSig
     if (id !== undefined) return await withDirectories(session, read, id);
     if (!readsAgain) await seen.retryFailures(session);
     return await seen.keepOnlyUsed(() => withDirectories(session, read));
-  });
+  };
+  const listed = await (selection.session === undefined
+    ? store.inSession(signal, listIn)
+    : listIn(selection.session));
   return { ...listed, copies: rankCandidates(listed.copies, lineage) };
 }
 

@@ -1,10 +1,11 @@
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { BackupFindings } from '../../formats/log-status.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { continuationOf, holeText, lastBaseOf, withinReadLimit, type Hole } from '../archive/find-hole.ts';
 import { logStartOf } from '../catalog/base-index.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import { continuationOf, holeText, lastBaseOf, withinReadLimit, type Hole } from '../archive/find-hole.ts';
+import type { StoreSession } from '../stores/store-session.ts';
 import { hasAllDataOf } from './choose-copy.ts';
 import { readTrustInStore } from './copy-trust.ts';
 import { isUsable, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
@@ -31,6 +32,15 @@ export interface CheckedStore extends Pick<BackupFindings, 'lostCopy' | 'holeInS
   readonly loss?: StoreLoss;
 }
 
+interface Look {
+  readonly session: StoreSession;
+  readonly readsPieces: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** After this time, the names of the other pieces must do. */
+const READ_MS = 8000;
+
 /** Compares the list of the store with what the hosts have stored there. Needs no secret key. */
 export class StoreCheck {
   readonly #context: OffsiteContext;
@@ -45,9 +55,18 @@ export class StoreCheck {
    * @param readsPieces - Otherwise only reads the pieces at the ends, and those that have changed.
    * @throws {AgentError} The errors of `listLiveCopies` and `listPieces`.
    */
-  async run({ copy, log }: StoreBelief, readsPieces: boolean, signal: AbortSignal): Promise<CheckedStore> {
-    if (copy === undefined && log === undefined) return {};
-    const listed = await listLiveCopies(this.#context, signal);
+  async run(belief: StoreBelief, readsPieces: boolean, signal: AbortSignal): Promise<CheckedStore> {
+    if ((belief.copy ?? belief.log) === undefined) return {};
+    // At a low priority, the check would time out on a busy host.
+    return await this.#context.store.inSession(
+      signal,
+      (session) => this.#check(belief, { session, readsPieces, signal }),
+      { keepsPriority: true },
+    );
+  }
+
+  async #check({ copy, log }: StoreBelief, look: Look): Promise<CheckedStore> {
+    const listed = await listLiveCopies(this.#context, look.signal, look.session);
     const sound = listed.copies
       .filter((each) => isUsable(each) && !each.isRewritten)
       .map(({ manifest }) => manifest);
@@ -56,7 +75,7 @@ export class StoreCheck {
     const lostCopy = lostCopyText(listed, copy);
     if (log !== undefined && base !== undefined)
       return {
-        ...(await this.#checkLog(base, { ...log, readsPieces }, signal)),
+        ...(await this.#checkLog(base, log, look)),
         ...(isLost && { lostCopy }),
       };
     return isLost || log !== undefined
@@ -71,31 +90,35 @@ export class StoreCheck {
     return own && Date.parse(own.takenAt);
   }
 
+  *#piecesToRead(all: readonly StoredPiece[], readsPieces: boolean): Generator<StoredPiece> {
+    const { clock } = this.#context;
+    const hasChanged = (piece: StoredPiece): boolean =>
+      (this.#stamps.get(piece.name) ?? stampOf(piece)) !== stampOf(piece);
+    yield* all.filter(hasChanged);
+    const endMs = clock.now() + READ_MS;
+    for (const piece of readsPieces ? withinReadLimit(all) : [])
+      if (clock.now() < endMs && !hasChanged(piece)) yield piece;
+  }
+
   async #checkLog(
     base: SnapshotManifest,
-    { chain, lastIndex, readsPieces }: NonNullable<StoreBelief['log']> & { readonly readsPieces: boolean },
-    signal: AbortSignal,
+    { chain, lastIndex }: NonNullable<StoreBelief['log']>,
+    { session, readsPieces }: Look,
   ): Promise<CheckedStore> {
     const { afterIndex } = logStartOf(base);
     if (lastIndex <= afterIndex) return {};
-    const hasChanged = (piece: StoredPiece): boolean =>
-      (this.#stamps.get(piece.name) ?? stampOf(piece)) !== stampOf(piece);
     const selection = {
       // Later pieces are being uploaded, and a list can have only some of them.
       isWanted: (piece: StoredPiece) =>
         isSameChain(piece, chain) && piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex,
-      alsoCheck: (all: readonly StoredPiece[]) => [
-        ...new Set([...all.filter(hasChanged), ...(readsPieces ? withinReadLimit(all) : [])]),
-      ],
+      alsoCheck: (all: readonly StoredPiece[]) => this.#piecesToRead(all, readsPieces),
     };
-    const { pieces, seals, refused } = await this.#context.store.inSession(signal, async (session) => {
-      const store = { session, trust: await readTrustInStore(this.#context, session) };
-      const near = await listPieces(store, { ...selection, ...windowFor({ by: 'now' }, [base]) });
-      // The name of a piece has the time of another clock than the copy.
-      return continuationOf(base, near.pieces, lastIndex).holes.length === 0
-        ? near
-        : await listPieces(store, selection);
-    });
+    const store = { session, trust: await readTrustInStore(this.#context, session) };
+    const near = await listPieces(store, { ...selection, ...windowFor({ by: 'now' }, [base]) });
+    // A piece can be outside of that window, because its name has the time of another clock.
+    const isSettled =
+      near.refused.size > 0 || continuationOf(base, near.pieces, lastIndex).holes.length === 0;
+    const { pieces, seals, refused } = isSettled ? near : await listPieces(store, selection);
     const damaged = [...refused].filter(([name]) => parsePieceName(name) !== undefined);
     this.#stamps = new Map([
       ...pieces.map((piece) => [piece.name, stampOf(piece)] as const),

@@ -129,8 +129,8 @@ function plainCause({ message, status }: GrpcFailure, code: ErrorCode): string |
   const ofEtcd = /^(?:(?:etcdserver|mvcc|auth): )+(.*)/.exec(message)?.[1];
   const cause = ofEtcd ?? connectionCause(message);
   if (cause !== undefined || code === 'ETCD_TIMEOUT') return cause;
-  if (status === grpcStatus.CANCELLED) return 'etcd ended the request';
-  if (status === grpcStatus.UNIMPLEMENTED) return 'the server does not know this request of etcd';
+  if (grpcStatus[status] === 'CANCELLED') return 'etcd ended the request';
+  if (grpcStatus[status] === 'UNIMPLEMENTED') return 'the server does not know this request of etcd';
   return code === 'ETCD_UNREACHABLE'
     ? 'the connection failed: check the port, the scheme and the client certificate'
     : message;

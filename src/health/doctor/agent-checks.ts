@@ -16,7 +16,7 @@ import { checkListener, checkSchedule } from './checks/snapshots.ts';
 import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
 
 /** Longer than the limits of the store, so that a dead store is a failure. */
-const OFFSITE_TIMEOUT_MS = 55_000;
+export const OFFSITE_TIMEOUT_MS = 55_000;
 
 /** Checks of the agent itself, its configuration and its state directory. */
 export function agentSteps(context: DoctorContext): CheckGroup[] {

@@ -1,6 +1,7 @@
 import { findOwnProblems } from '../advice/find-problems.ts';
 import type { KnownProblem } from '../advice/problem-facts.ts';
 import { readVitals } from '../survey/read-vitals.ts';
+import { OFFSITE_TIMEOUT_MS } from './agent-checks.ts';
 import type { Check } from './checks/check.ts';
 import { checkOfProblem, checkProblems, PROBLEM_CHECKS } from './checks/problems.ts';
 import type { EtcdFacts } from './collect-etcd-facts.ts';
@@ -12,6 +13,7 @@ export function problemSteps(context: DoctorContext, { reading }: EtcdFacts): Ch
   return [
     {
       ids: PROBLEM_CHECKS,
+      ...(config.snapshots.offsite && { timeoutMs: OFFSITE_TIMEOUT_MS }),
       run: async (signal) => {
         const vitals = await (agent?.vitals(reading, signal) ?? readVitals(context, reading, signal));
         return checkProblems(findOwnProblems(config, vitals), vitals, agent?.audit());

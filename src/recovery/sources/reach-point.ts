@@ -91,9 +91,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     const ofStore = ['isUncertain', 'needsNewerEtcd'].some((name) => name in error.details)
       ? []
       : await adviceForStore(task, request, 0);
-    const [failed] = wanted.by === 'now' ? [] : all.failedReads;
-    if (failed !== undefined)
-      throw new AgentError('SOURCE_UNREADABLE', `the point needs a file that was not read: ${failed}`);
+    requireNoFailedRead(all, wanted);
     throw withNotes(error, [
       ...unread(),
       ...notesOnEarlierPoint(task, all, wanted),
@@ -101,6 +99,12 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...ofStore,
     ]);
   }
+}
+
+/** A file that could not be read is no gap. */
+function requireNoFailedRead({ failedReads: [failed] }: PointSurvey, { by }: WantedPoint): void {
+  if (failed !== undefined && by !== 'now')
+    throw new AgentError('SOURCE_UNREADABLE', `the point needs a file that was not read: ${failed}`);
 }
 
 /** @throws {AgentError} `SOURCE_UNREADABLE` if newer writes can be in a place that was not read. */

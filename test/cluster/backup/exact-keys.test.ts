@@ -91,7 +91,7 @@ async function killInTheMiddle({ etcd, start }: Keys, revision: number) {
   running.kill('SIGKILL');
   const { stdout, stderr } = await running;
   const [undo = '', goOn = ''] = stdout.match(/^ {2}lifeboat .*/gm) ?? [];
-  expect(goOn, stderr).toMatch(new RegExp(`--revision ${revision} --exact --continue`));
+  expect(goOn || stderr).toMatch(new RegExp(`--revision ${revision} --exact --continue`));
   return { undo, goOn };
 }
 

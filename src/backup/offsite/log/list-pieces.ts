@@ -35,7 +35,7 @@ export interface ListedTimes {
 interface Selection extends ListedTimes {
   readonly isWanted?: (piece: StoredPiece) => boolean;
   /** Chooses more pieces to download and check. */
-  readonly alsoCheck?: (listed: readonly StoredPiece[]) => readonly StoredPiece[];
+  readonly alsoCheck?: (listed: readonly StoredPiece[]) => Iterable<StoredPiece>;
 }
 
 /**

@@ -154,6 +154,10 @@ test.each([
 test('a valid file gets a warning for a no-break space, except in a comment', () => {
   const warnings: string[] = [];
   const text = `# a\u00A0b\n${textWith(etcd({ dataDir: '/data\u00A0' }))}`;
-  parseConfig(text, 'c', { onWarning: (warning) => warnings.push(warning) });
+  parseConfig(text, 'c', {
+    onWarning: (warning) => {
+      warnings.push(warning);
+    },
+  });
   expect(warnings).toEqual([expect.stringContaining('no-break space')]);
 });
