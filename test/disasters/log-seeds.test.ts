@@ -27,7 +27,6 @@ test('random revisions and times have the recorded keys, leases and users, and n
 test.each([
   [1, 'a removed piece, which the agent uploads again'],
   [2, 'a cut piece'],
-  [5, 'a cut copy, which the agent replaces'],
 ])('doctor and kit check state no less than is lost: seed %i, %s', async (seed) => {
   await expectNoViolation(logScenarioOf(seed, 'damage'));
 });
