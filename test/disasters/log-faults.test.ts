@@ -80,9 +80,10 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     const timeMs = Date.now() + BUCKET_AWAY_SECONDS * 500;
     try {
       await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000), 'slow');
-      const { atRisk } = await run.site.lab.ask(run.site.lab.host(0), 'status', {});
-      expect(atRisk?.what).toBe('writes');
-      expect(atRisk?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);
+      const atRisk = async () => (await run.site.lab.ask(run.site.lab.host(0), 'status', {})).atRisk;
+      // The check of the store can fail before an upload does.
+      await until('a figure', async () => (await atRisk())?.what !== 'unknown');
+      expect((await atRisk())?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);
     } finally {
       bucket.isAway = false;
     }

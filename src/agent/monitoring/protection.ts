@@ -57,7 +57,9 @@ export class Protection {
     const [stored] = await Promise.all([this.#readStored(), this.#catchUp(reading)]);
     const { found } = this.#parts.backupCheck;
     const { loss: _, ...backups } = found;
-    const atRisk = checkedRisk(this.#measure(reading), found, this.#parts.clock.now());
+    const { clock, logUploads, offsite } = this.#parts;
+    const areUploadsFailing = (logUploads?.state.problem ?? offsite?.state.waiting) !== undefined;
+    const atRisk = checkedRisk(this.#measure(reading), { ...found, areUploadsFailing }, clock.now());
     return {
       backups,
       atRisk: { ...atRisk, limitSeconds: this.#limitSeconds() },

@@ -16,7 +16,7 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
   const { agent, etcd, fence, snapshots } = status;
   const { newestVerifiedAt, newestBootedAt } = snapshots;
   const undated = undatedOf(snapshots, parts.offsite?.state);
-  const offsiteDataAt = parts.offsite?.state.dataAt;
+  const offsiteDataAt = offsiteDataAtOf(parts, vitals);
   return {
     agent,
     member: fence?.state === 'superseded' ? 'fenced' : memberState(etcd),
@@ -30,6 +30,11 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     activity: [...parts.activity.periods],
     vitals,
   };
+}
+
+/** The uploader still remembers a copy that the check has found to be gone. */
+function offsiteDataAtOf({ offsite }: AgentParts, { atRisk }: HostVitals): string | undefined {
+  return atRisk?.what === 'everything' ? undefined : offsite?.state.dataAt;
 }
 
 /** Returns which of the newest snapshots have data of unknown age. */

@@ -198,11 +198,17 @@ export function summaryLines(summary: Summary, paint: Paint): string[] {
 }
 
 /** The largest comes last, where the output ends. */
-function deletionLines({ deletions, etcdPrefix }: Summary, paint: Paint): string[] {
+function deletionLines({ deletions, bursts, etcdPrefix }: Summary, paint: Paint): string[] {
   const large = deletions.filter(({ keyCount }) => keyCount >= LARGE_KEYS);
+  // The command for a small deletion within a burst would look like the repair of all of it.
+  const isInBurst = ({ firstRevision: at, prefix }: DeletionRun): boolean =>
+    bursts.some(
+      (burst) => burst.firstRevision <= at && at < burst.lastRevision && prefix.startsWith(burst.prefix),
+    );
   if (large.length === 0)
     return deletions
       .slice(0, 1)
+      .filter((run) => !isInBurst(run))
       .flatMap((run) => [
         `To bring back the ${formatCounted(run.keyCount, 'key')} deleted in ${revisionsText(run)}:`,
         ...indent(run.next),

@@ -65,6 +65,8 @@ export async function diffSnapshots(
       for (const reading of readings) reading.onRead();
     }
     sum(session, { before: sideOf(before), after: later.side, ...counts });
+    if (prefix !== undefined && Object.values(counts).every((count) => count === 0))
+      session.note([`warning: neither side has a key with the prefix ${keyText(prefix)}`]);
     return counts.added + counts.removed + counts.changed === 0 ? 0 : DIFFERENT_EXIT_STATUS;
   });
 }

@@ -63,6 +63,7 @@ export async function openStateBefore(
 async function savePresent({ session, etcd, input }: ExactTask, signal: AbortSignal): Promise<string> {
   // After this read, the local member has all acknowledged writes.
   await presentRevision(etcd, rangesOf(input.selection), signal);
+  session.note(['Taking a snapshot of the present state, for the way back.']);
   for (;;) {
     try {
       return (await session.call('snapshot.save', { skipUnchanged: false }, { signal })).manifest?.id ?? '';
@@ -104,11 +105,16 @@ export async function planExactly(
   const present = kept === undefined ? clusterKeys(etcd, { ranges }, signal) : keysOf(kept);
   const plan = await planExact({
     ...planning,
+    selection: input.selection,
     wanted: keysOf(snapshot),
     present,
     kubernetesPrefixes: found.flat(),
   });
-  return { ...plan, ...(kept && { beforeWrite: () => keepWayBack(task, kept) }) };
+  // The way back from an interrupted run can select a prefix that is empty on both sides.
+  const unmet = plan.writes.count > 0 ? { keys: [], prefixes: [] } : plan.unmet;
+  for (const each of plan.writes.count > 0 ? [...plan.unmet.keys, ...plan.unmet.prefixes] : [])
+    task.session.note([`warning: neither the snapshot nor the cluster has a key for ${keyText(each)}`]);
+  return { ...plan, unmet, ...(kept && { beforeWrite: () => keepWayBack(task, kept) }) };
 }
 
 async function keepWayBack(

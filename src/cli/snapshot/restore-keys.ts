@@ -124,7 +124,7 @@ async function planAndWrite(
   if (plan.writes.count === 0) return await write(task, plan, signals.writing);
   if (cluster.isFull) throw new AgentError('ETCD_NO_SPACE', 'the cluster refuses writes: alarm NOSPACE');
   const consequences = consequencesOf(plan, `cluster ${cluster.clusterId} at ${endpoint}`);
-  await confirmChange(session, { consequences, question: 'Write these keys?', yes: input.yes });
+  await confirmChange(session, { consequences, question: questionOf(input), yes: input.yes });
   await plan.beforeWrite?.(signals.planning);
   const report = await write(task, plan, signals.writing);
   if (report.revision !== undefined && report.remaining === 0)
@@ -248,6 +248,10 @@ function leftAloneText(overtaken: number, tooLarge: number): string {
       : [`${overtaken === 1 ? '1 key was' : `${overtaken} keys were`} changed by other clients`]),
     ...(tooLarge === 0 ? [] : [`${tooLarge === 1 ? '1 is' : `${tooLarge} are`} larger than etcd accepts`]),
   ].join(', ');
+}
+
+function questionOf({ exact }: RestoreKeysInput): string {
+  return exact === undefined ? 'Write these keys?' : 'Change these keys? You get a command that undoes it.';
 }
 
 function consequencesOf({ writes, counts }: RestoreKeysPlan, cluster: string): Consequences {

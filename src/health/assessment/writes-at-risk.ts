@@ -44,11 +44,22 @@ export function writesAtRisk(facts: RiskFacts, nowMs: number): AtRisk & { readon
 /** Corrects the loss that follows from the uploads by what the last list of the store has shown. */
 export function checkedRisk(
   believed: AtRisk,
-  { loss, unchecked }: BackupFindings & { readonly loss?: { readonly untilMs: number | undefined } },
+  {
+    loss,
+    unchecked,
+    areUploadsFailing,
+  }: BackupFindings & {
+    readonly areUploadsFailing: boolean;
+    readonly loss?: { readonly untilMs: number | undefined };
+  },
   nowMs: number,
 ): AtRisk {
+  // While uploads fail, the figure tells for how long the store has been away.
+  const isOutage = areUploadsFailing && believed.what === 'writes';
   if (loss === undefined)
-    return unchecked !== undefined && believed.what === 'nothing' ? { what: 'unknown' } : believed;
+    return unchecked !== undefined && believed.what !== 'everything' && !isOutage
+      ? { what: 'unknown' }
+      : believed;
   if (loss.untilMs === undefined) return { what: 'everything', hasHole: true };
   const seconds = Math.max(1, believed.seconds ?? 0, Math.ceil((nowMs - loss.untilMs) / 1000));
   return { what: 'writes', seconds, hasHole: true };

@@ -5,11 +5,13 @@ import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
 import { decideKey, type DecisionRules } from './decide-key.ts';
 import { PlanBuilder, type KeyPlan, type Planning, type RestoreKeysPlan } from './plan-restore-keys.ts';
+import { tallySelection, type Selection } from './selection.ts';
 
 interface ExactPlanning extends Pick<Planning, 'onKey' | 'rules'> {
   /** The selected keys with the hashes of their values: as they shall be, and as they are. */
   readonly wanted: AsyncGenerator<LiveKey>;
   readonly present: AsyncGenerator<LiveKey>;
+  readonly selection: Selection;
   /** From `findPrefixes`. */
   readonly kubernetesPrefixes: readonly string[];
 }
@@ -22,6 +24,7 @@ const KUBERNETES_PATHS: readonly string[] = Object.values(PATHS);
  * @throws {AgentError} `USAGE` for a key of Kubernetes, and the errors of both sides.
  */
 export async function planExact({
+  selection,
   wanted,
   present,
   kubernetesPrefixes,
@@ -29,14 +32,15 @@ export async function planExact({
   onKey,
 }: ExactPlanning): Promise<RestoreKeysPlan> {
   const plan = new PlanBuilder();
+  const tally = tallySelection(selection);
   for await (const difference of diffKeys(wanted, present)) {
     const decided = decideExactly(difference, rules);
     refuseKubernetes(decided.key, kubernetesPrefixes);
+    tally.met(decided.key);
     plan.add(decided);
     await onKey?.(decided);
   }
-  // A prefix without keys is no mistake: the way back from a restored deletion leads to one.
-  return { ...plan.result(), unmet: { keys: [], prefixes: [] } };
+  return { ...plan.result(), unmet: tally.unmet };
 }
 
 function decideExactly(difference: KeyDifference, rules: DecisionRules): KeyPlan {

@@ -156,6 +156,7 @@ test('all commands read a point from one replay, and leases and Kubernetes are t
   const { measured } = await plan(scene, host, '--discard-current', '--revision', `${revision}`);
   expect(measured.warnings.join()).toContain('1 key whose lease has ended: /p/leader');
 
+  expect((await at('restore-keys --prefix /typo/ --exact --dry-run')).stderr).toContain('KEY_UNKNOWN');
   expect((await at('restore-keys --prefix / --exact --yes')).stderr).toContain('finalizers');
   expect((await at('restore-keys --prefix /p/ --overwrite --yes')).stdout).toContain('Not deleted: 1 key');
   await scene.lab.stopAgent(host, 'SIGKILL');

@@ -65,12 +65,16 @@ export function checkProblems(
   const { member, log } = vitals;
   // The check of the store reports its problems itself, after a new look.
   const found = problems.map(checkOfProblem).filter(({ id }) => id !== 'snapshots.offsite');
+  const loss = lossCheck(vitals);
   const others = [
     ...memberChecks(member, problems),
     ...agentChecks(audit),
     logCheck(log, member, audit !== undefined),
+    loss,
   ];
-  return [...found, ...others.filter(({ id }) => !found.some((check) => check.id === id)), lossCheck(vitals)];
+  const isShown = (check: Check): boolean =>
+    (check === loss && loss.status !== 'skipped') || !found.some(({ id }) => id === check.id);
+  return [...found, ...others.filter(isShown)];
 }
 
 function lossCheck({ atRisk, backups = {} }: HostVitals): Check {
@@ -82,7 +86,9 @@ function lossCheck({ atRisk, backups = {} }: HostVitals): Check {
   const unread = unreadPieces > 0 ? `. Checked only by name: ${formatCounted(unreadPieces, 'piece')}` : '';
   const found = `if all disks failed now, ${riskText(atRisk)} would be lost${unread}`;
   // Without a store, the installation works as it was set up.
-  return { id, status: hasHole ? 'warn' : what === 'everything' ? 'skipped' : 'ok', found, atRisk };
+  const [usual, withHole] =
+    what === 'everything' ? (['skipped', 'fail'] as const) : (['ok', 'warn'] as const);
+  return { id, status: hasHole ? withHole : usual, found, atRisk };
 }
 
 export function checkOfProblem({ id, severity, found, steps }: KnownProblem): Check {
