@@ -71,7 +71,7 @@ export class StoreCheck {
       .filter((each) => isUsable(each) && !each.isRewritten)
       .map(({ manifest }) => manifest);
     const base = log && lastBaseOf(sound, log.chain);
-    const isLost = copy !== undefined && !sound.some((each) => replaces(each, copy));
+    const isLost = copy !== undefined && isGone(copy, sound, listed);
     const lostCopy = lostCopyText(listed, copy);
     if (log !== undefined && base !== undefined)
       return {
@@ -133,6 +133,18 @@ export class StoreCheck {
 
 function stampOf({ sizeBytes, storedAtMs }: StoredPiece): string {
   return `${sizeBytes} ${storedAtMs}`;
+}
+
+/** A copy in a newer format needs an upgrade, not another upload. */
+function isGone(
+  copy: SnapshotManifest,
+  sound: readonly SnapshotManifest[],
+  { unusable }: OffsiteCopies,
+): boolean {
+  return (
+    !sound.some((each) => replaces(each, copy)) &&
+    !unusable.some(({ id, state }) => id === copy.id && state === 'newer')
+  );
 }
 
 /** A copy leaves the list when it expires, which needs a later one. */

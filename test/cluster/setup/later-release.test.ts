@@ -7,6 +7,7 @@ import { signText } from '../../../src/mesh/agent-signature.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { until } from '../../support/until.ts';
 import { openHealthyScene, plan, refused, save, type Scene } from '../restore-scene.ts';
 
 // Files as a later release can write them. state-files.test.ts covers the other state files.
@@ -50,6 +51,12 @@ async function saveAndPush(): Promise<{ id: string; local: string; offsite: stri
 
 test('unknown fields are ignored, and a signature covers them', async () => {
   const { id, local, offsite } = await saveAndPush();
+  // The first check of the store would replace a copy with a wrong signature. The next is minutes away.
+  await until(
+    'a known copy',
+    async () => (await scene.lab.ask(host, 'status', {})).recovery?.passed === true,
+  );
+  await scene.lab.ask(host, 'doctor', { all: false });
   const copyOf = async () =>
     (await scene.lab.ask(host, 'snapshot.list-offsite', {})).copies.find((copy) => copy.id === id);
   await change(local, (fields) => ({ ...fields, later: 1 }));
