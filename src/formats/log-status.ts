@@ -14,7 +14,7 @@ export const atRisk = z.object({
   seconds: z.int().nonnegative().optional(),
   /** The limit of `seconds` while uploads work. Missing without uploads, and for a cluster. */
   limitSeconds: z.int().nonnegative().optional(),
-  /** A list of the store has shown that stored data is gone. Hosts that state less have not looked. */
+  /** A list of the store has shown that stored data is gone. Other hosts may not know it yet. */
   hasHole: z.boolean().optional(),
 });
 export type AtRisk = z.infer<typeof atRisk>;

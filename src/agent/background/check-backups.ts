@@ -1,9 +1,10 @@
 import type { Archive } from '../../backup/archive/archive.ts';
 import { findDamagedPiece } from '../../backup/archive/check-pieces.ts';
+import { lastBaseOf } from '../../backup/archive/find-hole.ts';
 import { knowsRightToWrite } from '../../backup/offsite/look-at-store.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { StoreCheck, type StoreBelief } from '../../backup/offsite/store-check.ts';
-import { lastBaseOf } from '../../backup/archive/find-hole.ts';
+import { placeAmong } from '../../backup/offsite/upload-time.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { backoffMs } from '../../base/backoff.ts';
@@ -23,11 +24,11 @@ type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'config' | 'logUploads' | 'o
 
 const STEP_MS = 1000;
 const LONGEST_INTERVAL_MS = 5 * 60_000;
-/** With frequent uploads, a check follows after this many. */
+/** The longest time between two checks, as a multiple of `snapshots.log.everySeconds`. */
 const UPLOADS_PER_CHECK = 30;
 const TIMEOUT_MS = { regular: 120_000, asked: 45_000 };
 const FAILED_RETRY = { firstMs: 2000, longestMs: 60_000 };
-/** A store that loses all that it gets must not keep the agent taking snapshots. */
+/** Each repair can take a snapshot. So the wait grows if the store loses data again and again. */
 const MEND_RETRY = { firstMs: 5000, longestMs: 30 * 60_000 };
 /** `doctor --all` lets all hosts find a hole at once. Each waits this long for the one before it. */
 const TURN_MS = 5000;
@@ -113,7 +114,7 @@ export class RegularBackupCheck implements BackupCheck {
       );
     return this.#mends > 0
       ? backoffMs(this.#mends - 1, MEND_RETRY)
-      : TURN_MS * mesh.peers.filter(({ name }) => name < agent.name).length;
+      : TURN_MS * placeAmong(agent.name, mesh.peers);
   }
 
   async #look(readsPieces: boolean, closing: AbortSignal): Promise<void> {

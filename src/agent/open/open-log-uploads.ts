@@ -1,6 +1,7 @@
 import { keepStoredBase, type BaseContext } from '../../backup/offsite/keep-log-base.ts';
-import { LogUploader } from '../../backup/offsite/log-uploader.ts';
 import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
+import { LogUploader } from '../../backup/offsite/log-uploader.ts';
+import { placeAmong } from '../../backup/offsite/upload-time.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
@@ -28,7 +29,7 @@ export function openLogUploads(
     call,
     log,
     everyMs: settings.everySeconds * 1000,
-    place: peers.filter(({ name }) => name < self).length,
+    place: placeAmong(self, peers),
     pass: crashPoints(environment.crash),
     isStray: (signal) => stray.isStray(signal),
     isRestoring: () => operations.active !== undefined,

@@ -4,6 +4,7 @@ import { keepCopyNew, type CopyState } from '../../backup/offsite/keep-copy-new.
 import type { OffsiteContext, OwnCluster } from '../../backup/offsite/offsite-context.ts';
 import { OwnClaim } from '../../backup/offsite/own-claim.ts';
 import { throttleDuringWrites } from '../../backup/offsite/throttle-during-writes.ts';
+import { placeAmong } from '../../backup/offsite/upload-time.ts';
 import { RemoteCalls } from '../../backup/stores/remote-calls.ts';
 import { locationOf, type S3Credentials } from '../../backup/stores/remote-settings.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
@@ -57,7 +58,7 @@ export async function openOffsite(
   };
   const staleAfterSeconds = 2 * offsite.everyMinutes * 60;
   const state: CopyState = {};
-  const place = mesh.peers.filter(({ name }) => name < agent.name).length;
+  const place = placeAmong(agent.name, mesh.peers);
   const isRestoring = (): boolean => operations.active !== undefined;
   const schedule = { everyMs: offsite.everyMinutes * 60_000, keep, place, isRestoring };
   const lookNow = opened.repeat(keepCopyNew({ ...context, log }, schedule, state));

@@ -6,7 +6,7 @@ import { stretchesOf } from '../pieces/coverage.ts';
 
 // How far the pieces of one chain continue a base. Pure.
 
-/** Missing entries. Both indices are those of entries that are not missing. */
+/** The entries between two indices are missing. The entries at these indices exist. */
 export interface Hole {
   readonly afterIndex: number;
   /** `Infinity` if no later entry is stored. */
@@ -49,10 +49,10 @@ export function holeText({ untilMs }: Continuation, problem = 'a piece is missin
 }
 
 /** Returns the snapshot from which a replay to the end of a chain needs the fewest entries. */
-export function lastBaseOf<M extends SnapshotManifest>(
-  manifests: readonly M[],
+export function lastBaseOf(
+  manifests: readonly SnapshotManifest[],
   chain: ChainId,
-): M | undefined {
+): SnapshotManifest | undefined {
   return manifests
     .filter((each) => isBaseFrom(each, chain, 0))
     .sort(

@@ -109,8 +109,8 @@ export class PieceKeeper {
   }
 
   /**
-   * Gives up the oldest times for the space of a recovery, if that suffices. The pieces after the
-   * last base are what it would replay, so they can go only after a new base.
+   * Removes the oldest pieces if that frees enough space for a recovery. A recovery replays the
+   * pieces after the last base, so they can go only after a new base.
    */
   async #leaveRoomForRecovery({ kept, spare }: PieceRetention): Promise<void> {
     const missingBytes = await this.missingForRecovery();

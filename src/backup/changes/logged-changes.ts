@@ -18,8 +18,8 @@ export interface LoggedSpan {
 const MAX_CHANGES = 100_000;
 
 /**
- * Yields the spans from before a revision on. If the checkpoints prove that each request of a span
- * wrote, its puts and their revisions are known without etcd.
+ * Yields spans, and starts before `firstRevision`. If the checkpoints prove that each request of a
+ * span wrote, its puts and their revisions are known without etcd.
  *
  * @throws {AgentError} `LOG_GAP`
  */

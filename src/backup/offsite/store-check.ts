@@ -38,7 +38,7 @@ interface Look {
   readonly signal: AbortSignal;
 }
 
-/** After this time, the names of the other pieces must do. */
+/** How long a check reads pieces. It checks the remaining pieces only by their names. */
 const READ_MS = 8000;
 
 /** Compares the list of the store with what the hosts have stored there. Needs no secret key. */

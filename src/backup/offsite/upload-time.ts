@@ -55,3 +55,8 @@ function uploadDurationMs({ newestCopy, mayThrottle }: UploadTurn): number {
   const compressionMs = mayThrottle ? newestCopy.sizeBytes / THROTTLED_BYTES_PER_MS : 0;
   return compressionMs + newestCopy.stored.sizeBytes / BYTES_PER_MS;
 }
+
+/** Returns the position of this host among the sorted names of all hosts. */
+export function placeAmong(self: string, peers: readonly { readonly name: string }[]): number {
+  return peers.filter(({ name }) => name < self).length;
+}

@@ -72,7 +72,7 @@ async function podsBeside(manifest: string): Promise<StaticPod[]> {
   );
 }
 
-/** A directory with more files has data. */
+/** A directory with more files holds the data of a pod, not its configuration. */
 const MAX_OWN_FILES = 32;
 
 async function addOwnFiles(pod: StaticPod, found: Map<string, string>): Promise<void> {
