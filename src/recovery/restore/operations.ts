@@ -261,6 +261,11 @@ export class Operations {
   async #openFor(request: AdvanceRequest): Promise<LocalOperation> {
     const { plan, goal, epoch, requestedBy } = request;
     if (plan === undefined || goal !== 'prepare') {
+      // An abort can arrive while the first request still writes the journal. The coordinator would
+      // take "unknown" for a refusal, and end without this host.
+      await this.opened();
+      const opened = this.#known.find(request.operation);
+      if (opened !== undefined) return opened;
       const { agent } = this.#options.host;
       throw new AgentError('OPERATION_UNKNOWN', `operation ${request.operation} is unknown on ${agent}`);
     }

@@ -38,6 +38,7 @@ async function stateOfHost() {
   const supervisor = new IdleSupervisor('/nowhere');
   const etcd = connectEtcd({ endpoint: 'http://127.0.0.1:1', requestTimeoutMs: 1000 });
   const opened: Operations[] = [];
+  const audits: AuditLog[] = [];
   const journalOf = (operation: string): string => join(stateDir, 'operations', operation, 'journal');
   return {
     stateDir,
@@ -60,11 +61,13 @@ async function stateOfHost() {
       for (const entry of entries) await journal.append([entry]);
       await journal.close();
     },
-    open: async () => {
-      const [planned] = planOf(operationNumber(0), '/data').decided.hosts;
+    open: async (directory = '/data') => {
+      const [planned] = planOf(operationNumber(0), directory).decided.hosts;
       if (planned === undefined) throw new Error('a plan without hosts');
       const { agent, journalId, memberName, peerUrls, dataDir } = planned;
       const bootUnit = (): Promise<undefined> => Promise.resolve(undefined);
+      const audit = await AuditLog.open({ stateDir, clock: systemClock, log: silentLog });
+      audits.push(audit);
       const operations = await Operations.open({
         stateDir,
         host: { agent, journalId, memberName, peerUrls, dataDir, release: '0.1.0', searchPath: '', bootUnit },
@@ -76,7 +79,7 @@ async function stateOfHost() {
         verifier: testVerifier,
         threadProgram: bundledThread,
         history: await HistoryStore.open(stateDir),
-        audit: await AuditLog.open({ stateDir, clock: systemClock, log: silentLog }),
+        audit,
         settings: { login: {}, gateTimeoutMs: 1000, peerGraceMs: 1000 },
         call: () => Promise.reject(new Error('no peers here')),
         download: () => Promise.reject(new Error('no peers here')),
@@ -88,6 +91,7 @@ async function stateOfHost() {
     },
     [Symbol.asyncDispose]: async () => {
       for (const operations of opened) await operations.close();
+      for (const audit of audits) await audit.close();
       etcd.close();
       await catalog[Symbol.asyncDispose]();
     },
@@ -229,4 +233,29 @@ test('the newest 20 ended operations are kept without reserved space, and so is 
   expect((await stat(host.journalOf(operationNumber(22)))).size).toBeLessThan(10_000);
   // An active operation must be able to record a decision on a full disk.
   expect((await stat(host.journalOf(operationNumber(0)))).size).toBeGreaterThan(500_000);
+});
+
+test('an abort that arrives while the journal is created reaches the operation', async () => {
+  await using host = await stateOfHost();
+  const dataDir = join(host.stateDir, 'data');
+  const operations = await host.open(dataDir);
+  const operation = operationNumber(1);
+  const plan = planOf(operation, dataDir);
+  const request = {
+    operation,
+    epoch,
+    plan,
+    planHash: plan.hash,
+    requestedBy: 'root',
+    seenVersion: 0,
+    waitMs: 0,
+  };
+
+  await Promise.all(
+    (['prepare', 'abort'] as const).map((goal) =>
+      operations.advance('h2', { ...request, goal }, new AbortController().signal),
+    ),
+  );
+
+  await expect.poll(() => operations.get(operation).view().phase, { timeout: 30_000 }).toBe('aborted');
 });
