@@ -2,6 +2,7 @@ import type { Archive } from '../../backup/archive/archive.ts';
 import { findDamagedPiece } from '../../backup/archive/check-pieces.ts';
 import { lastBaseOf } from '../../backup/archive/find-hole.ts';
 import { knowsRightToWrite } from '../../backup/offsite/look-at-store.ts';
+import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { StoreCheck, type StoreBelief } from '../../backup/offsite/store-check.ts';
 import { placeAmong } from '../../backup/offsite/upload-time.ts';
@@ -168,23 +169,24 @@ export class RegularBackupCheck implements BackupCheck {
   }
 
   async #mend(signal: AbortSignal): Promise<void> {
-    const { offsite, log } = this.#parts;
+    const { archive, offsite, log } = this.#parts;
     const { lostCopy, holeInStore, holeOnHost } = this.#found;
     log.warn({ lostCopy, holeInStore, holeOnHost }, 'mending the backups');
-    const mayWrite =
-      offsite !== undefined && knowsRightToWrite(offsite.context) && !offsite.context.cluster().isSuperseded;
-    const needsCopy = mayWrite && (lostCopy !== undefined || !(await this.#refill(signal)));
-    if (!needsCopy && holeOnHost === undefined) return;
+    const needsCopy = offsite !== undefined && (await this.#needsCopy(offsite.context, signal));
+    if (holeOnHost !== undefined) await archive?.closePiece();
+    else if (!needsCopy) return;
     const saved = await saveBase(this.#parts, false, signal);
     if (saved === undefined || !needsCopy) return;
     await pushCopy(offsite.context, saved.id, { signal, onProgress: () => undefined });
     offsite.lookNow();
   }
 
-  /** Returns whether the pieces of this host have filled all holes in the store. */
-  async #refill(signal: AbortSignal): Promise<boolean> {
+  /** Fills the holes in the store from this host. Returns whether it must also store a new copy. */
+  async #needsCopy(context: OffsiteContext, signal: AbortSignal): Promise<boolean> {
+    if (!knowsRightToWrite(context) || context.cluster().isSuperseded) return false;
+    if (this.#found.lostCopy !== undefined) return true;
     for (const hole of this.#found.loss?.holes ?? [])
-      if ((await this.#parts.logUploads?.refill(hole, signal)) !== true) return false;
-    return true;
+      if ((await this.#parts.logUploads?.refill(hole, signal)) !== true) return true;
+    return false;
   }
 }

@@ -138,6 +138,11 @@ export class Archive implements LogArchive {
     return undefined;
   }
 
+  /** Lets the next entry begin a new piece. A reader cannot get past damage within one. */
+  async closePiece(): Promise<void> {
+    await this.#looks.run(() => this.#writer.close());
+  }
+
   async rename(origin: string): Promise<void> {
     await this.#looks.run(async () => {
       const { chain } = this.state;

@@ -8,7 +8,7 @@ import { isSameChain } from '../pieces/coverage.ts';
 import type { StoreSession } from '../stores/store-session.ts';
 import { hasAllDataOf } from './choose-copy.ts';
 import { readTrustInStore } from './copy-trust.ts';
-import { isUsable, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
+import { isTrusted, isUsable, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
 import { listPieces, type StoredPiece } from './log/list-pieces.ts';
 import { parsePieceName } from './log/piece-names.ts';
 import type { OffsiteContext } from './offsite-context.ts';
@@ -65,13 +65,15 @@ export class StoreCheck {
     );
   }
 
-  async #check({ copy, log }: StoreBelief, look: Look): Promise<CheckedStore> {
+  async #check({ copy: believed, log }: StoreBelief, look: Look): Promise<CheckedStore> {
     const listed = await listLiveCopies(this.#context, look.signal, look.session);
     const sound = listed.copies
       .filter((each) => isUsable(each) && !each.isRewritten)
       .map(({ manifest }) => manifest);
     const base = log && lastBaseOf(sound, log.chain);
-    const isLost = copy !== undefined && isGone(copy, sound, listed);
+    const broken = await this.#findBrokenNewest(listed, sound);
+    const copy = broken ?? believed;
+    const isLost = broken !== undefined || isGone(believed, sound, listed);
     const lostCopy = lostCopyText(listed, copy);
     if (log !== undefined && base !== undefined)
       return {
@@ -81,6 +83,26 @@ export class StoreCheck {
     return isLost || log !== undefined
       ? { lostCopy, loss: { untilMs: this.#newestTimeIn(sound), holes: [] } }
       : {};
+  }
+
+  /**
+   * Returns a snapshot of this host whose copy is damaged and newer than all sound ones. `kit check`
+   * fails on it, also if an older copy and the log have all writes.
+   */
+  async #findBrokenNewest(
+    { copies, unusable }: OffsiteCopies,
+    sound: readonly SnapshotManifest[],
+  ): Promise<SnapshotManifest | undefined> {
+    // IDs sort by time.
+    const ids = [
+      ...unusable.filter(({ state }) => state === 'damaged'),
+      ...copies.filter((each) => !isTrusted(each) || each.isRewritten).map(({ manifest }) => manifest),
+    ]
+      .map(({ id }) => id)
+      .filter((id) => sound.every((each) => each.id < id));
+    return ids.length === 0
+      ? undefined
+      : (await this.#context.catalog.list()).find(({ id }) => ids.includes(id));
   }
 
   #newestTimeIn(copies: readonly SnapshotManifest[]): number | undefined {
@@ -137,11 +159,12 @@ function stampOf({ sizeBytes, storedAtMs }: StoredPiece): string {
 
 /** A copy in a newer format needs an upgrade, not another upload. */
 function isGone(
-  copy: SnapshotManifest,
+  copy: SnapshotManifest | undefined,
   sound: readonly SnapshotManifest[],
   { unusable }: OffsiteCopies,
 ): boolean {
   return (
+    copy !== undefined &&
     !sound.some((each) => replaces(each, copy)) &&
     !unusable.some(({ id, state }) => id === copy.id && state === 'newer')
   );
