@@ -1,10 +1,11 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { shellCommand } from '../../base/shell-word.ts';
 import { findPrefixes, PAGES_SEARCHED } from '../../etcd/kubernetes/find-prefixes.ts';
 import { keyText } from '../../etcd/mvcc/key-text.ts';
 import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
 import { BUDGET_BYTES, liveKeys } from '../../etcd/mvcc/live-keys.ts';
 import { clusterKeys, presentRevision } from '../../recovery/keys/cluster-keys.ts';
+import { comparabilityOf, type RunningCluster } from '../../recovery/keys/compare-history.ts';
 import type { KeyClient } from '../../recovery/keys/compare-keys.ts';
 import { planExact } from '../../recovery/keys/plan-exact.ts';
 import type { Planning, RestoreKeysPlan } from '../../recovery/keys/plan-restore-keys.ts';
@@ -32,10 +33,39 @@ interface ExactTask {
   };
   readonly etcd: KeyClient;
   readonly snapshot: RestoreKeysSnapshot;
-  readonly clusterId: string;
+  readonly cluster: RunningCluster;
 }
 
 const BUSY_WAIT_MS = 500;
+const SOURCE_PIN = 'the source of an unfinished restore-keys --exact';
+
+/** Removes the pin when it is disposed, unless `--continue` needs it. */
+export interface SourcePin extends AsyncDisposable {
+  isUnfinished: boolean;
+}
+
+/** Pins the source of `--exact`, because the snapshot for the way back can make it expire. */
+export async function pinSource({ session, input, snapshot }: ExactTask): Promise<SourcePin> {
+  const { manifest } = snapshot;
+  const isNeeded =
+    input.exact !== undefined &&
+    !input.dryRun &&
+    manifest?.id === snapshot.name &&
+    (manifest.pin?.reason ?? SOURCE_PIN) === SOURCE_PIN;
+  const request = { id: snapshot.name, requestedBy: session.surroundings.requestedBy };
+  if (isNeeded)
+    await session.call('snapshot.pin', { ...request, reason: SOURCE_PIN }).catch(refuseWithoutUndo);
+  const pin: SourcePin = {
+    isUnfinished: manifest?.pin !== undefined,
+    async [Symbol.asyncDispose]() {
+      if (!isNeeded || pin.isUnfinished) return;
+      await session.call('snapshot.pin', request).catch((error: unknown) => {
+        session.note([`warning: ${request.id} stays pinned: ${messageOf(error)}`]);
+      });
+    },
+  };
+  return pin;
+}
 
 /**
  * Returns a verified snapshot of the state before `--exact`. The plan is made against it, so it has
@@ -55,7 +85,8 @@ export async function openStateBefore(
     { which, scratchDirectory, allowDamaged: false },
     signal,
   );
-  if (kept.origin.clusterId === task.clusterId) return kept;
+  const revision = await presentRevision(task.etcd, rangesOf(task.input.selection), signal);
+  if (comparabilityOf(kept.origin, { ...task.cluster, revision }).comparable) return kept;
   kept[Symbol.dispose]();
   throw new AgentError('USAGE', `${kept.name} is not a snapshot of the running cluster; nothing was written`);
 }

@@ -3,6 +3,7 @@ import { openVerifier, type FileVerification } from '../../backup/catalog/verifi
 import { AgentError } from '../../base/agent-error.ts';
 import { openPageFile, type PageFile } from '../../etcd/bbolt/page-file.ts';
 import type { Deletion } from '../../etcd/mvcc/find-deletions.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SnapshotOrigin } from '../../recovery/keys/compare-history.ts';
 import { keySourceOf, type KeySource } from '../../recovery/keys/key-source.ts';
 import { originOfSnapshot } from '../../recovery/keys/origin-of-snapshot.ts';
@@ -16,6 +17,7 @@ export interface RestoreKeysSnapshot extends Disposable {
   /** The name for output. */
   readonly name: string;
   readonly file: PageFile;
+  readonly manifest: SnapshotManifest | undefined;
   readonly sha256: string;
   readonly origin: SnapshotOrigin;
   /** Of the keys in `source`. */
@@ -68,6 +70,7 @@ export async function openRestoreKeysSnapshot(
     return {
       name,
       file,
+      manifest: described.manifest,
       sha256: verification.bytes.sha256,
       problems,
       origin,

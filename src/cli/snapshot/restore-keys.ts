@@ -8,7 +8,11 @@ import type { WantedPoint } from '../../formats/point.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { findDeletionToUndo } from '../../recovery/keys/before-deletion.ts';
 import { NewerKeys } from '../../recovery/keys/cluster-keys.ts';
-import { comparabilityOf, type Comparability } from '../../recovery/keys/compare-history.ts';
+import {
+  comparabilityOf,
+  type Comparability,
+  type RunningCluster,
+} from '../../recovery/keys/compare-history.ts';
 import {
   planRestoreKeys,
   type KeyPlan,
@@ -24,7 +28,7 @@ import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { snapshotFor } from './point-options.ts';
-import { openStateBefore, planExactly, type ExactInput } from './restore-exact.ts';
+import { openStateBefore, pinSource, planExactly, type ExactInput, type SourcePin } from './restore-exact.ts';
 import { openRestoreKeysOutput, type RestoreKeysOutput } from './restore-keys-output.ts';
 import {
   openRestoreKeysSnapshot,
@@ -116,9 +120,10 @@ async function planAndWrite(
     cluster: { ...cluster, endpoint },
     lineage,
   });
-  const opened = { session, input, etcd, snapshot, output, namespace, clusterId: cluster.clusterId };
+  const opened = { session, input, etcd, snapshot, output, namespace, cluster };
+  await using pin = await pinSource(opened);
   using kept = await openStateBefore(opened, signals.planning);
-  const task: Task = { ...opened, kept };
+  const task: Task = { ...opened, kept, pin };
   const plan = await showPlan(task, lineage, signals.planning);
   if (input.dryRun) return undefined;
   if (plan.writes.count === 0) return await write(task, plan, signals.writing);
@@ -144,7 +149,8 @@ interface Task {
   readonly kept: RestoreKeysSnapshot | undefined;
   readonly output: RestoreKeysOutput;
   readonly namespace: NamespaceRestore | undefined;
-  readonly clusterId: string;
+  readonly cluster: RunningCluster;
+  readonly pin: SourcePin;
 }
 
 async function showPlan(task: Task, { comparable }: Comparability, signal: AbortSignal): Promise<Plan> {
@@ -173,14 +179,17 @@ async function showPlan(task: Task, { comparable }: Comparability, signal: Abort
 }
 
 async function planAndCount(
-  { input, etcd, output }: Task,
+  { session, input, etcd, output }: Task,
   planning: Planning,
   signal: AbortSignal,
 ): Promise<Plan> {
   const newer = new NewerKeys(etcd, input.selection, signal);
   const onKey = (each: KeyPlan): Promise<void> => newer.pass(each.key).then(() => output.key(each));
   const plan = await planRestoreKeys(input.selection, { ...planning, onKey }, signal);
-  return { ...plan, newerCount: await newer.pass() };
+  const newerCount = await newer.pass();
+  if (newer.problem === undefined) return { ...plan, newerCount };
+  session.note([`warning: keys that only the cluster has stay, and were not counted: ${newer.problem}`]);
+  return plan;
 }
 
 /** Rejects keys and prefixes that the snapshot does not contain: they are probably typing errors. */
@@ -205,7 +214,7 @@ function requireMet(
 const MOST_NAMED = 10;
 
 async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Promise<WriteReport> {
-  const { session, input, etcd, snapshot, output, clusterId } = task;
+  const { session, input, etcd, snapshot, output, cluster, pin } = task;
   const display = session.openProgress();
   const writing = {
     source: snapshot.source,
@@ -215,11 +224,19 @@ async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Pr
     onBytes: (bytes: number) => display?.show({ phase: 'writing', bytes, totalBytes: plan.valueBytes }),
   };
   const run = async (): Promise<WriteReport> => {
+    pin.isUnfinished = true;
     const report = await writePlanned(plan.writes, writing, signal);
+    pin.isUnfinished = report.remaining > 0;
     display?.clear();
     return report;
   };
-  const noted = { snapshot, clusterId, plan, accepting: acceptedBy(input), onUnaudited: output.unaudited };
+  const noted = {
+    snapshot,
+    clusterId: cluster.clusterId,
+    plan,
+    accepting: acceptedBy(input),
+    onUnaudited: output.unaudited,
+  };
   const report = plan.writes.count === 0 ? await run() : await audited(session, noted, run);
   output.report(report, plan.newerCount);
   if (report.failure !== undefined) throw report.failure;

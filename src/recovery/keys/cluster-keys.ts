@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { messageOf } from '../../base/agent-error.ts';
 import type { RangeQuery, RangeResult, KeyValuePair } from '../../etcd/client/key-value-messages.ts';
 import { signedIdOf } from '../../etcd/client/wire-numbers.ts';
 import type { KeyRange } from '../../etcd/mvcc/key-range.ts';
@@ -75,6 +76,8 @@ function liveKeyOfPair({ value, lease, ...pair }: KeyValuePair): LiveKey {
 
 /** Counts the keys that the cluster has and a snapshot lacks, while a plan reads that snapshot. */
 export class NewerKeys {
+  /** Why the count is too low. */
+  problem: string | undefined;
   readonly #keys: AsyncGenerator<LiveKey>;
   #next: Buffer | undefined;
   #count = 0;
@@ -96,7 +99,10 @@ export class NewerKeys {
 
   /** The count is only a note, so a user who may read just single keys can still restore them. */
   async #read(): Promise<Buffer | undefined> {
-    const result = await this.#keys.next().catch(() => undefined);
+    const result = await this.#keys.next().catch((error: unknown) => {
+      this.problem = messageOf(error);
+      return undefined;
+    });
     return result?.done === false ? result.value.key : undefined;
   }
 }

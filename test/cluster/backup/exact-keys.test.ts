@@ -95,6 +95,37 @@ async function killInTheMiddle({ etcd, start }: Keys, revision: number) {
   return { undo, goOn };
 }
 
+async function pinsOf({ scene, host }: Pick<Keys, 'scene' | 'host'>) {
+  const { snapshots } = await scene.lab.ask(host, 'snapshot.list', {});
+  return snapshots.flatMap(({ pin }) => pin?.reason ?? []);
+}
+
+test('the snapshot for the way back does not make the source expire', async () => {
+  await using scene = await openHealthyScene({
+    hosts: 1,
+    overrides: () => ({ snapshots: { keep: { last: 1 } } }),
+  });
+  const host = scene.lab.host(0);
+  await putKeys(host, 1, '/p/old/');
+  const { id } = await save(scene, host);
+  await putKeys(host, 2, '/p/new/');
+
+  const ended = await scene.lab.cli(
+    host,
+    'snapshot',
+    'restore-keys',
+    id,
+    '--prefix',
+    '/p/',
+    '--exact',
+    '--yes',
+  );
+
+  expect(ended).toMatchObject({ exitCode: 0 });
+  expect((await scene.lab.ask(host, 'snapshot.list', {})).snapshots.map((each) => each.id)).toContain(id);
+  expect(await pinsOf({ scene, host })).toEqual(['the state before restore-keys --exact']);
+});
+
 const SIZES = RUNS_ALL ? [2000, 300, 600, 2000, 2000, 140_000] : [2000];
 
 test.for(SIZES.map((keyCount, index) => ({ seed: index + 1, keyCount })))(
@@ -125,6 +156,7 @@ test.for(SIZES.map((keyCount, index) => ({ seed: index + 1, keyCount })))(
     );
     expect(wrongKeys(wanted, before, after).filter((key) => !isTheirs(key))).toEqual([]);
     expect(peakMib).toBeLessThan(180);
+    expect(await pinsOf(keys)).toEqual(['the state before restore-keys --exact']);
 
     expect(await start(`${undo} --yes`)).toMatchObject({ exitCode: 0 });
     expect(wrongKeys(before, after, await stateOf())).toEqual([]);
