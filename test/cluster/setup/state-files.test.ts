@@ -128,8 +128,10 @@ test('a restore, a rejoin and a new plan create the files', async () => {
   for (const name of await filesOfAgent()) {
     if ((await stat(pathOf(name))).isFile()) originals.set(name, await readFile(pathOf(name)));
   }
-  // The agent has this file only during a snapshot.
-  const [name = ''] = namesOf([/manifest\.json$/]);
+  // The agent has this file only during a snapshot. The first base of a restore has no member ID.
+  const [name = ''] = namesOf([/manifest\.json$/]).filter((each) =>
+    originals.get(each)?.includes('"memberId"'),
+  );
   const manifest = snapshotManifest.parse(JSON.parse(String(originals.get(name))));
   const { kind, method, clusterId, memberId, etcdVersion, takenAt, trigger, sizeBytes } = manifest;
   const copy = { kind, method, clusterId, memberId, etcdVersion, takenAt, trigger, bodyBytes: sizeBytes };
