@@ -159,6 +159,9 @@ export async function expectGreen({ nodes, transcript }: KubeadmSite<Nodes>): Pr
     return { exitCode, problems: problemsIn(stdout) };
   };
   // An agent can still be dialling a peer.
-  await expect.poll(look, { ...EVENTUALLY, timeout: 60_000 }).toEqual({ exitCode: 0, problems: [] });
-  transcript.push(`${nodes[0].name}# ${doctor}\n${report}`);
+  try {
+    await expect.poll(look, { ...EVENTUALLY, timeout: 60_000 }).toEqual({ exitCode: 0, problems: [] });
+  } finally {
+    transcript.push(`${nodes[0].name}# ${doctor}\n${report}`);
+  }
 }

@@ -177,8 +177,11 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     site.transcript.push(
       `To a ready API: etcd-lifeboat ${agents} s, the script ${script} s, ratio ${ratio}.`,
     );
-    const status = async (): Promise<number> => (await site.nodes[0].lifeboat('status', '--all')).exitCode;
-    await expect.poll(status, EVENTUALLY).toBe(0);
+    // No agent has made this restore, so the earlier history stays a problem until it is given up.
+    const status = async (): Promise<string> => (await site.nodes[0].lifeboat('status', '--all')).stdout;
+    await expect.poll(status, EVENTUALLY).toContain('lifeboat history accept');
+    await site.operator.type(site.nodes[0], 'lifeboat history accept');
+    await expectGreen(site);
   });
 
   test('an undo brings back what a restore discarded', async () => {
