@@ -38,3 +38,11 @@ function partOf(request: Buffer, field: number): Message | undefined {
   const span = message && bytesIn(message, field);
   return span && parseProtobuf(request.subarray(span.start, span.end));
 }
+
+/** Whether a replay of these entries can change anything. Reads them only up to the first write. */
+export async function hasWrite(
+  runs: AsyncIterable<{ readonly entries: readonly LogEntry[] }>,
+): Promise<boolean> {
+  for await (const { entries } of runs) if (entries.some(isWrite)) return true;
+  return false;
+}

@@ -1,4 +1,5 @@
 import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { hasWrite } from '../../backup/pieces/entry-kinds.ts';
 import { digestOf } from '../../backup/pieces/log-block.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
@@ -55,6 +56,7 @@ export async function reachMemberEnd(
 
 /**
  * Stores a snapshot with a base, the pieces after it, and the rest of the log of this host's member.
+ * Returns the base if none of these entries is a write.
  *
  * @throws {AgentError} `REPLAY_MISMATCH` if that log has other entries than the pieces; the errors of `makePointSnapshot`.
  */
@@ -68,6 +70,7 @@ export async function replayOwnLog(task: SourceTask, request: MemberEndRequest):
     throw new AgentError('POINT_UNAVAILABLE', `${base.id} is no base for the log of this host's member`);
   const last = await lastEntryOf(reach, signal).catch(() => undefined);
   const joints = [request.joint, last && jointOf(last)].filter((joint) => joint !== undefined);
+  if (!(await hasWrite(runsToEnd(task, reach, joints)))) return base;
   const runs = runsToEnd(task, reach, joints);
   const atMs = reach.route && lastTimeOf(reach.route);
   return await makePointSnapshot(points, { base, runs, target: 'end', atMs, onProgress }, signal);

@@ -1,5 +1,6 @@
 import { logStartOf } from '../../backup/catalog/base-index.ts';
 import { namesChain } from '../../backup/pieces/coverage.ts';
+import { hasWrite } from '../../backup/pieces/entry-kinds.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import type { Reach } from '../../backup/points/choose-point.ts';
@@ -140,16 +141,24 @@ async function fromPieces(task: SourceTask, survey: PointSurvey, reach: Reach<Pi
   const { planner, points, onProgress, signal } = task;
   const holders = holdersOf(survey, base.manifest);
   if (route === undefined || lastIndex === base.index) return { manifest: base.manifest, holders };
+  const read = (): ReturnType<typeof readChain> =>
+    readChain(route.pieces, { ...logStartOf(base.manifest), lastIndex }, signal);
+  // Elections and health checks add entries to the log of an idle cluster.
+  if (holders.length > 0 && !(await hasWrite(read())))
+    return { manifest: base.manifest, holders, term: await lastTermOf(reach, signal) };
   const point = {
     base: await bringHere(task, base.manifest, holders),
-    runs: readChain(route.pieces, { ...logStartOf(base.manifest), lastIndex }, signal),
+    runs: read(),
     target: { index: lastIndex },
     atMs: lastTimeOf(route),
     onProgress,
   };
   const manifest = await makePointSnapshot(points, point, signal);
-  const last = await lastEntryOf(reach, signal).catch(() => undefined);
-  return { manifest, holders: [planner.coordinator], term: last?.term };
+  return { manifest, holders: [planner.coordinator], term: await lastTermOf(reach, signal) };
+}
+
+async function lastTermOf(reach: Reach<Piece>, signal: AbortSignal): Promise<number | undefined> {
+  return (await lastEntryOf(reach, signal).catch(() => undefined))?.term;
 }
 
 function gapWarnings(

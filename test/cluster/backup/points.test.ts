@@ -243,3 +243,22 @@ test('with the log, a later snapshot is cut only for keys, or by the command in 
     await expectAdviceToCut(...fetch, '4', ...key);
   }
 });
+
+test('entries without a write cause no replay, but a new user does', async () => {
+  await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
+  const { lab } = scene;
+  const host = lab.host(0);
+  await write(scene, host, '/a/');
+  const { revision } = await save(scene, host);
+  const newest = async () =>
+    (await lab.json<Plan>(host, 'restore', 'plan', '--at', 'now', '--discard-current')).point;
+
+  await lab.ctl(host, 'alarm', 'list');
+  expect(await newest()).toMatchObject({ revision, madeFrom: expect.stringMatching(/alone$/) as string });
+
+  await lab.ctl(host, 'user', 'add', 'reader', '--no-password');
+  expect(await newest()).toMatchObject({
+    revision,
+    madeFrom: expect.stringContaining('and the log') as string,
+  });
+});
