@@ -13,6 +13,7 @@ import { repeatWrite } from '../background/repeat-write.ts';
 import type { AgentParts, Offsite } from '../parts/agent-parts.ts';
 import { keepPolicyOf, remoteSettingsOf } from '../parts/settings.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
+import { untilRestoring } from '../parts/unless-restoring.ts';
 import type { LocalParts } from './open-local-parts.ts';
 
 type Parts = LocalParts &
@@ -61,7 +62,13 @@ export async function openOffsite(
   const place = placeAmong(agent.name, mesh.peers);
   const isRestoring = (): boolean => operations.active !== undefined;
   const schedule = { everyMs: offsite.everyMinutes * 60_000, keep, place, isRestoring };
-  const lookNow = opened.repeat(keepCopyNew({ ...context, log }, schedule, state));
+  const lookNow = opened.repeat(
+    keepCopyNew(
+      { ...context, log },
+      { ...schedule, untilRestoring: (work, signal) => untilRestoring(operations, work, signal) },
+      state,
+    ),
+  );
   if (agentList !== undefined) opened.repeat(keepAgentsEndorsed(context, () => agentList.text));
   const logWindowMs = snapshots.log && snapshots.log.windowHours * 3_600_000;
   return { context, keep, logWindowMs, openStore, staleAfterSeconds, state, lookNow };

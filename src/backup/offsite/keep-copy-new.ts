@@ -35,6 +35,11 @@ interface CopySchedule {
   readonly place: number;
   /** A restore needs the disk and the network. */
   readonly isRestoring: () => boolean;
+  /** Cancels an upload when a restore begins. The next one continues it. */
+  readonly untilRestoring?: (
+    work: (signal: AbortSignal) => Promise<number>,
+    signal: AbortSignal,
+  ) => Promise<number>;
   /** Which copies of the cluster to keep. The others are marked after each upload. */
   readonly keep: KeepPolicy;
 }
@@ -82,7 +87,14 @@ export function keepCopyNew(context: Context, schedule: CopySchedule, state: Cop
     state.waiting = { problem: `${code}: ${message}`, since, nextAttemptAt: isoTime(clock.now() + waitMs) };
   };
   const retry = { firstMs: FIRST_RETRY_MS, longestMs: schedule.everyMs };
-  return { what: 'update the off-site copies', everyMs: NOT_READY_MS, retry, step, onFailure };
+  return {
+    what: 'update the off-site copies',
+    everyMs: NOT_READY_MS,
+    retry,
+    givesWay: true,
+    step: (signal) => schedule.untilRestoring?.(step, signal) ?? step(signal),
+    onFailure,
+  };
 }
 
 type Context = OffsiteContext & { readonly log: Log };

@@ -12,7 +12,7 @@ import { startS3Server, whyNoS3Server, type S3Server } from '../../support/store
 import { fill, makeRoom, mountSmallDisk } from '../../support/host/small-disk.ts';
 import { TcpProxy, type Fault } from '../../support/tcp-proxy.ts';
 import { until } from '../../support/until.ts';
-import { openHealthyScene, PATIENT, save, type Scene } from '../restore-scene.ts';
+import { openHealthyScene, PATIENT, plan, run, save, type Scene } from '../restore-scene.ts';
 
 const skipped = whyNoS3Server();
 /** Random values cannot be compressed. So the copy has several parts. */
@@ -223,6 +223,29 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
       proxy.cut();
       return Promise.resolve();
     });
+  });
+
+  test('a restore ends an upload that hangs, and a copy follows it', async () => {
+    await removeCopies();
+    let isHanging = false;
+    faultOf = (head) => {
+      if (!head.includes('partNumber=')) return {};
+      isHanging = true;
+      return { silentAfterBytes: 0 };
+    };
+    await restartAgent();
+    await expect.poll(() => isHanging, PATIENT).toBe(true);
+    const isUploading = async (): Promise<boolean> =>
+      /off-site now +uploading/.test((await scene.lab.cli(h1, 'status')).stdout);
+    expect(await isUploading()).toBe(true);
+    const made = await plan(scene, h1, '--discard-current');
+    faultOf = () => ({});
+
+    expect((await run(scene, h1, made)).view.phase).toBe('finished');
+
+    await expect.poll(copies, BY_COMMAND).not.toHaveLength(0);
+    const sinceStart = (await scene.lab.agentLog(h1)).split('agent is ready').at(-1);
+    expect(sinceStart).not.toContain('cannot update the off-site copies');
   });
 
   if (RUNS_ALL)
