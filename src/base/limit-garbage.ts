@@ -5,41 +5,35 @@ import { runInNewContext } from 'node:vm';
 const MIN_GARBAGE_BYTES = 12 << 20;
 const GARBAGE_SHARE = 0.2;
 
+type Collector = (options?: { readonly type: 'minor' }) => void;
+
 /** Each thread has its own heap, and its own values here. */
 let smallestBytes = Infinity;
-let fewestBufferBytes = Infinity;
-let collectGarbage: (() => void) | undefined;
+let collectGarbage: Collector | undefined;
 
 /**
- * Collects garbage if the heap of this thread has grown. Call it often during long work with small objects.
+ * Collects garbage if the objects and buffers of this thread have grown. Call it often during long work.
  *
- * The agent runs without incremental marking: see `disableIncrementalMarking`. V8 then lets such garbage grow to
- * several times the live objects. A list of 20,000 off-site copies needed over 100 MiB more (Node 20).
+ * The agent runs without incremental marking: see `disableIncrementalMarking`. V8 then lets garbage
+ * grow to several times the live objects, and lets each thread keep 64 MiB of dead buffers.
  */
 export function limitGarbage(): void {
-  const usedBytes = getHeapStatistics().used_heap_size;
-  smallestBytes = Math.min(smallestBytes, usedBytes);
-  if (usedBytes - smallestBytes >= Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)) collect();
-}
-
-/**
- * Like `limitGarbage`, but also collects if there are many buffers. They can be in use, so do not
- * call it often.
- */
-export function limitGarbageAndBuffers(): void {
-  const bufferBytes = getHeapStatistics().external_memory;
-  fewestBufferBytes = Math.min(fewestBufferBytes, bufferBytes);
-  if (bufferBytes - fewestBufferBytes >= MIN_GARBAGE_BYTES) collect();
-  else limitGarbage();
-}
-
-function collect(): void {
+  const nowBytes = usedBytes();
+  smallestBytes = Math.min(smallestBytes, nowBytes);
+  if (nowBytes - smallestBytes < Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)) return;
   (collectGarbage ??= exposeCollector())();
-  smallestBytes = getHeapStatistics().used_heap_size;
+  // V8 counts the freed buffers until the next collection begins.
+  collectGarbage({ type: 'minor' });
+  smallestBytes = usedBytes();
+}
+
+function usedBytes(): number {
+  const { used_heap_size: objectBytes, external_memory: bufferBytes } = getHeapStatistics();
+  return objectBytes + bufferBytes;
 }
 
 /** Only a context that begins after the flag has the function. */
-function exposeCollector(): () => void {
+function exposeCollector(): Collector {
   setFlagsFromString('--expose-gc');
-  return runInNewContext('globalThis.gc ?? (() => {})') as () => void;
+  return runInNewContext('globalThis.gc ?? (() => {})') as Collector;
 }

@@ -3,7 +3,7 @@ import { AgentError, messageOf } from '../agent-error.ts';
 import { systemClock } from '../clock.ts';
 import { countBlockedThread } from '../directory-access.ts';
 import type { OnBytes } from '../hash-file.ts';
-import { limitGarbageAndBuffers } from '../limit-garbage.ts';
+import { limitGarbage } from '../limit-garbage.ts';
 import { LATE, unlessLate } from '../within-time.ts';
 import { keepIdleThread, takeIdleThread } from './idle-threads.ts';
 import { unpackError, type PackedError } from './packed-error.ts';
@@ -80,7 +80,7 @@ function startJob(program: ThreadProgram, threadJob: ThreadJob, transferList: Me
     return idle;
   }
   // The peak of the agent's memory is its own garbage plus a thread.
-  limitGarbageAndBuffers();
+  limitGarbage();
   const { code, execArgv } = program;
   const worker = new Worker(code, {
     name: threadJob.job,

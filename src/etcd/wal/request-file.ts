@@ -1,5 +1,6 @@
 import { createReadStream, ftruncateSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { limitGarbage } from '../../base/limit-garbage.ts';
 import { copyRequests, type UnappliedEntries } from './copy-requests.ts';
 import type { LogPosition } from './record-data.ts';
 
@@ -34,6 +35,7 @@ export async function* readRequests(path: string): AsyncGenerator<(Buffer | unde
     }
     rest = bytes.subarray(at);
     if (requests.length > 0) yield requests;
+    limitGarbage();
   }
   if (rest.length > 0) throw new Error(`${path} ends inside a request`);
 }

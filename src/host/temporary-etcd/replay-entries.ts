@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
-import { limitGarbageAndBuffers } from '../../base/limit-garbage.ts';
+import { limitGarbage } from '../../base/limit-garbage.ts';
 import { runInThread, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
 import { membershipKeeper } from '../../etcd/data-directory/member-builder.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
@@ -221,7 +221,7 @@ async function collect(
       runs.take();
       requireKnownRequests(run, programs.etcd.version);
       await file.appendFile(encodeRequests(round.add(run)));
-      limitGarbageAndBuffers();
+      limitGarbage();
     }
     await file.appendFile(encodeRequests(round.addStop()));
     return round;
