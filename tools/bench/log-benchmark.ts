@@ -2,14 +2,15 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatCount } from '../../src/base/units.ts';
 import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
-import { startLab, type LabCluster } from '../../test/support/lab-cluster.ts';
+import type { LabCluster } from '../../test/support/lab-cluster.ts';
 import { until } from '../../test/support/until.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
+import { startInstalled } from './installed-lab.ts';
 import { packagedNode } from './packaged-node.ts';
 import { timed, type Pair } from './paired-rounds.ts';
 import { withCpuTimes, type CpuTimes } from './process-cpu.ts';
 import { peakAnonymousOfChildren, peakRssMib, resetPeakRss } from './process-memory.ts';
-import { SameKeysLoad } from './same-keys-load.ts';
+import { ORDINARY_PUTS_PER_SECOND, SameKeysLoad } from './same-keys-load.ts';
 
 const WRITES_PER_SECOND = 1000;
 /** Of the CPU time of the agent's own etcd. */
@@ -110,7 +111,7 @@ export async function benchmarkLogMemory(
 export async function benchmarkChanges(
   run: LogRun & { readonly rounds: number; readonly seconds: number },
 ): Promise<readonly BenchmarkResult[]> {
-  const writes = 10 * run.seconds * 200;
+  const writes = 10 * run.seconds * ORDINARY_PUTS_PER_SECOND;
   await using lab = await startFollowing(run, 1);
   using load = new SameKeysLoad([lab.host(0).clientUrl]);
   const measure = async (): Promise<number[]> => {
@@ -143,18 +144,14 @@ export async function benchmarkChanges(
 }
 
 async function startFollowing({ directory }: LogRun, hosts: number): Promise<LabCluster> {
-  return await startLab({
+  return await startInstalled({
     hosts,
     directory: join(directory, 'lab'),
     node: await packagedNode(directory),
-    // The defaults of etcd: faster heartbeats would add to its CPU time.
-    etcdFlags: ['--heartbeat-interval', '100', '--election-timeout', '1000'],
-    overrides: () => ({ snapshots: { log: {} } }),
   });
 }
 
 async function saveBase(lab: LabCluster, load: SameKeysLoad): Promise<void> {
-  await lab.untilHealthy();
   await load.write(WRITES_PER_SECOND);
   // An agent without a base would take one during the measurement.
   for (const host of lab.hosts)

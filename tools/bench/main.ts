@@ -6,10 +6,12 @@ import type { ValueSizes } from './fill-database.ts';
 import { benchmarkChanges, benchmarkLog, benchmarkLogMemory } from './log-benchmark.ts';
 import { parseOptions, USAGE, type BenchOptions } from './options.ts';
 import { benchmarkPage } from './page-benchmark.ts';
-import { benchmarkRecovery, type RecoveryRun } from './recovery-benchmark.ts';
+import { benchmarkPieces } from './pieces-benchmark.ts';
+import { benchmarkLogCost, benchmarkRecovery, type RecoveryRun } from './recovery-benchmark.ts';
 import { formatJson, formatTable } from './report.ts';
 import { benchmarkRestore } from './restore-benchmark.ts';
 import { benchmarkNoWait, benchmarkSave } from './save-benchmark.ts';
+import { benchmarkSoak } from './soak-benchmark.ts';
 import { benchmarkStage } from './stage-benchmark.ts';
 import { benchmarkBusyUpload, benchmarkUpload } from './upload-benchmark.ts';
 import { benchmarkVerify } from './verify-benchmark.ts';
@@ -31,6 +33,8 @@ function benchmarksOf({
   seconds,
   writes,
   objects,
+  minutes,
+  snapshotMinutes,
 }: BenchOptions): Record<string, Benchmark> {
   const save = (name: string, mib: number): Benchmark => {
     return (directory) => benchmarkSave({ name, sizeMib: mib, rounds, directory, say });
@@ -42,8 +46,15 @@ function benchmarksOf({
     return (directory) => benchmarkRecovery({ name, objects: count, limits, rounds, directory, say });
   };
   return {
-    recovery: recovery('recovery', objects, { snapshot: 2, survivor: 2.5 }),
-    'recovery-large': recovery('recovery-large', objects * MORE_OBJECTS, { snapshot: 1, survivor: 1.3 }),
+    recovery: recovery('recovery', objects, { unchanged: 2.5, snapshot: 2.5, survivor: 2.5 }),
+    'recovery-writes': recovery('recovery', objects, { writes: Infinity }),
+    'recovery-log': (directory) =>
+      benchmarkLogCost({ name: 'recovery-log', objects, rounds, directory, say }),
+    'recovery-large': recovery('recovery-large', objects * MORE_OBJECTS, {
+      unchanged: 1,
+      snapshot: 1,
+      survivor: 1.3,
+    }),
     'snapshot-save': save('snapshot-save', sizeMib),
     'snapshot-save-no-wait': (directory) =>
       benchmarkNoWait({ name: 'snapshot-save-no-wait', sizeMib, rounds, directory, say }),
@@ -57,6 +68,8 @@ function benchmarksOf({
     restore: (directory) => benchmarkRestore({ sizeMib, rounds, directory, say }),
     log: (directory) => benchmarkLog({ rounds, seconds, directory, say }),
     changes: (directory) => benchmarkChanges({ rounds, seconds, directory, say }),
+    soak: (directory) => benchmarkSoak({ minutes, snapshotMinutes, directory, say }),
+    pieces: (directory) => benchmarkPieces({ directory, say }),
     'log-memory': (directory) => benchmarkLogMemory({ writes, directory, say }),
   };
 }

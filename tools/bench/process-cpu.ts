@@ -49,3 +49,7 @@ async function timesOf(pid: number): Promise<{ ownMs: number; childrenMs: number
   const sum = (first: number): number => (Number(fields[first - 3]) + Number(fields[first - 2])) * TICK_MS;
   return { ownMs: sum(14), childrenMs: sum(16) };
 }
+
+export async function ownCpuMs(pid: number): Promise<number> {
+  return (await timesOf(pid)).ownMs;
+}

@@ -8,6 +8,10 @@ export async function resetPeakRss(pid: number): Promise<void> {
   await writeFile(`/proc/${pid}/clear_refs`, '5');
 }
 
+export async function rssMib(pid: number): Promise<number> {
+  return await statusMib(pid, 'VmRSS');
+}
+
 /** The most that the process ever held in memory at once, since the last reset. */
 export async function peakRssMib(pid: number): Promise<number> {
   return await statusMib(pid, 'VmHWM');

@@ -2,23 +2,21 @@ import { execa } from 'execa';
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startLab, type LabCluster } from '../../test/support/lab-cluster.ts';
+import type { LabCluster } from '../../test/support/lab-cluster.ts';
 import { AvailabilityProbe } from './availability-probe.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { planHandCluster, type HandCluster } from './hand-cluster.ts';
+import { ETCD_FLAGS, startInstalled } from './installed-lab.ts';
 import { putKubernetesObjects } from './kubernetes-objects.ts';
 import { packagedNode } from './packaged-node.ts';
 import { enterPageCache } from './page-cache.ts';
-import { measurePairs, median, timed } from './paired-rounds.ts';
+import { measurePairs, median, timed, type Sides } from './paired-rounds.ts';
+import { ownCpuMs } from './process-cpu.ts';
 import { peakRssMib, resetPeakRss } from './process-memory.ts';
+import { ORDINARY_PUTS_PER_SECOND, ordinaryPut, SameKeysLoad } from './same-keys-load.ts';
 import { settleDisk } from './save-benchmark.ts';
 
 const HOSTS = 3;
-/** etcd's defaults, with room for the data. */
-const ETCD_FLAGS = [
-  ...['--heartbeat-interval', '100', '--election-timeout', '1000'],
-  ...['--quota-backend-bytes', String(8 * 1024 ** 3)],
-];
 /** From the loss to the first command. The survivor has noticed by then that it has no leader. */
 const OPERATOR_ARRIVES_MS = 6000;
 /** What `status --all` may take longer than a Node that does nothing. */
@@ -27,18 +25,40 @@ const STATUS_RUNS_PER_ROUND = 2;
 /** Longer than an agent keeps the thread of an earlier command. */
 const STATUS_PAUSE_MS = 3500;
 
-const SOURCES = {
-  snapshot: [],
-  survivor: ['--from-member', 'h1', '--skip-hash-check', '--reason', 'benchmark'],
-} as const;
+/** What the log may add if no client wrote after the snapshot. */
+const LOG_LIMIT = 1.15;
+const QUIET = { seconds: 4, cpuMsPerSecond: 150 };
+const BUSY_SECONDS = 600;
 
-type Source = keyof typeof SOURCES;
+interface Case {
+  /** Runs just before the loss. */
+  readonly prepare: (lab: LabCluster) => Promise<unknown>;
+  readonly planOptions?: readonly string[];
+}
+
+const CASES = {
+  unchanged: { prepare: save },
+  snapshot: { prepare: (lab) => save(lab).then(() => write(lab)) },
+  survivor: {
+    prepare: write,
+    planOptions: ['--from-member', 'h1', '--skip-hash-check', '--reason', 'benchmark'],
+  },
+  writes: {
+    prepare: async (lab) => {
+      await save(lab);
+      using load = new SameKeysLoad([lab.host(0).clientUrl], ordinaryPut);
+      await load.write(BUSY_SECONDS * ORDINARY_PUTS_PER_SECOND);
+    },
+  },
+} as const satisfies Record<string, Case>;
+
+type CaseName = keyof typeof CASES;
 
 export interface RecoveryRun extends Omit<BenchmarkRun, 'sizeMib'> {
   readonly name: string;
   readonly objects: number;
-  /** Of the script's time. */
-  readonly limits: Readonly<Record<Source, number>>;
+  /** The cases to run, with their limits as multiples of the script's time. */
+  readonly limits: Readonly<Partial<Record<CaseName, number>>>;
 }
 
 interface Recovered {
@@ -50,67 +70,95 @@ interface Recovered {
 
 /**
  * Measures all that an operator waits for after two of three members are lost: from the start of
- * `restore plan` to the end of `restore run`, with default settings. Compares it with etcd's
+ * `restore plan` to the end of `restore run`, with the settings of `init`. Compares it with etcd's
  * procedure as a script, which starts from a snapshot on the first host and checks only the hash of
  * the file.
  */
 export async function benchmarkRecovery(run: RecoveryRun): Promise<readonly BenchmarkResult[]> {
-  const { name, objects, limits, rounds, directory, say } = run;
+  const { name, objects, limits, directory, say } = run;
   const node = await packagedNode(directory);
-  await using lab = await startLab({
-    hosts: HOSTS,
-    directory: join(directory, 'lab'),
-    etcdFlags: ETCD_FLAGS,
-    node,
-    configure: (config) => ({ ...config, snapshots: {}, restore: {} }),
-  });
-  await lab.untilHealthy();
+  await using lab = await startInstalled({ hosts: HOSTS, directory: join(directory, 'lab'), node });
   await putKubernetesObjects(lab.host(0).clientUrl, objects);
   await using byHand = await planHandCluster(join(directory, 'by-hand'), HOSTS, ETCD_FLAGS);
   await lab.ctl(lab.host(0), 'snapshot', 'save', byHand.snapshot);
   say(`${name}: ${objects} objects, ${Math.round((await stat(byHand.snapshot)).size / 1024 ** 2)} MiB`);
-  const results = await measurePairs(
-    rounds,
-    { ours: () => recoverTwice(lab), theirs: () => recoverByScript(byHand) },
-    (round, { snapshot, survivor }, scriptMs) => {
-      const which = round === 0 ? 'not counted' : `round ${round}`;
-      const ours = `snapshot ${describe(snapshot)}, survivor ${describe(survivor)}`;
-      say(`${name}: ${which}: ${ours}, script ${Math.round(scriptMs)} ms`);
-    },
-  );
-  const rowOf = (source: Source): BenchmarkResult => ({
-    name: `${name}-${source}`,
-    limit: limits[source],
-    pairs: results.map(({ ours, theirs }) => ({ oursMs: ours[source].wallMs, theirsMs: theirs })),
-    peakRssMib: Math.max(...results.map(({ ours }) => ours[source].peakRssMib)),
-  });
-  return [rowOf('snapshot'), rowOf('survivor'), await compareStatus(lab, node, run)];
+  const rows: BenchmarkResult[] = [];
+  for (const [which, limit] of Object.entries(limits) as [CaseName, number][]) {
+    const sides = { ours: () => loseAndRecover(lab, CASES[which]), theirs: () => recoverByScript(byHand) };
+    rows.push(await compare({ ...run, name: `${name}-${which}`, limit }, sides));
+  }
+  return 'writes' in limits ? rows : [...rows, await compareStatus(lab, node, run)];
 }
 
-/** Each loss takes a write that no snapshot has, so that the plan must count it. */
-async function recoverTwice(lab: LabCluster): Promise<Record<Source, Recovered>> {
+/** Compares a recovery with the log and without it, if no client wrote after the snapshot. */
+export async function benchmarkLogCost(
+  run: Omit<RecoveryRun, 'limits'>,
+): Promise<readonly BenchmarkResult[]> {
+  const { directory, objects } = run;
+  const options = { hosts: HOSTS, node: await packagedNode(directory) };
+  await using withLog = await startInstalled({ ...options, directory: join(directory, 'with') });
+  await using without = await startInstalled({
+    ...options,
+    directory: join(directory, 'without'),
+    snapshots: { log: undefined },
+  });
+  for (const lab of [withLog, without]) await putKubernetesObjects(lab.host(0).clientUrl, objects);
+  const sides = {
+    ours: () => loseAndRecover(withLog, CASES.unchanged),
+    theirs: async () => (await loseAndRecover(without, CASES.unchanged)).wallMs,
+  };
+  return [await compare({ ...run, limit: LOG_LIMIT }, sides)];
+}
+
+async function compare(
+  { name, limit, rounds, say }: Omit<RecoveryRun, 'limits'> & { readonly limit: number },
+  sides: Sides<Recovered, number>,
+): Promise<BenchmarkResult> {
+  const results = await measurePairs(rounds, sides, (round, ours, theirsMs) => {
+    const which = round === 0 ? 'not counted' : `round ${round}`;
+    say(`${name}: ${which}: ${describe(ours)}, against ${Math.round(theirsMs)} ms`);
+  });
+  return {
+    name,
+    limit,
+    pairs: results.map(({ ours, theirs }) => ({ oursMs: ours.wallMs, theirsMs: theirs })),
+    peakRssMib: Math.max(...results.map(({ ours }) => ours.peakRssMib)),
+  };
+}
+
+/** Stores a snapshot that only the first host has, and that has had no test restore. */
+async function save(lab: LabCluster): Promise<void> {
   await write(lab);
   await lab.json(lab.host(0), 'snapshot', 'save');
-  await write(lab);
-  const snapshot = await loseAndRecover(lab, 'snapshot');
-  await write(lab);
-  return { snapshot, survivor: await loseAndRecover(lab, 'survivor') };
+}
+
+/** After a restore, each agent stores a base for its log. That would slow the next measurement. */
+async function untilIdle(lab: LabCluster): Promise<void> {
+  const cpuMs = async (): Promise<number> =>
+    (await Promise.all(lab.hosts.map((host) => ownCpuMs(lab.agentPid(host))))).reduce((sum, ms) => sum + ms);
+  for (let quietSeconds = 0; quietSeconds < QUIET.seconds;) {
+    const beforeMs = await cpuMs();
+    await sleep(1000);
+    quietSeconds = (await cpuMs()) - beforeMs < QUIET.cpuMsPerSecond ? quietSeconds + 1 : 0;
+  }
 }
 
 async function write(lab: LabCluster): Promise<void> {
   await lab.ctl(lab.host(0), 'put', 'time', String(Date.now()));
 }
 
-async function loseAndRecover(lab: LabCluster, source: Source): Promise<Recovered> {
+async function loseAndRecover(lab: LabCluster, { prepare, planOptions = [] }: Case): Promise<Recovered> {
+  await prepare(lab);
   await loseQuorum(lab);
   for (const host of lab.hosts) await resetPeakRss(lab.agentPid(host));
   const startedMs = performance.now();
-  const plan = await mustRun(lab, 'restore', 'plan', ...SOURCES[source]);
+  const plan = await mustRun(lab, 'restore', 'plan', ...planOptions);
   const planMs = performance.now() - startedMs;
   await mustRun(lab, 'restore', 'run', '--confirm', /--confirm (\w+)/.exec(plan)?.[1] ?? '');
   const wallMs = performance.now() - startedMs;
   const peaks = await Promise.all(lab.hosts.map((host) => peakRssMib(lab.agentPid(host))));
   await removeOldData(lab);
+  await untilIdle(lab);
   return { wallMs, planMs, peakRssMib: Math.max(...peaks) };
 }
 

@@ -48,7 +48,7 @@ function rowOf(result: BenchmarkResult): string[] {
     figure(result.pairs.map(({ oursMs }) => oursMs)),
     figure(result.pairs.map(({ theirsMs }) => theirsMs)),
     `${medianRatioOf(result).toFixed(2)} (${range})`,
-    `≤ ${result.limit.toFixed(2)}`,
+    result.limit === Infinity ? '' : `≤ ${result.limit.toFixed(2)}`,
     ...cpuCells(result),
     mebibytes(result.peakRssMib),
     mebibytes(result.theirPeakRssMib),

@@ -1,11 +1,26 @@
+import { randomFillSync, randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectEtcd, type EtcdClient } from '../../src/etcd/client/client.ts';
 import { objectValue } from './object-values.ts';
 
-const KEYS = 1000;
-const KEY_BYTES = 64;
-const VALUE_BYTES = 256;
+/** Returns the put with this number. */
+type NextPut = (number: number) => { readonly key: string; readonly value: Buffer };
+
+/** 1,000 keys with 256 bytes. */
+const smallPut: NextPut = (number) => ({
+  key: `/load/${number % 1000}/`.padEnd(64, 'k'),
+  value: objectValue(256),
+});
+
+/** 5,000 objects of 1 to 5 kB. */
+export const ordinaryPut: NextPut = () => {
+  const value = Buffer.alloc(randomInt(1000, 5000));
+  randomFillSync(value, 0, value.length >> 2);
+  return { key: `/registry/pods/team-${randomInt(50)}/p${randomInt(100)}`, value };
+};
+export const ORDINARY_PUTS_PER_SECOND = 200;
+
 const WRITES_PER_COMPACTION = 10_000;
 const CLIENTS = 64;
 
@@ -15,9 +30,11 @@ export class SameKeysLoad implements Disposable {
   revision = 0;
   readonly #members: readonly EtcdClient[];
   readonly #signal = sharedSignal();
+  readonly #nextPut: NextPut;
   #written = 0;
 
-  constructor(endpoints: readonly string[]) {
+  constructor(endpoints: readonly string[], nextPut = smallPut) {
+    this.#nextPut = nextPut;
     this.#members = endpoints.map((endpoint) => connectEtcd({ endpoint, requestTimeoutMs: 60_000 }));
   }
 
@@ -42,8 +59,7 @@ export class SameKeysLoad implements Disposable {
   async #put(number: number): Promise<void> {
     const member = this.#members[number % this.#members.length];
     if (member === undefined) throw new Error('the load needs a member');
-    const key = `/load/${number % KEYS}/`.padEnd(KEY_BYTES, 'k');
-    const { revision } = await member.put({ key, value: objectValue(VALUE_BYTES) }, this.#signal);
+    const { revision } = await member.put(this.#nextPut(number), this.#signal);
     this.revision = Math.max(this.revision, revision);
     if (number % WRITES_PER_COMPACTION === 0) await member.compact({ revision }, this.#signal);
   }

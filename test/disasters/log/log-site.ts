@@ -1,10 +1,9 @@
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createIdentity } from '../../../src/host/identity/create-identity.ts';
-import { identityFiles, readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
+import { identityFiles } from '../../../src/host/identity/own-identity.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
-import { identityOf } from '../../support/lab-identity.ts';
+import { identityOf, makeKeys } from '../../support/lab-identity.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { startS3Server } from '../../support/stores/s3-server.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
@@ -110,18 +109,4 @@ export function withEtcd({ etcd, supervisor, ...config }: Config, binary: string
 /** Returns the list of agents in the recovery file of a host. */
 export async function agentsOf(host: LabHost): Promise<string> {
   return await readFile(identityFiles(identityOf(host).stateDir).caFile, 'utf8');
-}
-
-async function makeKeys(hosts: readonly LabHost[], formerAgents: string | undefined): Promise<void> {
-  const lists = await Promise.all(
-    hosts.map(async (host) => {
-      const self = identityOf(host);
-      await mkdir(self.stateDir, { recursive: true, mode: 0o700 });
-      await createIdentity({ ...self, ...(formerAgents === undefined ? {} : { formerAgents }) });
-      return (await readIdentity(self.stateDir))?.agents ?? [];
-    }),
-  );
-  const own = hosts.flatMap(({ name }, index) => lists[index]?.filter((agent) => agent.name === name) ?? []);
-  const former = lists[0]?.filter(({ name }) => !hosts.some((host) => host.name === name)) ?? [];
-  for (const host of hosts) await writeAgents(identityOf(host).stateDir, [...own, ...former]);
 }
