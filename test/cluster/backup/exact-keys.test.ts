@@ -112,6 +112,7 @@ test('the snapshot for the way back does not make the source expire', async () =
 
   const ended = await scene.lab.cli(
     host,
+    ...['--config', host.configFile],
     'snapshot',
     'restore-keys',
     id,
