@@ -8,7 +8,7 @@ import { openSharedHeader } from '../sealing/shared-header.ts';
 import { KeptSession } from '../stores/kept-session.ts';
 import { CALLS_AT_ONCE } from '../stores/store-session.ts';
 import { readTrustInStore, type CopyTrust } from './copy-trust.ts';
-import { listPieces, type ListedTimes } from './log/list-pieces.ts';
+import { listPieces, type ListedTimes, type StoredPiece } from './log/list-pieces.ts';
 import { parsePieceName, type NamedPiece } from './log/piece-names.ts';
 import { downloadPiece, type CheckedPiece } from './log/sealed-piece.ts';
 import type { OffsiteContext } from './offsite-context.ts';
@@ -39,8 +39,6 @@ export class StoredLog implements LogSource {
   readonly #options: StoredLogOptions;
   readonly #session: KeptSession;
   readonly #refused = new Map<string, string>();
-  /** When each piece was stored, by name. The distrust of a host applies from such a time on. */
-  readonly #storedAtMs = new Map<string, number>();
   /** The decrypted file keys, by the header of age, which the pieces of an hour share. */
   readonly #fileKeys = new Map<string, Promise<Uint8Array>>();
   #trust: CopyTrust | undefined;
@@ -76,10 +74,7 @@ export class StoredLog implements LogSource {
     });
     for (const [name, problem] of refused) this.#refused.set(name, problem);
     for (const piece of unread) this.unread.push({ ...piece, problem: refused.get(piece.name) ?? '' });
-    return pieces.map(({ endMs: _, storedAtMs, ...summary }) => {
-      this.#storedAtMs.set(summary.name, storedAtMs);
-      return summary;
-    });
+    return [...pieces];
   }
 
   readAhead(pieces: readonly PieceSummary[]): void {
@@ -119,10 +114,14 @@ export class StoredLog implements LogSource {
     }
   }
 
-  async #download({ name, sizeBytes }: PieceSummary, signal: AbortSignal): Promise<CheckedPiece> {
+  /** A listed piece has the time of its upload. The distrust of a host applies from such a time on. */
+  async #download(
+    { name, sizeBytes, ...listed }: PieceSummary & Partial<StoredPiece>,
+    signal: AbortSignal,
+  ): Promise<CheckedPiece> {
     const found = await this.#session.use(signal, async (session) => {
       const trust = (this.#trust ??= await readTrustInStore(this.#options.context, session));
-      const storedAtMs = this.#storedAtMs.get(name) ?? (await collect(session.scan(name)))[0]?.storedAtMs;
+      const storedAtMs = listed.storedAtMs ?? (await collect(session.scan(name)))[0]?.storedAtMs;
       if (storedAtMs === undefined) return { problem: 'it was removed' };
       return await downloadPiece({ session, trust }, { name, sizeBytes, storedAtMs });
     });

@@ -42,7 +42,7 @@ export async function gatherLog(
     sources.map(async (source): Promise<Piece[]> => {
       if (source === undefined) return [];
       try {
-        return (await source.list({}, signal)).map((piece) => ({ ...piece, source }));
+        return (await source.list({}, signal)).map((piece) => ({ source, ...piece }));
       } catch (error) {
         signal.throwIfAborted();
         silent.push({ name: source.name, ...silenceOf(error) });
