@@ -84,7 +84,7 @@ export async function bundleThread(
     // Without the unused parts of the AWS SDK, the thread starts in two thirds of the time.
     mainFields: ['module', 'main'],
   });
-  return { text: onlyText(outputFiles), sources: Object.keys(metafile.inputs) };
+  return { text: asAscii(onlyText(outputFiles)), sources: Object.keys(metafile.inputs) };
 }
 
 /** Returns a literal for `thread-program.ts` and `page-files.ts`. */

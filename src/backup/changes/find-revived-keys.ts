@@ -5,7 +5,7 @@ import { idToHex } from '../../etcd/client/wire-numbers.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import { visitChanges, type Visit } from '../../etcd/kubernetes/visit-changes.ts';
 import { readLeases } from '../../etcd/mvcc/stored-leases.ts';
-import { MAX_EXAMPLES, type RevivedKeys } from '../../formats/ended-leases.ts';
+import type { RevivedKeys } from '../../formats/ended-leases.ts';
 
 /** Kubernetes gives these keys a lease only to limit their age. Its locks have none. */
 const HARMLESS = /^\/registry\/(events|masterleases|peerserverleases)\//;
@@ -29,9 +29,11 @@ export function leasesOfLiveFile(path: string): Set<string> {
 async function findRevivedKeys({
   path,
   livingIds,
+  maxExamples,
 }: {
   readonly path: string;
   readonly livingIds: readonly string[];
+  readonly maxExamples: number;
 }): Promise<RevivedKeys> {
   using file = openPageFile(path);
   const ended = readLeases(file);
@@ -43,6 +45,6 @@ async function findRevivedKeys({
   };
   // An abort ends the thread.
   if (ended.size > 0) await visitChanges(file, { onChange }, new AbortController().signal);
-  const examples = [...keys].sort().slice(0, MAX_EXAMPLES);
+  const examples = [...keys].sort().slice(0, maxExamples);
   return { count: keys.size, examples: examples.map((key) => shownName(key.slice(0, MAX_EXAMPLE_BYTES))) };
 }

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/agent-error.ts';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
 import { formatCounted } from '../../base/units.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import { MAX_LEASES, revivedKeys } from '../../formats/ended-leases.ts';
+import { MAX_EXAMPLES, MAX_LEASES, revivedKeys } from '../../formats/ended-leases.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
@@ -25,7 +25,11 @@ export function leaseMethods(
     },
     'snapshot.leases': async (_peer, { id, livingIds }, signal) => {
       const path = catalog.pathOf((await catalog.get(id)).id);
-      const job = { job: 'find-revived-keys', params: { path, livingIds }, isUrgent: true };
+      const job = {
+        job: 'find-revived-keys',
+        params: { path, livingIds, maxExamples: MAX_EXAMPLES },
+        isUrgent: true,
+      };
       return revivedKeys.parse(await runInThread(threadProgram, job, { signal }));
     },
   };
