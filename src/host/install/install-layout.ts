@@ -79,10 +79,10 @@ function systemFile(name: string, text: string, input: InstallInput): InstallFil
 const NODE_FLAGS = ['--max-semi-space-size=2'];
 
 /**
- * Without a fixed threshold, glibc keeps large buffers after they are freed, separately for each
- * thread (mallopt(3)). After some restores, that was 35 MiB.
+ * Without a fixed threshold, glibc keeps large buffers after they are freed: 35 MiB after some
+ * restores. An arena for each thread keeps another 15 MiB (mallopt(3)).
  */
-const MALLOC_SETTING = 'MALLOC_MMAP_THRESHOLD_=262144';
+const MALLOC_SETTINGS = 'MALLOC_MMAP_THRESHOLD_=262144 MALLOC_ARENA_MAX=1';
 
 /**
  * Node's compiled code of the program. The dot keeps the name apart from the caches of the agents.
@@ -108,7 +108,7 @@ const USE_COMPILE_CACHE = [
 export function runNodeText(node: string, args: string): string {
   return `# NODE_OPTIONS is meant for other Node programs on this host.
 unset NODE_OPTIONS
-export ${MALLOC_SETTING}
+export ${MALLOC_SETTINGS}
 exec ${node} ${NODE_FLAGS.join(' ')} ${args}
 `;
 }
