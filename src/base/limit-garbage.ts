@@ -2,10 +2,13 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 /** A collection takes about a millisecond for each MiB of the heap. */
-const MIN_GARBAGE_BYTES = 12 << 20;
-const GARBAGE_SHARE = 0.2;
+const MIN_GARBAGE_BYTES = 6 << 20;
+const GARBAGE_SHARE = 0.25;
+/** If a minor collection leaves this share of the limit, the next one would be due at once. */
+const AFTER_MINOR = 0.75;
+const MINOR = { type: 'minor' } as const;
 
-type Collector = (options?: { readonly type: 'minor' }) => void;
+type Collector = (options?: typeof MINOR) => void;
 
 /** Each thread has its own heap, and its own values here. */
 let smallestBytes = Infinity;
@@ -18,13 +21,24 @@ let collectGarbage: Collector | undefined;
  * grow to several times the live objects, and lets each thread keep 64 MiB of dead buffers.
  */
 export function limitGarbage(): void {
+  if (!hasGrown()) return;
+  const collect = (collectGarbage ??= exposeCollector());
+  // Most buffers die young, and a minor collection is far cheaper. V8 counts the freed buffers
+  // until the next collection begins, so another one follows each.
+  collect(MINOR);
+  collect(MINOR);
+  if (!hasGrown(AFTER_MINOR)) return;
+  collect();
+  collect(MINOR);
+  smallestBytes = usedBytes();
+}
+
+function hasGrown(shareOfLimit = 1): boolean {
   const nowBytes = usedBytes();
   smallestBytes = Math.min(smallestBytes, nowBytes);
-  if (nowBytes - smallestBytes < Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)) return;
-  (collectGarbage ??= exposeCollector())();
-  // V8 counts the freed buffers until the next collection begins.
-  collectGarbage({ type: 'minor' });
-  smallestBytes = usedBytes();
+  return (
+    nowBytes - smallestBytes >= shareOfLimit * Math.max(MIN_GARBAGE_BYTES, GARBAGE_SHARE * smallestBytes)
+  );
 }
 
 function usedBytes(): number {

@@ -1,7 +1,8 @@
 import { setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
-import { packError } from './packed-error.ts';
 import type { OnBytes } from '../hash-file.ts';
+import { limitGarbage } from '../limit-garbage.ts';
+import { packError } from './packed-error.ts';
 import type { ThreadJob, ThreadMessage } from './run-in-thread.ts';
 
 /**
@@ -31,6 +32,7 @@ export function serveThreadJob(jobs: Jobs, loadOthers?: () => Promise<Jobs>): vo
     doJob(job, jobs, loadOthers).then(
       (result) => {
         send({ type: 'result', result });
+        if (job.isUrgent === true) limitGarbage();
       },
       (error: unknown) => {
         send({ type: 'error', error: packError(error) });
