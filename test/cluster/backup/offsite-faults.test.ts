@@ -235,17 +235,15 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     };
     await restartAgent();
     await expect.poll(() => isHanging, PATIENT).toBe(true);
-    const isUploading = async (): Promise<boolean> =>
-      /off-site now +uploading/.test((await scene.lab.cli(h1, 'status')).stdout);
-    expect(await isUploading()).toBe(true);
     const made = await plan(scene, h1, '--discard-current');
     faultOf = () => ({});
+    proxy.requests.length = 0;
 
     expect((await run(scene, h1, made)).view.phase).toBe('finished');
 
     await expect.poll(copies, BY_COMMAND).not.toHaveLength(0);
-    const sinceStart = (await scene.lab.agentLog(h1)).split('agent is ready').at(-1);
-    expect(sinceStart).not.toContain('cannot update the off-site copies');
+    // Only an upload that is continued asks for its parts.
+    expect(proxy.requests).toContainEqual(expect.stringMatching(/^GET \S+uploadId=/));
   });
 
   if (RUNS_ALL)
