@@ -113,7 +113,9 @@ async function arm(victim: Host, point: string, signal: string): Promise<void> {
 /** The hold alone must keep everything stopped: the agent stays away. */
 export async function rebootUnderHold(victim: Host, { operator }: KubeadmSite): Promise<void> {
   await victim.run('systemctl', 'disable', 'lifeboat');
-  await victim.reboot();
+  // A shutdown would wait 90 s for the pause containers of the lab, which ignore SIGTERM.
+  await victim.powerCut();
+  await victim.boot();
   // The kubelet has read the manifests by then.
   await expect
     .poll(() => victim.run('journalctl', '--boot', '--unit=kubelet'), EVENTUALLY)
