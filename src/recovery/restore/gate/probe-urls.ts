@@ -1,15 +1,16 @@
 import { addAbortListener } from 'node:events';
 import { connect } from 'node:net';
 import { AgentError } from '../../../base/agent-error.ts';
+import { systemClock } from '../../../base/clock.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { OperationPlan } from '../../../formats/restore-plan.ts';
-import { probeFrom } from '../../../health/survey/collect-facts.ts';
+import { FACTS_TIMEOUT_MS, probeFrom } from '../../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
 import { memberHosts } from '../expected-cluster.ts';
 
 const PROBE_TIMEOUT_MS = 1500;
-/** A busy host can miss the time limit of one probe. */
-const ATTEMPTS = 2;
+/** The kubelet gives a pod 30 s to stop. */
+const SETTLE = { withinMs: 35_000, everyMs: 1000 };
 
 /** Returns the URLs that accept a TCP connection. */
 export async function probeUrls(urls: readonly string[], signal: AbortSignal): Promise<string[]> {
@@ -39,7 +40,8 @@ async function accepts(url: string, signal: AbortSignal): Promise<boolean> {
 /**
  * Checks from every host that the planned peer URLs of the other hosts can be reached. Without
  * them, the members of the restored cluster would not find each other. A stopped etcd has no open
- * port, so only the URLs of running members are checked.
+ * port, so only the URLs of running members are checked. Each gets a second probe, because a busy
+ * host can miss the time limit of one, and a member can have stopped since its facts were read.
  *
  * @throws {AgentError} `GUARD_PEERS_UNREACHABLE` with every missing connection.
  */
@@ -49,34 +51,43 @@ export async function requireReachablePeers(
   facts: readonly HostFacts[],
   signal: AbortSignal,
 ): Promise<void> {
+  const endMs = performance.now() + SETTLE.withinMs;
+  for (let [current, isFirst] = [facts, true]; ; isFirst = false) {
+    const missing = await findMissing(call, decided, current, signal);
+    if (missing.length === 0) return;
+    const owners = current.filter(({ agent }) => missing.some(({ owner }) => owner === agent));
+    // An etcd that is stopping or starting has a process, but no open port, and does not answer.
+    const mayChange = owners.some(({ etcdProblem, etcd }) => etcd === undefined && etcdProblem !== undefined);
+    if (!isFirst && (!mayChange || performance.now() > endMs))
+      throw new AgentError('GUARD_PEERS_UNREACHABLE', missing.map(({ text }) => text).join('; '));
+    if (!isFirst) await systemClock.sleep(SETTLE.everyMs, signal);
+    const options = { timeoutMs: FACTS_TIMEOUT_MS, signal };
+    current = await Promise.all(
+      owners.map((host) => call(host.agent, 'host.facts', {}, options).catch(() => host)),
+    );
+  }
+}
+
+async function findMissing(
+  call: CallAgent,
+  decided: OperationPlan['decided'],
+  facts: readonly HostFacts[],
+  signal: AbortSignal,
+): Promise<{ readonly owner: string; readonly text: string }[]> {
   const serving = memberHosts(decided);
   const running = facts.filter(({ found }) => found === 'running').map(({ agent }) => agent);
   const targets = serving.filter(({ agent }) => running.includes(agent));
   const found = await Promise.all(
     serving.map(async ({ agent }) => {
       const urls = targets.filter((target) => target.agent !== agent).flatMap(({ peerUrls }) => peerUrls);
-      const closed = await unreachableFrom(call, agent, urls, signal);
-      return closed.map((url) => {
-        const owner = targets.find(({ peerUrls }) => peerUrls.includes(url))?.agent ?? '';
-        return `${agent} cannot reach ${url} of ${owner}`;
-      });
+      const answering = urls.length === 0 ? [] : await probeFrom(call, agent, urls, signal);
+      return urls
+        .filter((url) => !answering.includes(url))
+        .map((url) => {
+          const owner = targets.find(({ peerUrls }) => peerUrls.includes(url))?.agent ?? '';
+          return { owner, text: `${agent} cannot reach ${url} of ${owner}` };
+        });
     }),
   );
-  const missing = found.flat();
-  if (missing.length === 0) return;
-  throw new AgentError('GUARD_PEERS_UNREACHABLE', missing.join('; '));
-}
-
-async function unreachableFrom(
-  call: CallAgent,
-  agent: string,
-  urls: readonly string[],
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  let closed = urls;
-  for (let attempt = 0; attempt < ATTEMPTS && closed.length > 0; attempt += 1) {
-    const answering = await probeFrom(call, agent, closed, signal);
-    closed = closed.filter((url) => !answering.includes(url));
-  }
-  return closed;
+  return found.flat();
 }

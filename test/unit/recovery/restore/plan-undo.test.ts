@@ -3,6 +3,7 @@ import { canonicalSha256 } from '../../../../src/formats/canonical-json.ts';
 import type { Generation } from '../../../../src/formats/generation.ts';
 import { probeRequest, type HostFacts, type SetAsideFacts } from '../../../../src/formats/host-facts.ts';
 import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
+import { requireReachablePeers } from '../../../../src/recovery/restore/gate/probe-urls.ts';
 import { decideUndo, type UndoCircumstances } from '../../../../src/recovery/restore/plan/plan-undo.ts';
 import { recheckGuards } from '../../../../src/recovery/restore/recheck-guards.ts';
 
@@ -340,6 +341,18 @@ describe('before anything is stopped', () => {
     // A stopped etcd has no open port.
     const stopped = [hostFacts(1), hostFacts(2, { found: 'stopped' }), hostFacts(3)];
     await expect(recheck(stopped, confirmed, url)).resolves.toBeUndefined();
+  });
+
+  test('a member that stops between its facts and the probe is no fault of the network', async () => {
+    const { etcd: _, ...closed } = hostFacts(2, { etcdProblem: 'connection refused' });
+    const later: HostFacts[] = [closed, { ...closed, found: 'stopped' }];
+    const answering = [1, 3].flatMap((number) => hostFacts(number).peerUrls);
+    const call = ((_agent: string, method: string) =>
+      Promise.resolve(method === 'host.facts' ? later.shift() : { answering })) as CallAgent;
+
+    await requireReachablePeers(call, confirmed, three, new AbortController().signal);
+
+    expect(later).toEqual([]);
   });
 });
 
