@@ -1,3 +1,4 @@
+import { keepYoungGenerationSmall } from '../../agent/garbage-collection.ts';
 import { etcdOptions } from '../../agent/parts/settings.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { formatCount, formatCounted } from '../../base/units.ts';
@@ -66,6 +67,7 @@ export interface RestoreKeysInput {
 export async function restoreKeys(session: Session, input: RestoreKeysInput): Promise<number> {
   const { signals, endNow, stdoutGone } = session.surroundings;
   requirePrompt(session, input.dryRun || input.yes, 'use --yes, or --dry-run to see the keys first');
+  keepYoungGenerationSmall();
   const config = await session.readConfig();
   using stop = interruptedBy(['SIGTERM', 'SIGINT'], signals, () => {
     endNow(1);

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { limitGarbage } from '../../base/limit-garbage.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
 import { etcdBucket } from './etcd-bucket.ts';
@@ -30,7 +31,6 @@ export interface LiveKeysOptions {
   readonly onRead?: () => void;
 }
 
-/** The heap of Node.js can reach a multiple of it before garbage collection. */
 export const BUDGET_BYTES = 16 << 20;
 /**
  * The work between two pauses takes a few milliseconds. A pause lets Node.js handle signals and
@@ -64,8 +64,13 @@ export async function* liveKeys(
   for (const state of mergeRuns([...spilled.runs(), newest.sorted()])) {
     yield liveKeyOf(state);
     count += 1;
-    if (count % KEYS_AT_A_TIME === 0) await yieldToEventLoop(signal);
+    if (count % KEYS_AT_A_TIME === 0) await pause(signal);
   }
+}
+
+async function pause(signal: AbortSignal): Promise<void> {
+  limitGarbage();
+  await yieldToEventLoop(signal);
 }
 
 interface History {
@@ -87,7 +92,7 @@ async function collect(
     pageCount += 1;
     if (pageCount % PAGES_AT_A_TIME !== 0) continue;
     onBytes?.(pageCount * file.meta.pageSizeBytes);
-    await yieldToEventLoop(signal);
+    await pause(signal);
   }
   signal.throwIfAborted();
   return collector.run;

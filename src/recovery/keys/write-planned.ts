@@ -1,5 +1,6 @@
 import { asAgentError, type AgentError } from '../../base/agent-error.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
+import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { Transaction } from '../../etcd/client/transaction.ts';
 import { batchesOf, requestBytes } from './batches.ts';
 import { compareKeys, keyOnlyRange, modRevisionsOf, type KeyClient } from './compare-keys.ts';
@@ -66,6 +67,7 @@ export async function writePlanned(
       await run.write(batch);
       settledBytes += batch.reduce((sum, { value }) => sum + value.length, 0);
       writing.onBytes?.(settledBytes);
+      limitGarbage();
     }
   } catch (error) {
     return run.report(writes.count, asAgentError(error));
