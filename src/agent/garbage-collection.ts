@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
+import type { Worker } from 'node:worker_threads';
 
 /**
  * Disables incremental marking in the garbage collector of this process.
@@ -19,9 +20,11 @@ export function disableIncrementalMarking(): void {
  */
 export function keepYoungGenerationSmall(): void {
   stopGrowth();
-  process.on('worker', (worker) => {
-    worker.once('online', stopGrowth);
-  });
+  process.off('worker', stopGrowthAfter).on('worker', stopGrowthAfter);
+}
+
+function stopGrowthAfter(worker: Worker): void {
+  worker.once('online', stopGrowth);
 }
 
 function stopGrowth(): void {
