@@ -160,7 +160,8 @@ export class Site implements Parts {
     for (const host of agents) {
       await until(`the links of ${host.name}`, async () => {
         const { peers } = await this.lab.ask(host, 'status', {});
-        return peers.filter(({ state }) => state === 'connected').length === agents.length - 1;
+        if (peers.filter(({ state }) => state === 'connected').length === agents.length - 1) return true;
+        throw new Error(`${JSON.stringify(peers)}\n${await this.lab.describeAgents()}`);
       });
     }
   }

@@ -1,9 +1,9 @@
+import { execa } from 'execa';
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { execa } from 'execa';
 import { stringify } from 'yaml';
 import { AgentError } from '../../src/base/agent-error.ts';
 import { callAgent } from '../../src/cli/control-client.ts';
@@ -128,6 +128,17 @@ export class LabCluster implements AsyncDisposable {
       }
     }
     throw new Error(`the agent of ${host.name} does not serve:\n${await this.agentLog(host)}`);
+  }
+
+  /** For the message of a failed test: whether each agent runs, and the end of its log. */
+  async describeAgents(): Promise<string> {
+    const describe = async (host: LabHost): Promise<string> => {
+      const agent = this.#agents.get(host.name);
+      const end = agent === undefined ? 'the test' : (agent.signalCode ?? agent.exitCode);
+      const state = end === null ? 'runs' : `was ended by ${end}`;
+      return `the agent of ${host.name} ${state}:\n${(await this.agentLog(host)).slice(-3000)}`;
+    };
+    return (await Promise.all(this.hosts.map(describe))).join('\n');
   }
 
   agentPid(host: LabHost): number {
