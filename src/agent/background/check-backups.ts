@@ -45,7 +45,7 @@ export class RegularBackupCheck implements BackupCheck {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#store = parts.offsite && new StoreCheck(parts.offsite.context);
+    this.#store = parts.offsite && new StoreCheck(parts.offsite.context, parts.logUploads?.inSession);
   }
 
   get found(): BackupCheck['found'] {

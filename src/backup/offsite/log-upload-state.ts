@@ -1,6 +1,7 @@
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { Hole } from '../archive/find-hole.ts';
+import type { InSession } from '../stores/kept-session.ts';
 
 /** The newest entries without a gap that the store has. */
 export interface StoredEnd extends ChainId {
@@ -39,6 +40,8 @@ export interface LogUploadState {
 
 export interface LogUploads {
   readonly state: LogUploadState;
+  /** Runs small calls in the thread of the uploads, if that runs. A second one would cost 25 MiB. */
+  readonly inSession: InSession;
   /** Reads the newest entries of the member, so that `state` counts those that write nothing. Uploads nothing. */
   lookNow(signal: AbortSignal): Promise<void>;
   /** What the hosts have stored of the member's chain. Missing until the store has a base. */

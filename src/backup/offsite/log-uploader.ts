@@ -4,9 +4,10 @@ import type { RepeatedJob } from '../../base/repeat.ts';
 import type { CommittedEnd, EndComparison } from '../../formats/history.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { Hole } from '../archive/find-hole.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
 import { isSameChain } from '../pieces/coverage.ts';
-import type { Hole } from '../archive/find-hole.ts';
+import type { InSession } from '../stores/kept-session.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
 import { ChainUpload } from './log/chain-upload.ts';
 import { collectBlocks } from './log/collect-blocks.ts';
@@ -74,6 +75,10 @@ export class LogUploader implements LogUploads {
     const withheld = findStoreWithheld(this.#context) ?? upload?.verdict?.withheld;
     if (withheld !== undefined || upload === undefined) return { withheld };
     return { ...describe(upload), problem: this.#problem };
+  }
+
+  get inSession(): InSession {
+    return this.#store.inSession;
   }
 
   get uploaded(): LogUploads['uploaded'] {

@@ -5,6 +5,7 @@ import { continuationOf, holeText, lastBaseOf, withinReadLimit, type Hole } from
 import { logStartOf } from '../catalog/base-index.ts';
 import { undatedKind } from '../catalog/dates.ts';
 import { isSameChain } from '../pieces/coverage.ts';
+import type { InSession } from '../stores/kept-session.ts';
 import type { StoreSession } from '../stores/store-session.ts';
 import { hasAllDataOf } from './choose-copy.ts';
 import { readTrustInStore } from './copy-trust.ts';
@@ -44,11 +45,15 @@ const READ_MS = 8000;
 /** Compares the list of the store with what the hosts have stored there. Needs no secret key. */
 export class StoreCheck {
   readonly #context: OffsiteContext;
+  readonly #inSession: InSession;
   /** The size and the time of each piece in the last list. A refused piece has an empty text. */
   #stamps = new Map<string, string>();
 
-  constructor(context: OffsiteContext) {
+  constructor(context: OffsiteContext, inSession: InSession | undefined) {
     this.#context = context;
+    // At a low priority, the check would time out on a busy host.
+    this.#inSession =
+      inSession ?? ((signal, work) => context.store.inSession(signal, work, { keepsPriority: true }));
   }
 
   /**
@@ -57,12 +62,7 @@ export class StoreCheck {
    */
   async run(belief: StoreBelief, readsPieces: boolean, signal: AbortSignal): Promise<CheckedStore> {
     if ((belief.copy ?? belief.log) === undefined) return {};
-    // At a low priority, the check would time out on a busy host.
-    return await this.#context.store.inSession(
-      signal,
-      (session) => this.#check(belief, { session, readsPieces, signal }),
-      { keepsPriority: true },
-    );
+    return await this.#inSession(signal, (session) => this.#check(belief, { session, readsPieces, signal }));
   }
 
   async #check({ copy: believed, log }: StoreBelief, look: Look): Promise<CheckedStore> {

@@ -3,6 +3,8 @@ import { asAgentError } from '../../base/agent-error.ts';
 import type { RemoteCalls } from './remote-calls.ts';
 import type { StoreSession } from './store-session.ts';
 
+export type InSession = <T>(signal: AbortSignal, work: (session: StoreSession) => Promise<T>) => Promise<T>;
+
 interface OpenSession {
   readonly session: Promise<StoreSession>;
   readonly closing: AbortController;
@@ -55,6 +57,14 @@ export class KeptSession {
       else if (open.users === 0) open.idleTimer = setTimeout(end, this.#options.idleMs).unref();
     }
   }
+
+  /** Like `use` while the thread runs. Otherwise the work gets a thread that ends with it. */
+  readonly borrow: InSession = async (signal, work) => {
+    const { keepsPriority = false } = this.#options;
+    return this.#open === undefined
+      ? await this.#store.inSession(signal, work, { keepsPriority })
+      : await this.use(signal, work);
+  };
 
   /** Ends the thread now. */
   async close(): Promise<void> {

@@ -54,6 +54,7 @@ export interface SessionMethods {
     readonly after: string | undefined;
     readonly prefix: string;
   }) => Promise<RemoteFile[] | undefined>;
+  readonly endList: (list: number) => Promise<void>;
   readonly readText: (name: string) => Promise<TextOfFile | undefined>;
   readonly putIfAbsent: (file: { readonly name: string; readonly text: string }) => Promise<boolean>;
   readonly readBytes: (

@@ -24,8 +24,12 @@ export function sessionMethods(store: RemoteStore, clock: Clock, signal: AbortSi
         inBatches(store.scan(prefix, signal, after), FILES_IN_MESSAGE)[Symbol.asyncIterator]();
       lists.set(list, batches);
       const { value } = (await batches.next()) as IteratorResult<RemoteFile[], undefined>;
-      if (value === undefined) lists.delete(list);
       return value;
+    },
+    endList: async (list) => {
+      const batches = lists.get(list);
+      lists.delete(list);
+      await batches?.return?.();
     },
     readText: (name) => readText(store, name, signal),
     putIfAbsent: ({ name, text }) => store.putIfAbsent(name, Buffer.from(text), signal),

@@ -17,10 +17,15 @@ export class StoreSession {
   /** See `RemoteStore.scan`. */
   async *scan(prefix: string, after?: string): AsyncIterable<RemoteFile> {
     const list = (this.#lastList += 1);
-    for (;;) {
-      const files = await this.#calls.call('nextFiles', { list, prefix, after });
-      if (files === undefined) return;
-      yield* files;
+    try {
+      for (;;) {
+        const files = await this.#calls.call('nextFiles', { list, prefix, after });
+        if (files === undefined) return;
+        yield* files;
+      }
+    } finally {
+      // A thread can run for months, and would keep each list that was not read to its end.
+      this.#calls.call('endList', list).catch(() => undefined);
     }
   }
 

@@ -9,7 +9,7 @@ import { linkIn, type LogBlock } from '../../pieces/log-block.ts';
 import { encodeHeader, extendedBy, type PieceExtent } from '../../pieces/piece-file.ts';
 import type { AgeHeader } from '../../sealing/age-header.ts';
 import { makeSharedHeader } from '../../sealing/shared-header.ts';
-import { KeptSession } from '../../stores/kept-session.ts';
+import { KeptSession, type InSession } from '../../stores/kept-session.ts';
 import { claimStore } from '../claim-store.ts';
 import { readTrustInStore } from '../copy-trust.ts';
 import { lookBeforeWriting, recordClaim } from '../look-at-store.ts';
@@ -122,6 +122,10 @@ export class PieceStore {
     if (!(await this.#session.use(signal, (session) => session.putNew(name, bytes))))
       throw new AgentError('REMOTE_REFUSED', `${context.location} already has another ${name}`);
     return { ranges: [{ firstIndex, lastIndex }], lastMs, by };
+  }
+
+  get inSession(): InSession {
+    return this.#session.borrow;
   }
 
   async close(): Promise<void> {
