@@ -12,6 +12,8 @@ import { runNodeText } from '../../src/host/install/install-layout.ts';
 export async function packagedNode(directory: string): Promise<string> {
   const { program } = await fetchNodeRuntime(process.arch === 'arm64' ? 'arm64' : 'x64', directory);
   const script = join(directory, 'packaged-node');
-  await writeFile(script, `#!/bin/sh\n${runNodeText(shellWord(program), '"$@"')}`, { mode: 0o755 });
+  // Root's commands have a cache of compiled code. An agent that runs as etcd's user has none.
+  const cache = `[ "$2" = agent ] || export NODE_COMPILE_CACHE=${shellWord(join(directory, 'code'))}`;
+  await writeFile(script, `#!/bin/sh\n${cache}\n${runNodeText(shellWord(program), '"$@"')}`, { mode: 0o755 });
   return script;
 }

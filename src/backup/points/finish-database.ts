@@ -35,7 +35,7 @@ export async function finishDatabase(
   };
   let keyspace = await verify(expected);
   if (await shrinkDatabase(context, { path, keyspace, baseBytes }, signal)) keyspace = await verify(keyspace);
-  const hashing = { threadProgram, stallMs, clock, signal, onBytes: reporting('hashing') };
+  const hashing = { threadProgram, stallMs, clock, signal, onBytes: reporting('hashing'), isUrgent: true };
   const { sha256, sizeBytes } = await appendTrailer({ path, bodyBytes: keyspace.sizeBytes }, hashing);
   return { sha256, sizeBytes, keyspace };
 }

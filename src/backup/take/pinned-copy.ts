@@ -89,8 +89,11 @@ export async function whilePinned<T>(
  *
  * @throws {AgentError} `SNAPSHOT_STALLED`, `CANCELLED`, and the errors of the job.
  */
-export async function appendTrailer(file: FileToHash, options: PinnedCopyOptions): Promise<HashedCopy> {
-  return (await runJob({ job: 'append-trailer', params: file }, options)) as HashedCopy;
+export async function appendTrailer(
+  file: FileToHash,
+  { isUrgent = false, ...options }: PinnedCopyOptions & Pick<ThreadJob, 'isUrgent'>,
+): Promise<HashedCopy> {
+  return (await runJob({ job: 'append-trailer', params: file, isUrgent }, options)) as HashedCopy;
 }
 
 async function runJob(job: ThreadJob, options: PinnedCopyOptions): Promise<unknown> {

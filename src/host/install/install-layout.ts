@@ -74,9 +74,9 @@ function systemFile(name: string, text: string, input: InstallInput): InstallFil
 
 /**
  * Options of Node for the agent. With the small young generation, it needs 90 MiB when idle and 99 MiB
- * after twenty snapshots, instead of 94 and 107 MiB.
+ * after twenty snapshots, instead of 94 and 107 MiB. The others save 6 MiB under steady writes.
  */
-const NODE_FLAGS = ['--max-semi-space-size=2'];
+const NODE_FLAGS = ['--max-semi-space-size=2', '--optimize-for-size', '--no-maglev'];
 
 /**
  * Without a fixed threshold, glibc keeps large buffers after they are freed: 35 MiB after some

@@ -76,7 +76,7 @@ async function runEtcd(
   };
   try {
     return (await whileEtcdWorks({ etcd, stallMs, clock }, signal, (watched) =>
-      runInThread(threadProgram, { job: 'drive-etcd', params }, { signal: watched }),
+      runInThread(threadProgram, { job: 'drive-etcd', params, isUrgent: true }, { signal: watched }),
     )) as Driven;
   } catch (cause) {
     if (!(cause instanceof EtcdEnded)) throw cause;
