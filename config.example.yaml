@@ -67,6 +67,11 @@ supervisor:
   kind: systemd
   #unit: etcd.service
   #systemctl: /usr/bin/systemctl
+  # If the unit runs a container: see 5.
+  #container:
+  #  engine: docker
+  #  name: etcd
+  #  socket: /run/docker.sock
   # Timeout for stopping etcd. etcd counts as stopped when no process has its files open.
   #stopTimeoutSeconds: 90
   # Timeout for the etcd process to start. This does not include the time until the cluster has
@@ -128,6 +133,27 @@ supervisor:
 #  podLogDir: /var/log/pods
 #  stopTimeoutSeconds: 90
 #  startTimeoutSeconds: 180
+
+# 5. Docker or Podman runs etcd. The agent must run as root.
+#supervisor:
+#  kind: container
+#  engine: docker
+#  name: etcd
+#  # If unset: /run/docker.sock or /run/podman/podman.sock.
+#  socket: /run/docker.sock
+#  stopTimeoutSeconds: 90
+#  startTimeoutSeconds: 30
+
+# 6. Backups only: the agent never stops or starts etcd. The other keys are optional. They say where
+# it finds the settings and the program of etcd.
+#supervisor:
+#  kind: none
+#  unit: etcd.service
+#  manifest: /etc/kubernetes/manifests/etcd.yaml
+#  container:
+#    engine: docker
+#    name: etcd
+#    socket: /run/docker.sock
 
 # The network links between the agents. With TLS, agents authenticate each other with certificates.
 mesh:

@@ -143,7 +143,7 @@ export const ERROR_CODES = {
   SETUP_UNSUPPORTED: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was changed. The agent supports etcd in a systemd unit, as a process, and in the static pod of kubeadm.',
+    hint: 'Nothing was changed. The agent supports etcd in a systemd unit, as a process, in Docker or Podman, and in the static pod of kubeadm.',
   },
   AGENTS_EXIST: {
     retryable: false,
@@ -201,12 +201,12 @@ export const ERROR_CODES = {
   ETCD_NOT_FOUND: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Name the unit of etcd, which can be stopped: `--unit etcd.service`. Do not start etcd on a host that has lost its data.',
+    hint: 'Name the unit or the container of etcd, which can be stopped: `--unit etcd.service` or `--container etcd`. Do not start etcd on a host that has lost its data.',
   },
   ETCD_AMBIGUOUS: {
     retryable: false,
     exitStatus: 2,
-    hint: 'Choose one with `--pid` or `--unit`. Each etcd needs its own agent and its own configuration.',
+    hint: 'Choose one with `--pid`, `--unit` or `--container`. Each etcd needs its own agent and its own configuration.',
   },
   ETCD_COMPACTED: {
     retryable: false,
@@ -694,6 +694,11 @@ export const ERROR_CODES = {
     retryable: false,
     exitStatus: 3,
     hint: 'Nothing was changed. On the host named above, correct the configuration of the agent, or the command or unit that starts etcd, and restart what you changed. Then check it there: `lifeboat doctor`. If its data was copied from another host, stop etcd, move `member` out of the data directory, and run `lifeboat member rejoin`.',
+  },
+  RESTORE_BY_HAND: {
+    retryable: false,
+    exitStatus: 3,
+    hint: 'Nothing was changed. Type the commands at the end of `lifeboat restore plan`. Or let the agents control etcd: see docs/containers.md.',
   },
   GUARD_REVISION: {
     retryable: false,

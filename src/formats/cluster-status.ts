@@ -65,6 +65,8 @@ export const clusterStatus = z.object({
   headline: z.string(),
   /** What the headline leaves open. */
   doubt: z.string().optional(),
+  /** An agent may not stop or start its etcd. */
+  restoresByHand: z.boolean().optional(),
   quorum: z.enum(['yes', 'no', 'unknown']),
   /** One sentence about what would be lost with all disks. */
   offsite: z.string(),

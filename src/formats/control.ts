@@ -119,6 +119,8 @@ export const agentStatus = z.object({
     process: z.enum(['running', 'starting', 'stopped', 'failed']),
     pid: z.int().optional(),
     supervisor: z.string(),
+    /** The agent may not stop or start etcd. */
+    restoresByHand: z.boolean().optional(),
     endpoint: z.string(),
     dataDir: z.string(),
     ...runningMember.partial().shape,

@@ -74,6 +74,8 @@ export const hostVitals = z.object({
   /** The ended histories that the operator has neither restored nor given up. */
   openHistories: endedHistories.optional(),
   hasOffsiteStore: z.boolean(),
+  /** The agent may not stop or start etcd. */
+  restoresByHand: z.boolean().optional(),
   /** See `offsiteHashes`. */
   offsiteHashes: limitedRecord(64, z.string().max(64)).optional(),
   offsite: storeFindings.optional(),

@@ -198,6 +198,9 @@ const etcdLimits = z.object({
 });
 export type EtcdLimits = z.infer<typeof etcdLimits>;
 
+/** `user:group`, by their names or numbers. */
+export const OWNER = /^\w[\w.-]{0,63}:\w[\w.-]{0,63}$/;
+
 export const nextStartFacts = z.object({
   limits: etcdLimits,
   /** The requested URLs whose host name does not resolve. */
@@ -210,6 +213,8 @@ export const nextStartFacts = z.object({
   downgradeTo: z.string().max(64).optional(),
   /** The supervisor also stops and starts the Kubernetes control plane of the host. */
   stopsControlPlane: z.boolean().optional(),
+  /** Set if the agent may not stop etcd. It has the owner that restored data needs, if that is known. */
+  byHand: z.object({ owner: z.string().regex(OWNER).optional() }).optional(),
   /** Set if the snapshot is from Kubernetes: the addresses of its API servers, as far as it has them. */
   apiServers: z.array(z.string().max(256)).max(64).optional(),
 });

@@ -221,6 +221,14 @@ export const proposal = z.object({
 });
 export type Proposal = z.infer<typeof proposal>;
 
+/** Without a host, it is for the operator to carry out, and has no commands. */
+const stepByHand = z.object({
+  host: agentName.optional(),
+  what: sentence,
+  commands: z.array(sentence).max(8),
+});
+export type StepByHand = z.infer<typeof stepByHand>;
+
 /**
  * The measurements during planning. Not part of the hash. They are repeated before each
  * irreversible step.
@@ -245,6 +253,10 @@ const measured = z.object({
   warnings: z.array(sentence).max(1024),
   /** All possible actions, including this restore. The least destructive action is first. */
   proposals: z.array(proposal).max(64).optional(),
+  /** Set if the agents cannot run this plan, `because` these have `supervisor.kind: none`. */
+  byHand: z
+    .object({ because: hostNames, raisesRevision: z.boolean(), steps: z.array(stepByHand).max(256) })
+    .optional(),
   hosts: z
     .array(
       z.object({

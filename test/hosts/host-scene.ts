@@ -89,7 +89,7 @@ export async function setUpAgent({ hosts, pki }: HostScene, host: Host, cron = D
   await host.run('systemctl', 'restart', 'lifeboat');
 }
 
-async function writePki(
+export async function writePki(
   host: Host,
   { from, to, gid }: { from: string; to: string; gid: number },
 ): Promise<void> {
@@ -129,7 +129,7 @@ export async function statusOf(host: Host): Promise<AgentStatus> {
 }
 
 /** Waits until every agent has links to all others and its member answers a linearizable read. */
-export async function expectClusterComplete(scene: HostScene): Promise<void> {
+export async function expectClusterComplete(scene: Pick<HostScene, 'hosts'>): Promise<void> {
   for (const host of scene.hosts) {
     await expect
       .poll(async () => {
@@ -151,7 +151,7 @@ export function runUnwatched(host: Host, { hash }: RestorePlan): void {
   host.ask('restore.run', { planHash: hash, requestedBy: 'test' }).catch(() => undefined);
 }
 
-async function viewAt(host: Host, { decided }: RestorePlan): Promise<OperationView | undefined> {
+export async function viewAt(host: Host, { decided }: RestorePlan): Promise<OperationView | undefined> {
   const { operations } = await host.ask('restore.status', {});
   return operations.find(({ operation }) => operation === decided.operation);
 }

@@ -59,7 +59,12 @@ export class Operator {
     await Promise.all(hosts.map((host) => this.installPackage(host)));
     const [first, ...others] = hosts;
     const output = await this.setUpFirst(first);
-    for (const host of others) await this.type(host, joinCommandFor(host, output));
+    for (const host of others) await this.join(host, output);
+  }
+
+  /** Types the command that `init` or `invite` printed for this host. */
+  async join(host: Host, output: string, options = ''): Promise<string> {
+    return await this.type(host, `${joinCommandFor(host, output)} ${options}`);
   }
 
   /** Checks all hosts, as the page says at the end. Returns the report. */
@@ -71,7 +76,7 @@ export class Operator {
 
 /** Returns the `lifeboat join ADDRESS TOKEN` that `init` or `invite` printed for this host. */
 export function joinCommandFor(host: Host, output: string): string {
-  const printed = [...output.matchAll(/^(.*)\n\s*(lifeboat join \S+ \S+)(.*)/gm)];
+  const printed = [...output.matchAll(/^(.*)\n\s*(lifeboat join \S+ \S+(?: --backups-only)?)(.*)/gm)];
   const mine =
     printed.length === 1
       ? printed[0]

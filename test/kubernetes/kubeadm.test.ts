@@ -117,7 +117,7 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
       mkdir -p /root/etcd; cp --remove-destination /proc/$(pgrep --full '^etcd --')/exe /root/etcd/etcd
       cd /srv/lab/checkout
       PATH=/srv/lab:$PATH LIFEBOAT_ETCD_BIN=/root/etcd NO_COLOR=1 node node_modules/vitest/vitest.mjs run \\
-        --configLoader runner --config test/kubernetes/on-host/vitest.config.ts`;
+        --configLoader runner --config test/kubernetes/on-host/vitest.config.ts static-pod`;
     expect(await site.nodes[2].shell(script)).toMatch(/Tests +\d+ passed/);
   });
 

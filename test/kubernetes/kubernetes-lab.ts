@@ -49,7 +49,7 @@ export async function openKubernetesLab(): Promise<HostLab> {
   return await openLabOfKind({ script: SCRIPT, env }, 3);
 }
 
-async function etcdDirectory(release: '3.6' | '3.7'): Promise<string> {
+export async function etcdDirectory(release: '3.6' | '3.7'): Promise<string> {
   const etcd = await builtEtcd(release);
   if ('missing' in etcd || etcd.directory === undefined)
     throw new Error(`no etcd ${release}: npm run etcd:build`);

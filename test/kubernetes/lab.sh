@@ -10,7 +10,7 @@
 #
 # Unlike production: no resource limits, kube-proxy or DNS, and no traffic between pods of two machines.
 # shellcheck source=../hosts/lab.sh
-. "$(dirname "$0")/../hosts/lab.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../hosts/lab.sh"
 
 cgroup_trees() { findmnt -nro TARGET -t cgroup2 | sed -n 1p; }
 
@@ -46,9 +46,18 @@ E
   rm -rf "$work"
 }
 
+# For tests that run on a machine. Node is not on its PATH, and the checkout itself stays unchanged.
+share_checkout() {
+  local shared=$SCRATCH/shared
+  mkdir -p "$shared/checkout" "$SCRATCH"/checkout-{upper,work}
+  touch "$shared/node"
+  mount --bind -o ro "$NODE" "$shared/node"
+  mount -t overlay checkout -o "lowerdir=$CHECKOUT,upperdir=$SCRATCH/checkout-upper,workdir=$SCRATCH/checkout-work" "$shared/checkout"
+}
+
 add_software() {
   local root=$1 shared=$SCRATCH/shared name
-  mkdir -p "$shared"/{images,bin,checkout} "$SCRATCH"/checkout-{upper,work}
+  mkdir -p "$shared"/{images,bin}
   "$KUBERNETES_BIN/kubeadm" version -o short >"$shared/kubernetes-version"
   "$ETCD_BIN/etcd" --version | sed -n 's/^etcd Version: //p' >"$shared/etcd-version"
   make_container_image pause:3.10.1 ', "infinity"' /bin/sleep
@@ -61,10 +70,7 @@ add_software() {
     make_container_image "etcd:$(<"$shared/next-etcd-version")-0" '' "$NEXT_ETCD_BIN"/{etcd,etcdctl,etcdutl}
     make_container_image haproxy:lab ', "-f", "/usr/local/etc/haproxy/haproxy.cfg"' /usr/sbin/haproxy
   fi
-  # For tests that run on a machine. Neither is on its PATH, and the checkout itself stays unchanged.
-  touch "$shared/node"
-  mount --bind -o ro "$NODE" "$shared/node"
-  mount -t overlay checkout -o "lowerdir=$CHECKOUT,upperdir=$SCRATCH/checkout-upper,workdir=$SCRATCH/checkout-work" "$shared/checkout"
+  share_checkout
   mount --bind -o ro "$KUBERNETES_BIN" "$shared/bin"
 
   rm -rf "$root"/usr/{,local/}bin/{etcd,etcdctl,etcdutl} "$root"/lib/systemd/system/etcd.service \
@@ -86,17 +92,21 @@ prepare_machine() { # MACHINE ADDRESS ROOT
   ip netns exec "$1" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
 }
 
+# containerd makes overlays, which cannot lie on an overlay.
+binds_of() { # MACHINE
+  printf '%s\n' "--bind=$SCRATCH/machines/$1/containerd:/var/lib/containerd" "--bind=/run/disk/$1:/var/lib/etcd"
+}
+
 become_machine() { # MACHINE systemd-nspawn ARGUMENT...
-  local group=/sys/fs/cgroup/$1
+  local group=/sys/fs/cgroup/$1 binds
+  mapfile -t binds < <(binds_of "$1")
   # The groups of the pods of its former life.
   [ ! -e "$group" ] || find "$group" -depth -type d -exec rmdir {} + || true
   mkdir -p "$group"
   echo "$BASHPID" >"$group/cgroup.procs"
-  # runc needs bpf() for its device filter, and the network plugins change the machine's own network. containerd makes
-  # overlays, which cannot lie on an overlay.
+  # runc needs bpf() for its device filter, and the network plugins change the machine's own network.
   exec nsenter --cgroup=/proc/1/ns/cgroup -- "$2" --system-call-filter=bpf --capability=CAP_NET_ADMIN \
-    --bind="$SCRATCH/machines/$1/containerd:/var/lib/containerd" --bind="/run/disk/$1:/var/lib/etcd" \
-    --bind="$SCRATCH/shared:/srv/lab" "${@:3}"
+    "${binds[@]}" --bind="$SCRATCH/shared:/srv/lab" "${@:3}"
 }
 
-main "$@"
+[ "${BASH_SOURCE[0]}" != "$0" ] || main "$@"

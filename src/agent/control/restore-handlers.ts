@@ -3,6 +3,7 @@ import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { ControlParams } from '../../formats/control.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
 import type { TakeoverOrder } from '../../formats/restore-journal.ts';
+import { backupsOnly } from '../../host/supervisor/backups-only.ts';
 import { outcomesOf } from '../../recovery/restore/ask-for-outcome.ts';
 import type { LocalOperation } from '../../recovery/restore/local-operation.ts';
 import { isEnded } from '../../recovery/restore/phases.ts';
@@ -44,7 +45,9 @@ export function restoreHandlers(
       return plan;
     },
     'restore.run': async ({ planHash, requestedBy }, context) => {
-      const operation = await operations.run(await plans.take(planHash), requestedBy);
+      const plan = await plans.take(planHash);
+      if (plan.measured.byHand !== undefined) throw backupsOnly(plan.measured.byHand.because.join(', '));
+      const operation = await operations.run(plan, requestedBy);
       return await follow(parts, operation, context);
     },
     'restore.watch': async ({ operation }, context) =>

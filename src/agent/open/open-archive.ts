@@ -34,7 +34,7 @@ function openPieces(
   const { directory, log: settings } = config.snapshots;
   const localLog = new StoredPieces(directory, config.agent.name);
   if (settings === undefined) return { archive: undefined, localLog };
-  const isStaticPod = configuredKind(config).kubelet !== undefined;
+  const { startsUnasked } = configuredKind(config);
   const archive = new Archive(localLog, {
     ...parts,
     walDir: walDirOf(config.etcd),
@@ -45,7 +45,7 @@ function openPieces(
     lineage: () => history.record,
     readDatabase: (signal) => readCheckpoint(threadProgram, config.etcd.dataDir, signal),
     isStray: (signal) => stray.isStray(signal),
-    isOnlyMember: () => isStaticPod && history.record.members?.length === 1,
+    isOnlyMember: () => startsUnasked && history.record.members?.length === 1,
     pass: crashPoints(environment.crash),
     log,
   });

@@ -11,6 +11,7 @@ import { collectFacts } from '../../health/survey/collect-facts.ts';
 import { checksReconfiguration } from '../../host/discovery/etcd-settings.ts';
 import { findRunningEtcd } from '../../host/discovery/next-settings.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
+import { backupsOnly } from '../../host/supervisor/backups-only.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import { FenceController } from '../../recovery/fence/fence-controller.ts';
 import { quorumOfRunningEtcd } from '../../recovery/fence/running-quorum.ts';
@@ -90,21 +91,20 @@ export function openMembership(
       return answer;
     },
   });
-  operations.guards.add(() => {
-    refuseDuringJoin(config.agent.name, joins);
-  });
+  const { controlsEtcd } = configuredKind(config);
+  operations.guards.add(refuseOperations.bind(undefined, config, joins));
   opened.onClose('joins', () => joins.close());
   const settle = (signal: AbortSignal) =>
     settleStart({ ...settledParts(options, base), identity, call: methods.call }, signal);
   const check = async (signal: AbortSignal): Promise<number> => {
     if (operations.boundBy !== undefined) await joins.abandon();
     if (operations.views().length > 0 || joins.wasBegun) await markChanged(config.agent.stateDir);
-    const isWaiting = !isBound() && (await settle(signal));
+    const isWaiting = controlsEtcd && !isBound() && (await settle(signal));
     const links = running.mesh.links().filter(({ state }) => state === 'connected');
     await gossip.exchange(links, signal);
     await signers.exchange(links, signal);
     await agents?.exchange(links, signal);
-    await fence.reconcile(signal);
+    if (controlsEtcd) await fence.reconcile(signal);
     return isWaiting ? WAITING_INTERVAL_MS : CHECK_INTERVAL_MS;
   };
   const wake = opened.repeat({ what: 'check the membership', everyMs: CHECK_INTERVAL_MS, step: check });
@@ -114,7 +114,9 @@ export function openMembership(
   return { fence: view, joins };
 }
 
-function refuseDuringJoin(agent: string, joins: JoinRunner): void {
+function refuseOperations(config: AgentOptions['config'], joins: JoinRunner): void {
+  const agent = config.agent.name;
+  if (!configuredKind(config).controlsEtcd) throw backupsOnly(agent);
   if (!joins.isRunning) return;
   const message = `${agent} is rejoining its cluster (${joins.unfinished?.plan.id ?? ''})`;
   throw new AgentError('OPERATION_IN_PROGRESS', message);
@@ -135,6 +137,7 @@ function watchLostData(
   opened: ShutdownStack,
 ): MembershipParts['fence'] {
   const { supervisor, history } = base;
+  const { kubelet, controlsEtcd } = configuredKind(config);
   const lost = new LostDataFence({
     ...base,
     agent: config.agent.name,
@@ -145,7 +148,8 @@ function watchLostData(
       const asking = planner({ ...base, config, call: fencing.methods.call });
       return (await collectFacts(asking, asking.agents, signal)).facts;
     },
-    kubelet: configuredKind(config).kubelet,
+    kubelet,
+    onlyWatches: !controlsEtcd,
   });
   const check = async (signal: AbortSignal): Promise<number> => {
     const waitMs = await lost.reconcile(signal);

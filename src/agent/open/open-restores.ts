@@ -6,6 +6,7 @@ import type { PeerHandlers } from '../../formats/peer-methods.ts';
 import { findLogEnd } from '../../health/member-data/find-log-end.ts';
 import { findDifferences } from '../../host/discovery/find-differences.ts';
 import { readSwitch } from '../../host/discovery/read-switch.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { LocatedFile } from '../../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../../mesh/mesh.ts';
 import { askForOutcomes } from '../../recovery/restore/ask-for-outcome.ts';
@@ -95,6 +96,7 @@ function planningMethods(
     check: settingsCheck(config, supervisor),
     connection: etcdOptions(config),
     stopsControlPlane: supervisor.controlPlane !== undefined,
+    byHand: configuredKind(config).controlsEtcd ? undefined : { owner: config.etcd.owner },
   };
   const source = {
     files: memberPathsOf(config.etcd),

@@ -33,13 +33,14 @@ export async function openStartGuard(
 ): Promise<StartGuardParts> {
   const { agent, etcd, mesh } = config;
   const { stateDir } = agent;
-  const { emptyStartPermitDir, etcdTarget } = configuredKind(config);
-  const ownLog = etcdTarget.manifest === undefined ? undefined : new OwnLog(etcd, history);
+  const { emptyStartPermitDir, startsUnasked, controlsEtcd } = configuredKind(config);
+  const ownLog = startsUnasked ? new OwnLog(etcd, history) : undefined;
   const startMarks = new StartMarks(etcd, {
     stateDir,
     cacheDir: environment.cacheDirectory,
     runtimeDir: emptyStartPermitDir,
   });
+  if (!controlsEtcd) await startMarks.remove();
   // A removal of the package deletes the marks. The cluster can have been set up anew since then.
   if (ownLog !== undefined && (await startMarks.evidenceOfData()) === undefined) await ownLog.forget();
   const emptyStart = new EmptyStartGuard({

@@ -21,8 +21,10 @@ import type { OperationsOptions } from '../../recovery/restore/operations-option
 
 // Converts sections of the configuration into the options of each folder, and seconds into milliseconds.
 
-export function etcdOptions({ etcd }: Config): EtcdConnectionOptions {
+export function etcdOptions(config: Config): EtcdConnectionOptions {
+  const { etcd } = config;
   return {
+    findAddress: configuredKind(config).container?.findAddress,
     endpoint: etcd.endpoint,
     requestTimeoutMs: etcd.requestTimeoutSeconds * 1000,
     ...(etcd.tls === undefined ? {} : { tls: etcd.tls }),
@@ -55,6 +57,7 @@ export function hostIdentity(config: Config, facts: AgentFacts): HostIdentity {
     dataDir: etcd.dataDir,
     ...(etcd.walDir === undefined ? {} : { walDir: etcd.walDir }),
     ...programSources(config, facts.searchPath),
+    isReadOnly: !configuredKind(config).controlsEtcd,
     bootUnit: (signal) => configuredKind(config).bootUnit(signal),
   };
 }

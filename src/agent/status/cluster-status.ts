@@ -39,7 +39,11 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
       ({ agent }) =>
         `The problems of ${agent} are unknown: ${noAnswerText(TIMEOUT_MS)}. Run \`lifeboat status\` there.`,
     );
-  const advised = withDoubts(withCopy(status, evidence, copy), doubts);
+  const restoresByHand = summaries.some(({ vitals }) => vitals?.restoresByHand);
+  const advised = {
+    ...withDoubts(withCopy(status, evidence, copy), doubts),
+    ...(restoresByHand && { restoresByHand }),
+  };
   return withOperation(withReleases(advised, releasesOf(parts)), operation);
 }
 

@@ -16,6 +16,7 @@ import { stopCauseText } from '../../health/doctor/find-stop-cause.ts';
 import { quotaWarnings } from '../../health/doctor/problem-checks.ts';
 import { readSnapshotAhead } from '../../health/doctor/read-snapshot-ahead.ts';
 import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { EtcdState } from '../../host/supervisor/supervisor.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { readOwnVitals } from './vitals.ts';
@@ -153,6 +154,7 @@ async function etcdStatus(
     process: state.state,
     ...(state.pid === undefined ? {} : { pid: state.pid }),
     supervisor: supervisor.kind,
+    ...(configuredKind(config).controlsEtcd ? {} : { restoresByHand: true }),
     endpoint: config.etcd.endpoint,
     dataDir: config.etcd.dataDir,
     ...(heldBy === undefined ? {} : { heldBy }),

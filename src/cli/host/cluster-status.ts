@@ -2,6 +2,7 @@ import { levelOf, rankProblems } from '../../agent/page/level.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
 import { fillTimeline } from '../../health/assessment/timeline.ts';
+import { BY_HAND_TEXT } from '../../host/supervisor/backups-only.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { formatTable, indent } from '../terminal/table.ts';
@@ -26,6 +27,7 @@ export function clusterStatusText(status: ClusterStatus, paint: Paint): string[]
     paint(COLOURS[levelOf(status)], status.headline),
     ...(status.doubt === undefined ? [] : [status.doubt]),
     status.offsite,
+    ...(status.restoresByHand === true ? [`Backups only, so ${BY_HAND_TEXT}.`] : []),
     '',
     ...formatTable(COLUMNS, rows),
     '',

@@ -1,6 +1,6 @@
-import { chmod, chown, mkdir } from 'node:fs/promises';
-import { resolve, dirname } from 'node:path';
 import { Option, type Command } from 'commander';
+import { chmod, chown, mkdir } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
@@ -15,8 +15,9 @@ interface InitOptions {
   readonly pid?: string;
   readonly unit?: string;
   readonly manifest?: string;
+  readonly container?: string;
   readonly name?: string;
-  readonly supervisor?: 'systemd' | 'process';
+  readonly supervisor?: 'systemd' | 'process' | 'none';
   readonly systemctl?: string;
   /** `true` without a path. */
   readonly write?: string | true;
@@ -31,12 +32,13 @@ export function addConfigInitCommand(config: Command, run: RunInSession): void {
     .option('--pid <pid>', 'process ID of the etcd, if several run')
     .option('--unit <unit>', 'systemd unit of the etcd; it may be stopped')
     .option('--manifest <file>', 'manifest of the static pod of the etcd; it may be stopped')
+    .option('--container <name>', 'container of the etcd; it may be stopped')
     .option('--name <name>', 'name of the agent (default: the host name in the peer URL)')
     .addOption(
       new Option(
         '--supervisor <kind>',
-        'what starts and stops etcd (default: the unit or the static pod of etcd)',
-      ).choices(['systemd', 'process']),
+        'what starts and stops etcd (default: its unit, static pod or container)',
+      ).choices(['systemd', 'process', 'none']),
     )
     .option('--systemctl <path>', 'path of the systemctl program')
     .option('--write [path]', 'write the file (default path: the one of --config)')
@@ -61,7 +63,7 @@ async function init(session: Session, options: InitOptions): Promise<number> {
     path,
     text: made.yaml,
     force: options.force === true,
-    owner: made.etcd.owner,
+    owner: made.etcd.container === undefined ? made.etcd.owner : undefined,
   });
   session.print({ ...document(made), file: path }, () => [`wrote ${path} (${mode})`]);
   session.note(['next: lifeboat init']);
@@ -76,11 +78,14 @@ async function loadAndMake(input: ConfigInitInput, signal: AbortSignal): Promise
 
 function inputOf(options: InitOptions, workingDirectory: string): ConfigInitInput {
   requireConsistent(options);
-  const { pid, unit, manifest, name, supervisor, systemctl } = options;
+  const { pid, unit, manifest, container, name, supervisor, systemctl } = options;
+  if (container !== undefined && (pid ?? manifest) !== undefined)
+    throw new AgentError('USAGE', 'give --container without --pid and --manifest');
   return {
     target: {
       ...(pid === undefined ? {} : { pid: Number(pid) }),
       ...(unit === undefined ? {} : { unit }),
+      ...(container === undefined ? {} : { container }),
       ...(manifest === undefined ? {} : { manifest: resolve(workingDirectory, manifest) }),
     },
     ...(name === undefined ? {} : { agentName: name }),

@@ -15,10 +15,11 @@ import {
   type Member,
 } from '../../host/discovery/draft-config.ts';
 import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
-import { findEtcd, type EtcdTarget, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import type { EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
 import { readStoredMembers } from '../../host/discovery/stored-members.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
+import { findHostEtcd } from '../../host/supervisor-kinds/find-host-etcd.ts';
 
 export interface ConfigInitInput extends Pick<
   DraftContext,
@@ -59,7 +60,7 @@ export async function makeFirstConfig(
   fileName: string,
   signal: AbortSignal,
 ): Promise<FirstConfig> {
-  const etcd = await findEtcd(input.target, {
+  const etcd = await findHostEtcd(input.target, {
     parseYaml: parseEtcdConfigFile,
     systemctl: input.systemctl ?? 'systemctl',
     signal,
@@ -92,13 +93,13 @@ interface Notes {
 
 /** kubeadm never updates `--initial-cluster`, so for a static pod the database is the better source. */
 async function findMembers(
-  { pid, staticPod, settings: { dataDir } }: FoundEtcd,
+  { pid, staticPod, container, settings: { dataDir } }: FoundEtcd,
   draft: ConfigDraft,
   notes: Notes,
   signal: AbortSignal,
 ): Promise<Members | undefined> {
   const asking = staticPod === undefined ? notes : { found: notes.found, unknown: [] };
-  const asked = pid === undefined ? undefined : await askMembers(draft, asking, signal);
+  const asked = pid === undefined ? undefined : await askMembers(draft, container, asking, signal);
   if (asked !== undefined || staticPod === undefined || dataDir === undefined) return asked;
   const stored = readStoredMembers(dataDir);
   if (stored === undefined)
@@ -113,12 +114,14 @@ async function findMembers(
 /** Reads the current members. They can differ from `--initial-cluster`. */
 async function askMembers(
   { etcd: { endpoint, tls } }: ConfigDraft,
+  container: FoundEtcd['container'],
   notes: Notes,
   signal: AbortSignal,
 ): Promise<Members | undefined> {
   if (endpoint === undefined) return undefined;
   const { caFile, ...rest } = tls ?? {};
-  const options = { endpoint, requestTimeoutMs: ASK_TIMEOUT_MS };
+  const findAddress = container && (() => Promise.resolve(container.address ?? ''));
+  const options = { endpoint, findAddress, requestTimeoutMs: ASK_TIMEOUT_MS };
   try {
     const client = connectEtcd(caFile === undefined ? options : { ...options, tls: { caFile, ...rest } });
     try {

@@ -14,6 +14,7 @@ import { snapshotAheadText, type SnapshotAhead } from '../../health/advice/find-
 import { coveredText, rangeText, timeGapsOf, timeRangesOf } from '../../health/assessment/covered-text.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { riskText } from '../../health/assessment/writes-at-risk.ts';
+import { BY_HAND_TEXT } from '../../host/supervisor/backups-only.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { operationBlock } from '../restore/operation-block.ts';
 import type { RunInSession, Session } from '../session.ts';
@@ -180,6 +181,7 @@ function etcdFields(etcd: AgentStatus['etcd'], paint: Paint): (readonly [string,
     ['quorum', quorumOf(etcd, paint)],
     ['problem', etcd.problem],
     ['DATA LOST', etcd.snapshotAhead && paint('red', dataLostText(etcd.snapshotAhead, etcd.revision))],
+    ['restore', etcd.restoresByHand === true ? BY_HAND_TEXT : undefined],
     ['held by', etcd.heldBy],
     ['endpoint', `${version}${etcd.endpoint}`],
     ['member', memberOf(etcd)],

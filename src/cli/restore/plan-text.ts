@@ -9,6 +9,7 @@ import {
   type PlanDecision,
   type PlanHost,
   type RestorePlan,
+  type StepByHand,
 } from '../../formats/restore-plan.ts';
 import { runsPlan } from '../../health/advice/advice.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
@@ -17,6 +18,7 @@ import { pointLines } from '../snapshot/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
+import { verbatim } from '../terminal/printable.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatTaken, formatTime } from '../terminal/times.ts';
 import { lostKeysLines } from './lost-keys-text.ts';
@@ -71,11 +73,24 @@ function alternatives({ measured }: RestorePlan, paint: Paint): string[] {
 
 /** The lines below a plan that is only shown. `command` is the start of the command line for this agent. */
 export function planNextStep(plan: OperationPlan, command: string): string[] {
+  if (plan.measured.byHand !== undefined) return byHandText(plan.measured.byHand.steps);
   return [
     '',
     'Nothing has been changed. To run this plan:',
     // Scripts read the complete hash from this line.
     `  ${commandText({ name: 'restore run', options: { '--confirm': plan.hash } }, command)}`,
+  ];
+}
+
+function byHandText(steps: readonly StepByHand[]): string[] {
+  return [
+    '',
+    'Nothing has been changed. This restore is by hand, as root. Stop if a command fails:',
+    ...steps.flatMap(({ host, what, commands }, at) => [
+      '',
+      `${at + 1}. ${host === undefined ? 'Then' : `On ${host},`} ${what}${commands.length === 0 ? '.' : ':'}`,
+      ...indent(verbatim(commands)),
+    ]),
   ];
 }
 
@@ -102,7 +117,7 @@ function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): s
     ['keys', snapshot.keyCount === undefined ? 'unknown' : formatCount(snapshot.keyCount)],
     ['size', formatBytes(snapshot.sizeBytes)],
     ['grade', GRADES[snapshot.grade] ?? snapshot.grade],
-    ['test restore', testRestoreText(decided)],
+    ['test restore', measured.byHand === undefined ? testRestoreText(decided) : undefined],
     ['sha256', snapshot.sha256],
     ['cluster', snapshot.clusterId ?? 'unknown'],
     ['etcd', snapshot.etcdVersion ?? 'unknown'],
@@ -131,7 +146,12 @@ function clusterLines({ decided, measured }: RestorePlan): string[] {
   return formatFields([
     ['token', decided.clusterToken],
     ['members', `${members}; ${toleranceText(measured.faultTolerance)}`],
-    ['revision', revisionText(decided)],
+    [
+      'revision',
+      measured.byHand?.raisesRevision === false
+        ? `${formatCount(decided.snapshot.revision)}, not raised`
+        : revisionText(decided),
+    ],
     ['replaces', decided.supersedes === undefined ? 'unknown' : `cluster ${decided.supersedes.clusterId}`],
     ...decided.without.map((dead) => ['without', deadHost(dead)] as const),
     ...alarmFields(decided),

@@ -5,6 +5,7 @@ import { formatCount } from '../../base/units.ts';
 import { planHashBeginning } from '../../formats/plan-hash.ts';
 import { isUndo, type OperationPlan, type UndoPlan } from '../../formats/restore-plan.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
+import { backupsOnly } from '../../host/supervisor/backups-only.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
@@ -34,11 +35,7 @@ export function addRestoreCommands(program: Command, run: RunInSession): void {
     .option('--undo <operation>', 'plan to undo this finished restore')
     .action((options: ShowOptions, command: Command) =>
       run(command, async (session) => {
-        const plan = await planToShow(session, options);
-        session.print(plan, (made, paint) => [
-          ...planText(made, paint),
-          ...planNextStep(made, session.commandPrefix),
-        ]);
+        printPlan(session, await planToShow(session, options));
         return 0;
       }),
     );
@@ -125,8 +122,29 @@ async function makeUndoPlan(
 
 async function runRestore(session: Session, options: RunOptions): Promise<number> {
   if (options.confirm !== undefined) return await runPlan(session, confirmedHash(options.confirm, options));
-  requireTerminal(session, 'restore plan', givenPlanFlags(options).length > 0);
-  return await confirmAndRun(session, await makePlan(session, options));
+  const requirePrompt = (): void => {
+    requireTerminal(session, 'restore plan', givenPlanFlags(options).length > 0);
+  };
+  if (!session.canAsk && !(await restoresByHand(session))) requirePrompt();
+  const plan = await makePlan(session, options);
+  const { byHand } = plan.measured;
+  if (byHand !== undefined) {
+    printPlan(session, plan);
+    throw backupsOnly(byHand.because.join(', '));
+  }
+  requirePrompt();
+  return await confirmAndRun(session, plan);
+}
+
+async function restoresByHand(session: Session): Promise<boolean> {
+  return (await session.call('status', {}).catch(() => undefined))?.etcd.restoresByHand === true;
+}
+
+function printPlan(session: Session, plan: OperationPlan): void {
+  session.print(plan, (made, paint) => [
+    ...planText(made, paint),
+    ...planNextStep(made, session.commandPrefix),
+  ]);
 }
 
 async function runPlan(session: Session, planHash: string): Promise<number> {

@@ -4,14 +4,15 @@ import { AgentError } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { parseConfig } from '../../host/config/load-config.ts';
+import type { FormerSigners } from '../../host/config/parse-kit.ts';
 import type { EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { isRecoveryFile } from '../../host/identity/recovery-file.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { FUTURE_IDENTITY, makeFirstConfig, type FirstConfig } from '../host/config-init.ts';
 import { configPathFor } from '../host/config-path.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
-import type { FormerSigners } from '../../host/config/parse-kit.ts';
 import { applyOffsiteOptions, type OffsiteOptions } from './offsite-options.ts';
 import type { ConfigToWrite } from './offsite-settings.ts';
 
@@ -19,6 +20,8 @@ import type { ConfigToWrite } from './offsite-settings.ts';
 export interface ConfigOptions extends OffsiteOptions {
   readonly unit?: string;
   readonly manifest?: string;
+  readonly container?: string;
+  readonly backupsOnly?: boolean;
   readonly name?: string;
   readonly ca?: string;
   readonly cert?: string;
@@ -44,6 +47,11 @@ export async function chooseConfig(
   signal: AbortSignal,
 ): Promise<ChosenConfig> {
   const chosen = { ...(await readOrMake(session, options, signal)), extraFiles: [], missingSecrets: [] };
+  if (options.backupsOnly === true && configuredKind(chosen.config).controlsEtcd)
+    throw new AgentError(
+      'USAGE',
+      `${chosen.path} lets the agent control etcd. Set \`supervisor.kind: none\` there, and run \`lifeboat init\``,
+    );
   return await applyOffsiteOptions(session, chosen, options);
 }
 
@@ -62,6 +70,7 @@ async function readOrMake(
   const made = await makeFirstConfig(
     {
       target,
+      ...(options.backupsOnly === true ? { supervisor: 'none' } : {}),
       ...(options.name === undefined ? {} : { agentName: options.name }),
       ...(meshTls === undefined ? {} : { meshTls }),
     },
@@ -72,8 +81,11 @@ async function readOrMake(
   return (await pathExists(ownPath)) ? await existing(ownPath, wanted) : created(ownPath, made);
 }
 
-function targetOf({ surroundings }: Session, { unit, manifest }: ConfigOptions): EtcdTarget {
-  if (manifest === undefined) return unit === undefined ? {} : { unit };
+function targetOf({ surroundings }: Session, { unit, manifest, container }: ConfigOptions): EtcdTarget {
+  if (manifest === undefined)
+    return { ...(unit !== undefined && { unit }), ...(container !== undefined && { container }) };
+  if (container !== undefined)
+    throw new AgentError('USAGE', 'give either --manifest or --container, not both');
   if (unit !== undefined) throw new AgentError('USAGE', 'give either --manifest or --unit, not both');
   return { manifest: resolve(surroundings.workingDirectory, manifest) };
 }
@@ -89,7 +101,7 @@ function requireSupported({ pid, contained, isOrdinaryPod, staticPod, unknown }:
   if (!contained) return;
   throw new AgentError(
     'SETUP_REFUSED',
-    `etcd in a container is not supported, apart from kubeadm's static pod, and process ${pid ?? '?'} runs in a container. With your own commands to stop and start it, you can use \`supervisor.kind: command\``,
+    `process ${pid ?? '?'} runs in a container that neither Docker nor Podman shows to root, and such a container is not supported. With your own commands to stop and start it, you can use \`supervisor.kind: command\``,
   );
 }
 
@@ -118,13 +130,19 @@ async function existing(
 }
 
 function created(path: string, { etcd, yaml, draft, problems, unknown }: FirstConfig): PlainConfig {
-  requireSupported(etcd);
+  if (etcd.container === undefined) requireSupported(etcd);
   const remarks = [...unknown, ...draft.open.map(({ key, why }) => `${key}: ${why}`)];
   if (problems.length > 0) {
     const message = `the settings of etcd are not enough for a configuration:\n${[...remarks, ...problems].join('\n')}`;
     throw new AgentError('SETUP_REFUSED', message);
   }
-  return { path, config: parseConfig(yaml, path, { identity: FUTURE_IDENTITY }), newText: yaml, remarks };
+  const config = parseConfig(yaml, path, { identity: FUTURE_IDENTITY });
+  if (etcd.container?.whyNoRestore !== undefined && configuredKind(config).controlsEtcd)
+    throw new AgentError(
+      'SETUP_UNSUPPORTED',
+      `the container ${etcd.container.name} ${etcd.container.whyNoRestore}. Run it without that option, or use \`lifeboat init --backups-only\``,
+    );
+  return { path, config, newText: yaml, remarks };
 }
 
 function certificatesOf({ surroundings }: Session, { ca, cert, key }: ConfigOptions) {

@@ -59,6 +59,8 @@ function withSetupOptions(command: Command): Command {
   return command
     .option('--unit <unit>', 'systemd unit of the etcd, if several run; it may be stopped')
     .option('--manifest <file>', 'manifest of the static pod of the etcd, if several run')
+    .option('--container <name>', 'container of the etcd, if several run; it may be stopped')
+    .option('--backups-only', 'never stop or start etcd; a restore of the cluster is then by hand')
     .option('--name <name>', 'name of the agent (default: the host name in the peer URL)')
     .option('--s3-credentials <file>', 'credentials of the bucket, as in ~/.aws/credentials')
     .option('--yes', 'do not prompt')

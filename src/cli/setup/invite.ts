@@ -1,7 +1,8 @@
 import { AgentError } from '../../base/agent-error.ts';
-import { shellWord } from '../../base/shell-word.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import { shellCommand } from '../../base/shell-word.ts';
 import type { ControlParams } from '../../formats/control.ts';
+import type { Config } from '../../host/config/config-schema.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
 import { askYesOrNo } from '../terminal/confirm.ts';
@@ -102,7 +103,9 @@ async function issue(session: Session, request: TokenRequest, signal: AbortSigna
     const message = `other hosts cannot reach this agent, because it listens on ${address}. Set mesh.listen to 0.0.0.0:7400 and etcd.peerUrls to the URLs that the other members use. Then run \`lifeboat init\` here`;
     throw new AgentError('CONFIG_INVALID', message);
   }
-  const command = `lifeboat join ${shellWord(address)} ${shellWord(token)}`;
+  const config = await readConfig(session.configFile, { toleratesMixture: true });
+  const options = configuredKind(config).controlsEtcd ? [] : ['--backups-only'];
+  const command = shellCommand(['lifeboat', 'join', address, token, ...options]);
   return { command, expiresAt, ...(request.replaceKey ? { replacesKey: true } : {}) };
 }
 

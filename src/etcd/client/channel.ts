@@ -1,9 +1,9 @@
-import { isIP } from 'node:net';
 import { ChannelCredentials, Client, type ChannelOptions } from '@grpc/grpc-js';
+import { isIP } from 'node:net';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { readPemFile } from '../../base/files/input-file.ts';
 import type { EtcdConnectionOptions, EtcdTlsFiles } from './connection-options.ts';
-import { parseEndpoint } from './endpoint.ts';
+import { parseEndpoint, presentEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
 
 /**
@@ -43,7 +43,7 @@ const BY_PURPOSE: Record<ChannelPurpose, ChannelOptions> = {
  *   `CONFIG_INVALID` for an invalid endpoint.
  */
 export async function openChannel(options: EtcdConnectionOptions, purpose: ChannelPurpose): Promise<Client> {
-  const { target, secure, host } = parseEndpoint(options.endpoint);
+  const { target, secure, host } = parseEndpoint(await presentEndpoint(options));
   const common = { ...COMMON, ...BY_PURPOSE[purpose] };
   if (!secure) return new Client(target, ChannelCredentials.createInsecure(), common);
   const expectedName = options.tls?.serverName ?? host;

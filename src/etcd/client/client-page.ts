@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { readPemFile } from '../../base/files/input-file.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
-import { parseEndpoint } from './endpoint.ts';
+import { parseEndpoint, presentEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
 
 /** A page that a member serves on its client URL beside gRPC. */
@@ -24,7 +24,7 @@ export async function readClientPage(
   { path, maxBytes }: ClientPage,
   signal: AbortSignal,
 ): Promise<string> {
-  const { target, secure, host } = parseEndpoint(options.endpoint);
+  const { target, secure, host } = parseEndpoint(await presentEndpoint(options));
   const limited = orTimeout(signal, options.requestTimeoutMs);
   const request = { ...addressOf(target, host), path, signal: limited, agent: false };
   return await textOf(secure ? await overTls(request, options, host) : await plainly(request), maxBytes);

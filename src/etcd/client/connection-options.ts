@@ -8,6 +8,8 @@ export interface EtcdConnectionOptions {
    * with TLS.
    */
   readonly endpoint: string;
+  /** Returns the present IPv4 address for the host `CONTAINER_HOST` in the endpoint. */
+  readonly findAddress?: ((signal: AbortSignal) => Promise<string>) | undefined;
   readonly tls?: EtcdTlsFiles;
   readonly auth?: EtcdAuth;
   /**

@@ -1,15 +1,16 @@
-import { stat } from 'node:fs/promises';
 import type { Client } from '@grpc/grpc-js';
+import { stat } from 'node:fs/promises';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { openChannel } from './channel.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
+import { presentEndpoint } from './endpoint.ts';
 
-/** The shared channel for small calls. Opens a new channel when a certificate file changes. */
+/** The shared channel for small calls. Opens a new channel when the address or a certificate file changes. */
 export class CurrentChannel {
   readonly #options: EtcdConnectionOptions;
-  #open: { readonly channel: Client; readonly filesSeen: string } | undefined;
+  #open: { readonly channel: Client; readonly fingerprint: string } | undefined;
   readonly #turns = new OneAtATime();
   #closed = false;
 
@@ -35,11 +36,12 @@ export class CurrentChannel {
 
   async #getInTurn(): Promise<Client> {
     this.#requireOpen();
-    const filesSeen = await certificateFingerprint(this.#options);
-    if (this.#open?.filesSeen === filesSeen) return this.#open.channel;
-    const channel = await openChannel(this.#options, 'calls');
+    const endpoint = await presentEndpoint(this.#options);
+    const fingerprint = `${endpoint} ${await certificateFingerprint(this.#options)}`;
+    if (this.#open?.fingerprint === fingerprint) return this.#open.channel;
+    const channel = await openChannel({ ...this.#options, endpoint }, 'calls');
     this.#open?.channel.close();
-    this.#open = { channel, filesSeen };
+    this.#open = { channel, fingerprint };
     if (this.#closed) this.close();
     this.#requireOpen();
     return channel;

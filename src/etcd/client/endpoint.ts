@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { AgentError } from '../../base/agent-error.ts';
+import type { EtcdConnectionOptions } from './connection-options.ts';
 
 /** A client URL of etcd in the format of gRPC. */
 interface Endpoint {
@@ -32,4 +33,17 @@ export function parseEndpoint(endpoint: string): Endpoint {
   const host = bracketed.replace(/^\[|\]$/g, '');
   const resolver = { 0: 'dns', 4: 'ipv4', 6: 'ipv6' }[isIP(host)] ?? 'dns';
   return { target: `${resolver}:${bracketed}:${port}`, secure: scheme.toLowerCase() === 'https', host };
+}
+
+/** Stands for the address of etcd's container, which can change with each start. */
+export const CONTAINER_HOST = 'container';
+
+/** Returns the URL to connect to now. @throws {AgentError} `ETCD_UNREACHABLE` */
+export async function presentEndpoint({
+  endpoint,
+  findAddress,
+  requestTimeoutMs,
+}: EtcdConnectionOptions): Promise<string> {
+  if (findAddress === undefined || parseEndpoint(endpoint).host !== CONTAINER_HOST) return endpoint;
+  return endpoint.replace(CONTAINER_HOST, await findAddress(AbortSignal.timeout(requestTimeoutMs)));
 }

@@ -10,6 +10,7 @@ import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
 import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
+import { BY_HAND_TEXT } from '../../host/supervisor/backups-only.ts';
 import { checkPeerNames } from './check-peer-names.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
@@ -18,7 +19,7 @@ import { checkDirectory } from './checks/data.ts';
 import { checkMember, memberIsDown, runningProcess, stoppedProcess } from './checks/member.ts';
 import { checkSettings, SETTINGS_HINT } from './checks/settings.ts';
 import { checkFiles, checkFreshness, checkMethod } from './checks/snapshots.ts';
-import { checkRetention, mostKept, checkSpace, type SpaceFacts } from './checks/space.ts';
+import { checkRetention, checkSpace, mostKept, type SpaceFacts } from './checks/space.ts';
 import { checkHold, checkRejoin, checkVisibility } from './checks/supervisor.ts';
 import type { EtcdFacts } from './collect-etcd-facts.ts';
 import { ownUser, type CheckGroup, type DoctorContext } from './context.ts';
@@ -147,12 +148,18 @@ async function certificateCheck({ config, clock }: DoctorContext): Promise<Check
 
 async function directoryChecks({ config, agent }: DoctorContext, { pid }: EtcdFacts): Promise<Check[]> {
   const { dataDir, walDir } = config.etcd;
-  const writeTest = agent?.activeOperation === undefined;
+  const { controlsEtcd, container } = configuredKind(config);
+  const writeTest = controlsEtcd && agent?.activeOperation === undefined;
   const facts = [
     await probeDirectory(dataDir, { kind: 'data', writeTest }),
     ...(walDir === undefined ? [] : [await probeDirectory(walDir, { kind: 'wal', writeTest })]),
   ];
-  return facts.flatMap((directory) => checkDirectory(directory, pid !== undefined));
+  return facts.flatMap((directory) =>
+    checkDirectory(directory, pid !== undefined, {
+      onlyReads: !controlsEtcd,
+      isVolume: container !== undefined,
+    }),
+  );
 }
 
 async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortSignal): Promise<Check> {
@@ -160,6 +167,8 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
   if ('unavailable' in supervisor) return skipped(id, supervisor.unavailable);
   try {
     await supervisor.check(signal);
+    if (!configuredKind(config).controlsEtcd)
+      return { ...ok(id, 'the agent only makes backups'), hint: `With this setting, ${BY_HAND_TEXT}.` };
     return ok(id, `user ${ownUser()} can stop, hold and start ${configuredKind(config).etcdName}`);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
@@ -188,6 +197,7 @@ async function rejoinCheck({ config, agent }: DoctorContext, signal: AbortSignal
   // The answer depends on the rights of the agent.
   if (agent === undefined) return skipped(id, 'the agent is not running');
   if (config.mesh.peers.length === 0) return skipped(id, 'this agent has no peers');
+  if (!configuredKind(config).controlsEtcd) return skipped(id, 'the agent only makes backups');
   try {
     await configuredKind(config).launchForJoin(signal);
     return checkRejoin(undefined);

@@ -2,17 +2,19 @@ import { messageOf } from '../../base/agent-error.ts';
 import { MAX_SECRET_BYTES, readUpTo, withoutByteOrderMark } from '../../base/files/input-file.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
+import { presentEndpoint } from '../../etcd/client/endpoint.ts';
 import { idToHex } from '../../etcd/client/wire-numbers.ts';
 import type { FenceStatus } from '../../formats/control.ts';
 import type { HostVitals, MemberVitals } from '../../formats/host-vitals.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { findKeptEtcdctl } from '../../host/discovery/kept-program.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { isNearlyFull } from '../advice/space-problems.ts';
 import type { MemberReading } from './read-member.ts';
 
 /** Where the vitals of a host come from. Only a running agent knows the optional ones. */
 export interface VitalsSources {
-  readonly config: Pick<Config, 'agent' | 'etcd' | 'snapshots'>;
+  readonly config: Pick<Config, 'agent' | 'etcd' | 'snapshots' | 'supervisor'>;
   readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'quotaBytes'>;
   readonly audit?: HostVitals['audit'];
   readonly disagreement?: HostVitals['disagreement'];
@@ -34,12 +36,13 @@ export async function readVitals(
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
   return {
-    access: { ...(await accessOf(config.etcd)), etcdctl: await findKeptEtcdctl(config.agent.stateDir) },
+    access: { ...(await accessOf(config)), etcdctl: await findKeptEtcdctl(config.agent.stateDir) },
     member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
     disagreement,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
     conflict: conflictOf(fence),
     hasOffsiteStore: config.snapshots.offsite !== undefined,
+    ...(configuredKind(config).controlsEtcd ? {} : { restoresByHand: true }),
     offsite,
     log: config.snapshots.log && {},
   };
@@ -50,11 +53,14 @@ function conflictOf(fence: VitalsSources['fence']): HostVitals['conflict'] {
   return { state: fence.state, operations: fence.operations, clusterId: fence.clusterId };
 }
 
-async function accessOf({
-  endpoint,
-  tls,
-  auth,
-}: VitalsSources['config']['etcd']): Promise<HostVitals['access']> {
+async function accessOf(config: VitalsSources['config']): Promise<HostVitals['access']> {
+  const { tls, auth, requestTimeoutSeconds } = config.etcd;
+  const connection = {
+    ...config.etcd,
+    ...configuredKind(config).container,
+    requestTimeoutMs: requestTimeoutSeconds * 1000,
+  };
+  const endpoint = await presentEndpoint(connection).catch(() => connection.endpoint);
   return { endpoint, tls, auth: auth && { ...auth, isFromWindows: await isFromWindows(auth.passwordFile) } };
 }
 

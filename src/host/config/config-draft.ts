@@ -1,3 +1,5 @@
+import type { ContainerSettings } from './sections/supervisor.ts';
+
 /**
  * The content of a new configuration file: detected values, and keys that the operator must
  * complete.
@@ -59,7 +61,19 @@ interface DraftTls {
 }
 
 type DraftSupervisor =
-  | { readonly kind: 'systemd'; readonly unit: string; readonly systemctl?: string }
+  | {
+      readonly kind: 'systemd';
+      readonly unit: string;
+      readonly systemctl?: string | undefined;
+      readonly container?: ContainerSettings | undefined;
+    }
+  | { readonly kind: 'container'; readonly container: ContainerSettings }
+  | {
+      readonly kind: 'none';
+      readonly unit: string | undefined;
+      readonly manifest: string | undefined;
+      readonly container: ContainerSettings | undefined;
+    }
   | { readonly kind: 'process'; readonly command: readonly string[] }
   /** `kubelet` has the keys that differ from their defaults. */
   | {

@@ -1,5 +1,6 @@
 import { stringify } from 'yaml';
 import type { ConfigDraft } from './config-draft.ts';
+import type { ContainerSettings } from './sections/supervisor.ts';
 
 /**
  * Returns a draft as the text of a configuration file. Keys that the operator must complete have a
@@ -70,6 +71,23 @@ function supervisorLines({ supervisor, open }: ConfigDraft): string[] {
         '  kind: systemd',
         ...entry('unit', supervisor.unit),
         ...entry('systemctl', supervisor.systemctl),
+        ...containerLines(supervisor.container),
+      ];
+    case 'container':
+      return [
+        'supervisor:',
+        '  kind: container',
+        ...entry('engine', supervisor.container.engine),
+        ...entry('name', supervisor.container.name),
+      ];
+    case 'none':
+      return [
+        '# The agent never stops or starts etcd. A restore of the cluster is by hand.',
+        'supervisor:',
+        '  kind: none',
+        ...entry('unit', supervisor.unit),
+        ...entry('manifest', supervisor.manifest),
+        ...containerLines(supervisor.container),
       ];
     case 'process':
       return [
@@ -100,6 +118,15 @@ function supervisorLines({ supervisor, open }: ConfigDraft): string[] {
         ...listLines(supervisor.command).map((line) => `#${line}`),
       ];
   }
+}
+
+function containerLines(container: ContainerSettings | undefined): string[] {
+  if (container === undefined) return [];
+  return [
+    '  container:',
+    ...entry('engine', container.engine, '    '),
+    ...entry('name', container.name, '    '),
+  ];
 }
 
 function meshLines({ mesh, open }: ConfigDraft): string[] {

@@ -4,6 +4,9 @@ import { configFileOf, type EtcdLaunch } from './launch.ts';
 import { settingsOnHost } from './pod-etcd.ts';
 import { toHostByMounts } from './pod-process.ts';
 
+export const UNKNOWN_ENGINE =
+  'runs in a container: its ports can differ on the host, and it needs `supervisor.kind: command`';
+
 /** Whether a process has other files than the host at one of these paths. */
 export async function hasOwnPaths(pid: number, paths: readonly (string | undefined)[]): Promise<boolean> {
   const [inside, outside] = [await mountsOf(pid), await mountsOf('self')];
@@ -29,7 +32,7 @@ export async function etcdOfContainer(
     settings: isOnHost ? settings : { ...settings, dataDir: undefined },
     contained: true,
     unknown: [
-      `process ${pid} runs in a container: its ports can differ on the host, and it needs \`supervisor.kind: command\``,
+      `process ${pid} ${UNKNOWN_ENGINE}`,
       ...unmapped.map((path) => `the container of process ${pid} has ${path} on no volume of this host`),
     ],
   };

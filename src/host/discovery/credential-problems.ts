@@ -31,7 +31,8 @@ export async function findCredentialProblems(connections: Connections): Promise<
   const { agent, etcd, hasTlsPeers, nowMs } = connections;
   try {
     if (agent.auth !== undefined) await readPassword(agent.auth.passwordFile);
-    (await openChannel(agent, 'calls')).close();
+    // This only loads the certificates, so a stopped container needs no address.
+    (await openChannel({ ...agent, findAddress: undefined }, 'calls')).close();
   } catch (error) {
     return [messageOf(error)];
   }

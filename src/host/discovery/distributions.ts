@@ -14,17 +14,30 @@ export interface HostTraces {
   readonly osRelease: string;
 }
 
-const DIRECTORIES = [
-  '/var/lib/rancher/rke2',
-  '/var/lib/rancher/k3s',
-  '/etc/rancher/rke2',
-  '/etc/rancher/k3s',
+const DIRECTORIES: Readonly<Record<string, Distribution>> = {
+  '/var/lib/rancher/rke2': 'RKE2',
+  '/var/lib/rancher/k3s': 'k3s',
+  '/etc/rancher/rke2': 'RKE2',
+  '/etc/rancher/k3s': 'k3s',
+  '/var/lib/k0s': 'k0s',
+  '/etc/kubernetes/static-pod-resources/etcd-certs': 'OpenShift',
+};
+
+/** In the paths and flags of etcd or of the kubelet. */
+const PATHS: readonly (readonly [RegExp, Distribution])[] = [
+  [/\/rancher\/rke2\/|\/agent\/pod-manifests(\/|$)/, 'RKE2'],
+  [/\/system\/secrets\/etcd\//, 'Talos'],
+  [/\/k0s\/(pki|etcd|bin)(\/|$)/, 'k0s'],
+  [/\/kubernetes\/(static-pod-(certs|resources)\/|manifests\/etcd-pod\.yaml$)/, 'OpenShift'],
 ];
 
 const OWN_TOOLS = {
   RKE2: 'It takes its own snapshots: see `rke2 etcd-snapshot --help`',
   k3s: 'It takes its own snapshots: see `k3s etcd-snapshot --help`',
   Talos: 'It takes its own snapshots: see `talosctl etcd snapshot --help`',
+  k0s: 'It makes its own backups: see `k0s backup --help`',
+  OpenShift:
+    'It makes its own backups: run `/usr/local/bin/cluster-backup.sh DIRECTORY` on a control plane node',
 };
 
 type Distribution = keyof typeof OWN_TOOLS;
@@ -49,11 +62,12 @@ export function describeDistribution({ processes, directories, osRelease }: Host
     const name = distributionOfCommand(argv);
     if (name !== undefined) return say(name, `process ${pid}: ${argv.join(' ').trim().slice(0, 120)}`);
   }
-  const [directory] = directories;
-  return directory === undefined ? undefined : say(directory.endsWith('rke2') ? 'RKE2' : 'k3s', directory);
+  const [directory = ''] = directories;
+  const name = DIRECTORIES[directory];
+  return name && say(name, directory);
 }
 
-/** RKE2 and Talos run static pods, too. They write the manifests themselves. */
+/** RKE2, Talos and OpenShift run static pods, too. They write the manifests themselves. */
 export function isOfDistribution(pathsAndFlags: readonly string[]): boolean {
   return distributionOfCommand(['', ...pathsAndFlags]) !== undefined;
 }
@@ -63,10 +77,9 @@ function distributionOfCommand([program = '', ...flags]: readonly string[]): Dis
   const name = basename(program.split(' ')[0] ?? '');
   if (/^k3s(-server|-agent)?$/.test(name)) return 'k3s';
   if (name === 'rke2') return 'RKE2';
-  const has = (pattern: RegExp): boolean => flags.some((flag) => pattern.test(flag));
+  if (name === 'k0s') return 'k0s';
   if (!['', 'etcd', 'kubelet'].includes(name)) return undefined;
-  if (has(/\/rancher\/rke2\/|\/agent\/pod-manifests(\/|$)/)) return 'RKE2';
-  return has(/\/system\/secrets\/etcd\//) ? 'Talos' : undefined;
+  return PATHS.find(([pattern]) => flags.some((flag) => pattern.test(flag)))?.[1];
 }
 
 async function readTraces(): Promise<HostTraces> {
@@ -76,7 +89,8 @@ async function readTraces(): Promise<HostTraces> {
     const argv = await commandLineOf(pid);
     if (basename(argv[0] ?? '') === 'etcd' || (await sharesProcessIds(pid))) processes.push({ pid, argv });
   }
-  const exist = await Promise.all(DIRECTORIES.map((path) => pathExists(path).catch(() => false)));
+  const known = Object.keys(DIRECTORIES);
+  const exist = await Promise.all(known.map((path) => pathExists(path).catch(() => false)));
   const osRelease = (await readTextIfPresent('/etc/os-release').catch(() => '')) ?? '';
-  return { processes, directories: DIRECTORIES.filter((_, index) => exist[index]), osRelease };
+  return { processes, directories: known.filter((_, index) => exist[index]), osRelease };
 }

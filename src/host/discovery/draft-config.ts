@@ -25,7 +25,7 @@ export interface DraftContext {
   readonly node?: ControlPlaneNode | undefined;
   /** Set by the operator. Takes precedence over the discovered name. */
   readonly agentName?: string;
-  readonly supervisor?: 'systemd' | 'process';
+  readonly supervisor?: 'systemd' | 'process' | 'none';
   /** Set only when it is not the `systemctl` on PATH. */
   readonly systemctl?: string;
   /** Certificates for the connections between agents, if the operator has them. */
@@ -69,7 +69,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
       ...(etcd.owner === undefined ? {} : { owner: etcd.owner }),
       ...(tls === undefined ? {} : { tls }),
     },
-    supervisor: supervisorFor(etcd, seen, open),
+    supervisor: seen.supervisor === 'none' ? onlyWatched(etcd) : supervisorFor(etcd, seen, open),
     mesh: meshFor(etcd, seen, open),
     cron: EVERY_HALF_HOUR,
     keep: draftKeep(seen.disk, limitsOf(launch).quotaBytes),
@@ -126,6 +126,10 @@ function ownName({ settings }: FoundEtcd, { hostName, node }: DraftContext, open
   return 'host1';
 }
 
+function onlyWatched({ unit, staticPod, container }: FoundEtcd): ConfigDraft['supervisor'] {
+  return { kind: 'none', unit, manifest: staticPod?.manifest, container };
+}
+
 function supervisorFor(
   etcd: FoundEtcd,
   { supervisor, systemctl, node }: DraftContext,
@@ -143,9 +147,9 @@ function supervisorFor(
     return { kind: 'process', command };
   }
   const unit = etcd.unit ?? (supervisor === 'systemd' ? 'etcd.service' : undefined);
-  if (unit !== undefined) {
-    return { kind: 'systemd', unit, ...(systemctl === undefined ? {} : { systemctl }) };
-  }
+  const { container } = etcd;
+  if (unit !== undefined) return { kind: 'systemd', unit, systemctl, container };
+  if (container !== undefined) return { kind: 'container', container };
   open.push({
     key: 'supervisor',
     why: 'no systemd unit runs this etcd. Choose one of these, or `kind: command` (see config.example.yaml).',

@@ -16,7 +16,7 @@ const NIGHT_HOURS = 4;
  * @param otherNames - The names of the other members.
  */
 export function draftTestRestore(
-  { settings: { name }, program, contained, staticPod }: FoundEtcd,
+  { settings: { name }, program, contained, staticPod, container }: FoundEtcd,
   otherNames: readonly string[],
   disk: DiskFacts | undefined,
 ): DraftTestRestore {
@@ -25,8 +25,8 @@ export function draftTestRestore(
   // Between two snapshots, also after the jitter of ten minutes.
   const minute = spread < 128 ? 10 : 40;
   const cron = `${minute} ${1 + (spread % NIGHT_HOURS)} * * ${place % WEEK_DAYS}`;
-  // The agent keeps a copy of the program of a static pod.
-  if (program === undefined && (contained || staticPod === undefined))
+  // The agent keeps a copy of the program of a static pod or a container.
+  if ((program ?? container) === undefined && (contained || staticPod === undefined))
     return { cron, obstacle: 'no etcd program was found on this host. Set etcd.binary first' };
   // The scratch directory, a snapshot, and the next one.
   if (disk !== undefined && disk.freeBytes < 3 * (disk.databaseBytes ?? 0) + WAL_BYTES)

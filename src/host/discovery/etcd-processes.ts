@@ -97,7 +97,8 @@ async function rootIdentity(path: string): Promise<string> {
   return `${dev}:${ino}`;
 }
 
-function variablesIn(text: string): Record<string, string> {
+/** Parses `NAME=value` entries with a zero byte between them. */
+export function variablesIn(text: string): Record<string, string> {
   return Object.fromEntries(
     text.split('\0').flatMap((entry) => {
       const equals = entry.indexOf('=');

@@ -42,6 +42,8 @@ export interface EtcdTarget {
   readonly unit?: string;
   /** The manifest of a static pod. */
   readonly manifest?: string;
+  /** The name of a container. Only `findHostEtcd` reads it. */
+  readonly container?: string;
 }
 
 /**
@@ -49,11 +51,11 @@ export interface EtcdTarget {
  *
  * @throws {AgentError} `ETCD_NOT_FOUND`; `ETCD_AMBIGUOUS` with a list when several run;
  *   `FILE_UNREADABLE` for the configuration file of etcd; `SUPERVISOR_FAILED` when systemd does not
- *   report on the given unit; `SETUP_UNSUPPORTED` on k3s, RKE2 and Talos; `CANCELLED`.
+ *   report on the given unit; `SETUP_UNSUPPORTED` as `refuseDistribution`; `CANCELLED`.
  */
 export async function findEtcd(target: EtcdTarget, options: DiscoveryOptions): Promise<FoundEtcd> {
   if (target.pid !== undefined) return await etcdOfProcess(target.pid, options);
-  if (target.unit !== undefined) return await etcdOfUnit(fullName(target.unit), options);
+  if (target.unit !== undefined) return await etcdOfUnit(fullUnitName(target.unit), options);
   if (target.manifest !== undefined) return await etcdOfPod(target.manifest, options);
   return await onlyEtcd(options);
 }
@@ -109,8 +111,8 @@ async function onlyEtcdOfPod(
 /** Adds the manifest if the process is that of the static pod. */
 async function etcdOfProcess(pid: number, options: DiscoveryOptions): Promise<FoundEtcd> {
   const running = await runningEtcd(pid, options);
-  if ((await podOfProcess(pid))?.isStatic !== true) return running;
   if (isOfDistribution(running.launch.argv)) await refuseDistribution();
+  if ((await podOfProcess(pid))?.isStatic !== true) return running;
   const manifest = await findEtcdManifest();
   const ofPod = manifest === undefined ? undefined : await etcdOfPod(manifest, options);
   return ofPod?.pid === pid ? ofPod : running;
@@ -154,8 +156,10 @@ async function containedEtcd(
 
 /** Returns the running etcd of a static pod, or else the one that its manifest describes. */
 async function etcdOfPod(manifest: string, options: DiscoveryOptions): Promise<FoundEtcd> {
+  // The command in the manifest of OpenShift is a long script.
+  if (isOfDistribution([manifest])) await refuseDistribution();
   const written = await etcdOfManifest(manifest);
-  if (isOfDistribution([manifest, ...written.launch.argv])) await refuseDistribution();
+  if (isOfDistribution(written.launch.argv)) await refuseDistribution();
   for (const pid of await listEtcds()) {
     // Any user and any pod can start a process with the name and the flags of this etcd.
     if ((await podOfProcess(pid))?.isStatic !== true) continue;
@@ -417,6 +421,6 @@ async function complete(
   return { ...etcd, ...notes, launch, configFile: path, settings: settingsOf(launch) };
 }
 
-function fullName(unit: string): string {
+export function fullUnitName(unit: string): string {
   return unit.endsWith('.service') ? unit : `${unit}.service`;
 }

@@ -9,8 +9,16 @@ export interface FoundEtcd {
   readonly unit: string | undefined;
   /** Set if the kubelet runs etcd from this manifest. */
   readonly staticPod?: { readonly manifest: string; readonly image: string };
+  /** Set if Docker or Podman runs etcd. `listenClientUrls` are then those at which the host reaches it. */
+  readonly container?: {
+    readonly engine: 'docker' | 'podman';
+    readonly name: string;
+    readonly address: string | undefined;
+    /** The end of a sentence about the container. */
+    readonly whyNoRestore: string | undefined;
+  };
   readonly program: string | undefined;
-  /** The names of user and group: `user:group`. */
+  /** `user:group`, by their names. In a container, by their numbers. */
   readonly owner: string | undefined;
   /**
    * Its ports, and its paths outside of volumes, are those of a container. False for a static pod

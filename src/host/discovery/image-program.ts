@@ -8,7 +8,7 @@ import { readKubelet } from './kubelet.ts';
 
 const TIMEOUT_MS = 60_000;
 /** Where the images of Kubernetes, of etcd and of distributions have the program. */
-const DIRECTORIES = ['usr/local/bin', 'usr/bin', 'bin', 'opt/bitnami/etcd/bin'];
+export const PROGRAM_DIRECTORIES = ['usr/local/bin', 'usr/bin', 'bin', 'opt/bitnami/etcd/bin'];
 
 /**
  * Mounts an image of the kubelet read-only, and passes the path of its etcd to `use`. Downloads nothing. Needs containerd,
@@ -50,12 +50,15 @@ export function fullImageName(image: string): string {
 }
 
 async function programBelow(root: string, image: string): Promise<string> {
-  for (const directory of DIRECTORIES) {
+  for (const directory of PROGRAM_DIRECTORIES) {
     const path = join(root, directory, 'etcd');
     if (!(await pathExists(path))) continue;
     // An absolute link would lead to a file of the host.
     const real = await realpath(path).catch(() => '');
     if (isBelowAny(real, [root])) return real;
   }
-  throw new AgentError('COMMAND_NOT_FOUND', `the image ${image} has no etcd in /${DIRECTORIES.join(', /')}`);
+  throw new AgentError(
+    'COMMAND_NOT_FOUND',
+    `the image ${image} has no etcd in /${PROGRAM_DIRECTORIES.join(', /')}`,
+  );
 }

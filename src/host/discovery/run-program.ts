@@ -4,6 +4,7 @@ import { basename, dirname, isAbsolute } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
 import { runCommand, type CommandOptions, type CommandResult } from '../../base/run-command.ts';
+import { commandAs, userOfProgram } from './other-user.ts';
 import { readScript } from './passes-arguments.ts';
 
 /** Groups below this ID are created with the system, and only administrators are in them (Debian policy, 9.2.2). */
@@ -25,7 +26,8 @@ export async function runProgram(
   const key = args.at(-1) === '--version' ? await keyOfAnswer(program, args) : undefined;
   const known = key === undefined ? undefined : versionAnswers.get(key);
   if (known !== undefined) return known;
-  const result = await runCommand(program, args, { ...options, ...(as === undefined ? {} : { as }) });
+  const [file = '', ...words] = commandAs(userOfProgram(program), [program, ...args]);
+  const result = await runCommand(file, words, { ...options, ...(as === undefined ? {} : { as }) });
   if (key === undefined || result.exitStatus !== 0) return result;
   if (versionAnswers.size >= MAX_ANSWERS) versionAnswers.clear();
   versionAnswers.set(key, result);

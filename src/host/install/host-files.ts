@@ -17,6 +17,10 @@ export interface HostNeeds extends HostAbilities {
   readonly isRootByChoice: boolean;
   /** Set if the kubelet runs etcd. `lifeboat` is the command with its configuration. */
   readonly kubelet?: { readonly unit: string; readonly lifeboat: readonly string[] } | undefined;
+  /** The unit of the engine's API, if etcd runs in a container. */
+  readonly engineSocket?: string | undefined;
+  /** The agent does not control etcd, so the data of etcd is read-only for it. */
+  readonly onlyReads?: boolean;
   readonly controlSocket: string;
   /** The files that an earlier run wrote. */
   readonly existing: readonly string[];
@@ -71,15 +75,12 @@ export function agentDropInPath(agentUnit: string): string {
 
 function agentDropIn(needs: HostNeeds): TextFile[] {
   const path = agentDropInPath(needs.agentUnit);
-  const writable = writableRoots(needs.directories).filter((directory) => directory !== PACKAGED_DATA);
   const settings = [
-    ...(needs.kubelet !== undefined
-      ? staticPodSettings(needs)
-      : [...userSettings(needs), ...pathSettings(writable)]),
+    ...rightsSettings(needs),
     ...(needs.hasReliableNotify ? [] : settingsWithoutNotify(needs.controlSocket)),
   ];
   const helped = unitForHelper(needs);
-  const socket = helped === undefined ? undefined : `${helperNameOf(helped)}.socket`;
+  const socket = helped === undefined ? needs.engineSocket : `${helperNameOf(helped)}.socket`;
   const lines = [
     ...(socket === undefined ? [] : ['[Unit]', `Wants=${socket}`, `After=${socket}`]),
     ...(settings.length === 0 ? [] : ['[Service]', ...settings]),
@@ -88,6 +89,26 @@ function agentDropIn(needs: HostNeeds): TextFile[] {
   if (lines.length === 0 && !needs.existing.includes(path)) return [];
   return [{ path, text: HEAD + lines.map((line) => `${line}\n`).join('') }];
 }
+
+function rightsSettings(needs: HostNeeds): string[] {
+  const { kubelet, engineSocket, directories, onlyReads } = needs;
+  if (kubelet !== undefined) return staticPodSettings(needs);
+  const user = engineSocket === undefined ? userSettings(needs) : CONTAINER_USER;
+  if (onlyReads === true)
+    return [...user, 'ProtectHome=read-only', 'ReadWritePaths=', ...pathSettings(directories)];
+  // Who can use the engine can run anything as root. See also `staticPodSettings`.
+  if (engineSocket !== undefined) return [...user, ...loosePathSettings(directories)];
+  return [
+    ...user,
+    ...pathSettings(writableRoots(directories).filter((directory) => directory !== PACKAGED_DATA)),
+  ];
+}
+
+const CONTAINER_USER = [
+  'User=root',
+  "# KILL, SETUID and SETGID: to run the etcd of the container's image as another user.",
+  `${CAPABILITIES_OF_ROOT} ${CAPABILITIES_FOR_OTHER_USER}`,
+];
 
 /** Returns the path of the drop-in that runs `member check-data` before the kubelet. */
 export function kubeletDropInPath(unit: string): string {
@@ -123,14 +144,20 @@ function pathSettings(writable: readonly string[]): string[] {
  * manifests need no agent at boot.
  */
 function staticPodSettings({ directories }: HostNeeds): string[] {
-  const writable = directories
-    .filter((path) => PROTECTED.test(path))
-    .map((path) => (isBelow(path, KUBERNETES) ? KUBERNETES : path));
   return [
     'User=root',
     '# KILL: to end pods while the kubelet is down. SYS_ADMIN and @mount: to copy etcd from its image.',
     `${CAPABILITIES_OF_ROOT} CAP_KILL CAP_SYS_ADMIN`,
     'SystemCallFilter=@mount',
+    ...loosePathSettings(directories),
+  ];
+}
+
+function loosePathSettings(directories: readonly string[]): string[] {
+  const writable = directories
+    .filter((path) => PROTECTED.test(path))
+    .map((path) => (isBelow(path, KUBERNETES) ? KUBERNETES : path));
+  return [
     'ProtectSystem=full',
     'ProtectHome=read-only',
     'ReadWritePaths=',

@@ -64,9 +64,13 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const agentUnit = agentUnitOf(configFile);
   const isRootByChoice = (await hasSystemd()) && (await runsAsRootByChoice(agentUnit, signal));
   const account = isRootByChoice ? ROOT : etcdAccount;
-  const { agentNeeds, kubelet } = configuredKind(config);
+  const { agentNeeds, kubelet, container, controlsEtcd } = configuredKind(config);
   const { etcdUnit, directories: ofSupervisor } = agentNeeds;
-  const directories = [...writtenDirectoriesOf(config), ...ofSupervisor];
+  const directories = [
+    ...(controlsEtcd ? directoriesOf(config.etcd) : []),
+    ...writtenDirectoriesOf(config),
+    ...ofSupervisor,
+  ];
   if (etcdUnit !== undefined) await requireBus(account);
   const needs = {
     etcdUnit,
@@ -74,6 +78,8 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
     user: etcdAccount.user,
     isRootByChoice,
     directories,
+    engineSocket: container?.socketUnit,
+    onlyReads: !controlsEtcd,
     ...(await findAbilities(signal)),
     kubelet: kubelet && {
       unit: kubelet.unit,
@@ -164,10 +170,9 @@ function agentUnitOf(configFile: string): string {
   return name === 'config' ? 'lifeboat.service' : `lifeboat@${name}.service`;
 }
 
-function writtenDirectoriesOf({ etcd, snapshots, agent }: Config): string[] {
+function writtenDirectoriesOf({ snapshots, agent }: Config): string[] {
   const isOwn = isBelow(snapshots.directory, agent.stateDir);
   return [
-    ...directoriesOf(etcd),
     ...(isOwn ? [] : [snapshots.directory]),
     ...(snapshots.offsite?.directory === undefined ? [] : [snapshots.offsite.directory.path]),
   ];

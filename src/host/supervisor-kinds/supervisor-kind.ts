@@ -3,6 +3,7 @@ import type { NextStart } from '../discovery/check-next-start.ts';
 import type { EtcdTarget } from '../discovery/find-etcd.ts';
 import type { KeptProgram } from '../discovery/kept-program.ts';
 import type { EtcdLaunch } from '../discovery/launch.ts';
+import type { OtherUser } from '../discovery/other-user.ts';
 import type { Fence } from '../supervisor/hold-file.ts';
 import type { Supervisor, SupervisorContext } from '../supervisor/supervisor.ts';
 
@@ -25,6 +26,12 @@ export interface SupervisorKind {
   readonly etcdTarget: EtcdTarget;
   /** The program that tells which unit a process belongs to, by name or path. */
   readonly systemctl: string;
+  /** False if the agent may neither stop nor start etcd, nor write to its directories. */
+  readonly controlsEtcd: boolean;
+  /** Whether etcd can start without its data before the agent is asked. The agent then stops it. */
+  readonly startsUnasked: boolean;
+  /** `undefined` unless etcd runs in Docker or Podman. */
+  readonly container: ContainerAccess | undefined;
   /** Whether the agent is the parent of etcd. A reload then cannot change the kind or the data directory. */
   readonly isChildOfAgent: boolean;
   /** Whether a hold also stops the control plane of Kubernetes. The supervisor then has `controlPlane`. */
@@ -121,6 +128,13 @@ export interface KubeletStarts {
   fenceBeforeStart(fence: Fence, context: SupervisorContext): Promise<boolean>;
 }
 
+export interface ContainerAccess {
+  /** The systemd unit of the engine's API. */
+  readonly socketUnit: string;
+  /** @throws {AgentError} `ETCD_UNREACHABLE` while the container has no address. */
+  readonly findAddress: (signal: AbortSignal) => Promise<string>;
+}
+
 export interface AgentNeeds {
   /** The systemd unit that the agent starts, stops and holds, if there is one. */
   readonly etcdUnit: string | undefined;
@@ -132,6 +146,8 @@ export interface LaunchForJoin {
   readonly launch: EtcdLaunch;
   /** The command prefix that changes the user. Set if the agent runs as root and etcd does not. */
   readonly asUser: readonly string[];
+  /** In place of `asUser`, for the user of a container. */
+  readonly otherUser?: OtherUser;
 }
 
 export interface BootUnit {

@@ -101,6 +101,9 @@ export interface Supervisor {
    */
   start(signal: AbortSignal, options?: { readonly mayFoundCluster: boolean }): Promise<void>;
 
+  /** Present if a hold also blocks an etcd that the agent runs itself. `work` may start such an etcd. */
+  whileUnblocked?(work: () => Promise<void>): Promise<void>;
+
   /**
    * Blocks every start of etcd except `start`, until `release`. The hold survives crashes and
    * reboots. A running etcd continues. Replaces the hold of an older operation. Resolves when

@@ -1,9 +1,10 @@
-import { mkdir } from 'node:fs/promises';
+import { lchown, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { spawnDetached } from '../../base/spawn-detached.ts';
 import type { EtcdLimits } from '../../formats/restore-messages.ts';
+import { commandAs, userOfProgram, type OtherUser } from '../discovery/other-user.ts';
 import { endsWithin, identifyOrGone, signalEtcd, type DetachedEtcd } from '../supervisor/detached-etcd.ts';
 import { errorLines } from '../supervisor/error-lines.ts';
 import { lastLogLines } from '../supervisor/log-file.ts';
@@ -49,10 +50,16 @@ const KILL_TIMEOUT_MS = 10_000;
 export async function bootEtcd(options: BootOptions): Promise<TemporaryEtcd> {
   const { program, launcher, directory, dataDir, clock } = options;
   await mkdir(directory, { recursive: true, mode: 0o700 });
+  const user = userOfProgram(program, [dataDir]);
+  if (user !== undefined) {
+    await mkdir(dataDir, { recursive: true, mode: 0o700 });
+    for (const path of [directory, dataDir]) await handOver(path, user);
+  }
+  const flags = [...etcdFlags(dataDir, options.limits), ...(options.flags ?? [])];
   const logFile = join(directory, 'etcd.log');
   const startedAtMs = clock.now();
   const child = await spawnDetached({
-    command: [...launcher, program, ...etcdFlags(dataDir, options.limits), ...(options.flags ?? [])],
+    command: [...launcher, ...commandAs(user, [program, ...flags])],
     cwd: directory,
     logFile,
   });
@@ -67,8 +74,21 @@ export async function bootEtcd(options: BootOptions): Promise<TemporaryEtcd> {
       await signalEtcd(etcd, 'SIGTERM');
       return await endsWithin(etcd, STOP_TIMEOUT_MS, clock, signal);
     },
-    [Symbol.asyncDispose]: () => kill(etcd, clock),
+    [Symbol.asyncDispose]: async () => {
+      await kill(etcd, clock);
+      if (user !== undefined) await handOver(dataDir, { uid: 0, gid: 0 });
+    },
   };
+}
+
+/** Changes the owner of a tree from the top. Removes links, which root would follow later. */
+async function handOver(directory: string, owner: Pick<OtherUser, 'uid' | 'gid'>): Promise<void> {
+  await lchown(directory, owner.uid, owner.gid);
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) await handOver(path, owner);
+    else await (entry.isFile() ? lchown(path, owner.uid, owner.gid) : rm(path));
+  }
 }
 
 async function kill(etcd: DetachedEtcd, clock: Clock): Promise<void> {

@@ -3,8 +3,10 @@ import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { spawnDetached } from '../../base/spawn-detached.ts';
+import { commandAs, pathFor } from '../../host/discovery/other-user.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
 import { sendSignal } from '../../host/procfs/process-identity.ts';
+import type { LaunchForJoin } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import {
   endsWithin,
   identifyOrGone,
@@ -12,7 +14,6 @@ import {
   type DetachedEtcd,
 } from '../../host/supervisor/detached-etcd.ts';
 import { lastLogLines, logSizeBytes, rotateLog } from '../../host/supervisor/log-file.ts';
-import type { LaunchForJoin } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import { joinLaunch, type JoinSettings } from './join-launch.ts';
 
 /** How the agent starts etcd once to join a cluster. */
@@ -101,7 +102,7 @@ export async function stopLeftoverEtcd(
 
 async function spawn(
   { id, settings }: Joining,
-  { launch, asUser, stateDir, clock }: JoinEtcdOptions,
+  { launch, asUser, otherUser, stateDir, clock }: JoinEtcdOptions,
   logFile: string,
 ): Promise<DetachedEtcd> {
   const configPath = `${stateDir}/join-etcd.json`;
@@ -109,11 +110,14 @@ async function spawn(
   if (configFile !== undefined) await writeTextDurably(configPath, configFile);
   await rotateLog(logFile);
   const logFromByte = await logSizeBytes(logFile);
+  const variables = Object.entries(environment).map(
+    ([name, value]) => [name, otherUser && value !== undefined ? pathFor(otherUser, value) : value] as const,
+  );
   const child = await spawnDetached({
-    command: [...asUser, ...argv],
+    command: [...asUser, ...commandAs(otherUser, argv)],
     cwd: launch.workingDirectory ?? stateDir,
     logFile,
-    env: { ...NOT_FOR_ETCD, ...environment, [MARK]: id },
+    env: { ...NOT_FOR_ETCD, ...Object.fromEntries(variables), [MARK]: id },
   });
   return {
     identity: await identifyOrGone(child.pid),

@@ -11,7 +11,7 @@ import type { JoinRecord } from '../../formats/membership.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import { adoptFirstWal, prepareFirstWal } from './first-wal.ts';
-import { stopLeftoverEtcd, runEtcdToJoin, type JoinEtcdOptions } from './join-etcd.ts';
+import { runEtcdToJoin, stopLeftoverEtcd, type JoinEtcdOptions } from './join-etcd.ts';
 import { initialClusterOf, type JoinSettings } from './join-launch.ts';
 import { retryWhileSettling, type TargetCluster } from './target-cluster.ts';
 import { testEmptyStart } from './test-start.ts';
@@ -216,13 +216,16 @@ function joinOnce(context: JoinContext): RepeatableStep {
       const firstWal = walDir === undefined ? undefined : await prepareFirstWal(walDir, id);
       await refuseOtherData(context, signal);
       say('starting etcd to join the cluster');
-      await runEtcdToJoin(
-        { id, settings: joinSettings(record(), firstWal) },
-        await joinEtcd(signal),
-        (limited) =>
-          waitUntilServing({ etcd, clock, expected: expectedIdentity(record()), report: say }, limited),
-        signal,
-      );
+      const options = await joinEtcd(signal);
+      const run = (): Promise<void> =>
+        runEtcdToJoin(
+          { id, settings: joinSettings(record(), firstWal) },
+          options,
+          (limited) =>
+            waitUntilServing({ etcd, clock, expected: expectedIdentity(record()), report: say }, limited),
+          signal,
+        );
+      await (context.supervisor.whileUnblocked?.(run) ?? run());
       if (walDir !== undefined) await adoptFirstWal(walDir, id);
       joined = true;
     },

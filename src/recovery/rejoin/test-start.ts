@@ -40,7 +40,7 @@ export async function testEmptyStart(
   await removeTree(scratch);
   await mkdir(scratch, { mode: 0o700 });
   // An agent that runs as root starts etcd as the owner of the directory.
-  const { uid, gid } = await stat(dataDir);
+  const { uid, gid } = etcd.otherUser ?? (await stat(dataDir));
   await lchown(scratch, uid, gid);
   const walDir = join(scratch, 'wal');
   const settings = {

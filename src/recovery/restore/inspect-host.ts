@@ -34,6 +34,8 @@ export interface HostIdentity extends ProgramSources {
   readonly peerUrls: readonly string[];
   readonly dataDir: string;
   readonly walDir?: string;
+  /** The agent may not write to these directories. */
+  readonly isReadOnly?: boolean;
   /** See `SupervisorKind`. */
   readonly bootUnit: (signal: AbortSignal) => Promise<BootUnit | undefined>;
 }
@@ -223,11 +225,14 @@ async function problemsOf(
     const differences = await findDifferences({ ...member, knownMembers }, signal);
     if (differences !== undefined) throw new AgentError('GUARD_SETTINGS', differences);
   };
+  const ofDirectories = [
+    () => requireRenamable(host.dataDir, 'data'),
+    ...(host.walDir === undefined ? [] : [() => requireRenamable(host.walDir ?? '', 'wal')]),
+  ];
   const checks = [
     requireSameSettings,
     () => supervisor.check(signal),
-    () => requireRenamable(host.dataDir, 'data'),
-    ...(host.walDir === undefined ? [] : [() => requireRenamable(host.walDir ?? '', 'wal')]),
+    ...(host.isReadOnly === true ? [] : ofDirectories),
   ];
   for (const check of checks) {
     try {

@@ -20,6 +20,7 @@ interface Inspection {
   readonly clock: Clock;
   /** See `SupervisorKind`. */
   readonly stopsControlPlane: boolean;
+  readonly byHand?: NextStartFacts['byHand'];
 }
 
 /** The mesh method `host.next-start`: what a start of etcd on this host depends on. Read-only. */
@@ -28,7 +29,7 @@ export async function inspectNextStart(
   request: NextStartRequest,
   signal: AbortSignal,
 ): Promise<NextStartFacts> {
-  const { check, connection, etcd, clock, stopsControlPlane } = inspection;
+  const { check, connection, etcd, clock, stopsControlPlane, byHand } = inspection;
   const { peerUrls } = request;
   const next = await findEtcdToStart(check, signal);
   const hasTlsPeers = peerUrls.some((url) => url.startsWith('https:'));
@@ -45,6 +46,7 @@ export async function inspectNextStart(
     ...(next?.contained === false ? {} : { mayUseOtherResolver: true }),
     credentialProblems,
     ...(stopsControlPlane ? { stopsControlPlane } : {}),
+    ...(byHand && { byHand }),
     ...ofSnapshot,
   };
 }

@@ -21,10 +21,10 @@ import {
 } from '../../health/survey/collect-facts.ts';
 import { settleLoss } from '../../health/survey/settle-loss.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { askForLeaseWarnings } from './ended-leases.ts';
 import { askNextStarts } from './ask-next-starts.ts';
 import { checkProposals } from './check-proposals.ts';
 import { askForKeyWarnings } from './encryption/ask-for-keys.ts';
+import { askForLeaseWarnings } from './ended-leases.ts';
 import { requireReachablePeers } from './gate/probe-urls.ts';
 import { addLossFromLog, type StoreForPlan } from './loss-from-log.ts';
 import { planCommandFor } from './plan-command.ts';
@@ -35,6 +35,7 @@ import { refuseFailingStarts, startWarnings } from './plan/next-starts.ts';
 import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
 import { assessSeen, decidePlan, guardHosts } from './plan/plan-restore.ts';
 import { decideUndo, type UndoInput } from './plan/plan-undo.ts';
+import { stepsByHand } from './plan/steps-by-hand.ts';
 
 /**
  * Makes a restore plan from the facts of all hosts. Read-only.
@@ -75,7 +76,11 @@ export async function planOperation(
     ...plan.measured.warnings,
     ...ofLeases,
   ];
-  return { ...plan, measured: { ...plan.measured, warnings, proposals: proposals.map(proposalOf) } };
+  const byHand = stepsByHand(plan.decided, starts);
+  return {
+    ...plan,
+    measured: { ...plan.measured, warnings, proposals: proposals.map(proposalOf), ...(byHand && { byHand }) },
+  };
 }
 
 export type { PlanInput };

@@ -20,7 +20,7 @@ interface GuardOptions {
   readonly peers: readonly string[];
   /** Returns why this host itself knows that it had data. */
   readonly own: () => Promise<string | undefined>;
-  /** Only for a kubelet, which starts etcd without asking. A blank log is then no data. */
+  /** Only if etcd starts without asking. A blank log is then no data. */
   readonly ownLog?: Pick<OwnLog, 'isBlank'> | undefined;
 }
 

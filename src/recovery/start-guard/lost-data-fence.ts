@@ -23,9 +23,10 @@ interface LostDataOptions {
   readonly emptyStart: Pick<EmptyStartGuard, 'assess'>;
   /** Returns the facts of all hosts that answer. */
   readonly survey: (signal: AbortSignal) => Promise<readonly HostEvidence[]>;
-  /** Only for a kubelet, which starts etcd without asking the start guard. */
+  /** Finds a stray, but does not stop it. */
+  readonly onlyWatches?: boolean;
   readonly kubelet?: Pick<KubeletStarts, 'hasManifest' | 'isDown' | 'usesOtherData'> | undefined;
-  /** Only for a kubelet. */
+  /** Only for a kubelet or a container engine, which start etcd without asking the start guard. */
   readonly ownLog?: Omit<OwnLog, 'removeIfBlank'> | undefined;
   /** Whether a restore or a rejoin is running on this host. */
   readonly isBound: () => boolean;
@@ -64,14 +65,14 @@ export class LostDataFence {
    * @throws {AgentError} The errors of the supervisor. The next call continues the work.
    */
   async reconcile(signal: AbortSignal): Promise<number> {
-    const { emptyStart, stray, ownLog, kubelet } = this.#options;
+    const { emptyStart, stray, ownLog } = this.#options;
     const isAlone = await stray.isFoundedAlone(signal);
     this.#isStray = isAlone && (await stray.isStray(signal));
     const start = await emptyStart.assess();
     if (start !== undefined) return await this.#guardEmptyStart(start, signal);
     this.#isSetUpAnew = false;
     this.#hadDataAtMs = this.#options.clock.now();
-    const waitMs = kubelet === undefined ? USUAL_MS : KUBELET_MS;
+    const waitMs = ownLog === undefined ? USUAL_MS : KUBELET_MS;
     if (await this.#stopFoundedAgain(isAlone, signal)) return waitMs;
     if (await (isAlone ? this.#askAboutStray(signal) : this.#stopRefilled(signal))) return USUAL_MS;
     await this.#lift({ mayStart: true }, signal);
@@ -80,13 +81,13 @@ export class LostDataFence {
   }
 
   async #guardEmptyStart(start: EmptyStart, signal: AbortSignal): Promise<number> {
-    const { kubelet, isBound } = this.#options;
+    const { ownLog, isBound } = this.#options;
     if (isBound()) return KUBELET_MS;
     if ((await this.#noteReset()) || start.may === 'yes') {
       await this.#lift({ mayStart: false }, signal);
       return KUBELET_MS;
     }
-    if (kubelet === undefined || start.may === 'unknown') return KUBELET_MS;
+    if (ownLog === undefined || start.may === 'unknown') return KUBELET_MS;
     if ((await this.#mustKeepRunning(start, signal)) || (await this.#mayBeReset(signal))) return RACE_MS;
     await this.#keepStopped('this host has lost the data of etcd', signal);
     // The stop takes so long that `kubeadm reset` can end meanwhile, and `kubeadm init` can begin.
@@ -159,6 +160,7 @@ export class LostDataFence {
   }
 
   async #keepStopped(reason: string, signal: AbortSignal): Promise<void> {
+    if (this.#options.onlyWatches === true) return;
     if ((await this.#options.kubelet?.usesOtherData()) === true) await this.#lift({ mayStart: true }, signal);
     else await this.#fence(reason, signal);
   }

@@ -13,7 +13,7 @@ type History = Pick<HistoryStore, 'record' | 'recordLogStart'>;
 export const REFILLED_TEXT =
   'this host lost its data, and etcd then got the log of another member. That log can lack acknowledged writes';
 
-/** Tells the log of this host from one that etcd began when a kubelet started it without data. */
+/** Tells the log of this host from one that etcd began when it was started without data. */
 export class OwnLog {
   readonly #files: MemberPaths;
   readonly #history: History;

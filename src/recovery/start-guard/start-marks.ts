@@ -1,8 +1,9 @@
-import { rm, writeFile, lstat, readlink, symlink } from 'node:fs/promises';
+import { lstat, readlink, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   freePartialOf,
   readTextIfPresent,
+  removeDurably,
   renameDurably,
   writeTextDurably,
 } from '../../base/files/durable-file.ts';
@@ -57,6 +58,11 @@ export class StartMarks {
   /** Blocks starts without data. Keeps the record of the last member, also a damaged one. */
   async guardStart(): Promise<void> {
     await this.#write((await this.#read()).member);
+  }
+
+  /** Lets the drop-in allow every start again. */
+  async remove(): Promise<void> {
+    for (const path of this.#directories.map(markPath)) await removeDurably(path);
   }
 
   async permitEmptyStart(isPermitted: boolean): Promise<void> {

@@ -1,15 +1,9 @@
+import { execa } from 'execa';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { execa } from 'execa';
 import { systemClock } from '../../../src/base/clock.ts';
 import { processesUsing } from '../../../src/host/procfs/open-files.ts';
-import { StartPermit } from '../../../src/host/supervisor/start-permit.ts';
-import type {
-  CommonSupervisorOptions,
-  Supervisor,
-  SupervisorContext,
-} from '../../../src/host/supervisor/supervisor.ts';
 import { openCommandSupervisor } from '../../../src/host/supervisor-kinds/command/command-supervisor.ts';
 import {
   openProcessSupervisor,
@@ -19,11 +13,17 @@ import {
   openSystemdSupervisor,
   type SystemdOptions,
 } from '../../../src/host/supervisor-kinds/systemd/systemd-supervisor.ts';
+import { StartPermit } from '../../../src/host/supervisor/start-permit.ts';
+import type {
+  CommonSupervisorOptions,
+  Supervisor,
+  SupervisorContext,
+} from '../../../src/host/supervisor/supervisor.ts';
 import { etcdBinary } from '../etcd/etcd-binaries.ts';
 import { freePorts } from '../free-port.ts';
 import { silentLog } from '../silent-log.ts';
-import { startSystemdUser, type SystemdUser } from './systemd-user.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
+import { startSystemdUser, type SystemdUser } from './systemd-user.ts';
 
 /** A stopped etcd and its supervisor. All processes end with the scope. */
 export interface SupervisorFixture extends AsyncDisposable {
@@ -84,7 +84,7 @@ interface Parts<Options> {
   readonly removeAll: () => PromiseLike<void>;
 }
 
-function fixtureOf<Options extends CommonSupervisorOptions>({
+export function fixtureOf<Options extends CommonSupervisorOptions>({
   directory,
   options,
   openSupervisor,

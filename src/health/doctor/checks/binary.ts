@@ -4,7 +4,7 @@ import { fail, ok, warn, type Check } from './check.ts';
 export interface EtcdProgram {
   readonly version: string | undefined;
   readonly problem?: string;
-  /** It is the agent's copy of the program in the image of a pod. */
+  /** It is the agent's copy of the program in the image of a pod or a container. */
   readonly isCopy?: boolean;
 }
 
@@ -53,5 +53,5 @@ export function checkBinary(program: EtcdProgram, runningVersion: string | undef
       'Install a newer release of etcd-lifeboat. A restore on this host needs `--allow-untested-etcd`.',
     );
   }
-  return ok(id, `etcd ${program.version}${program.isCopy === true ? ', a copy from its pod' : ''}`);
+  return ok(id, `etcd ${program.version}${program.isCopy === true ? ', a copy from its image' : ''}`);
 }

@@ -8,26 +8,34 @@ const REMOTE = /^(nfs\d?|cifs|smb3|9p|ceph|glusterfs|fuse\.(?!ctl).*|afs|lustre)
 /** File systems that can lose their content when the host or the container restarts. */
 const VOLATILE = /^(tmpfs|ramfs|overlay)$/;
 
-/** Checks a data or WAL directory, and whether a restore can replace the data in it. */
-export function checkDirectory(facts: DirectoryFacts, etcdRuns: boolean): Check[] {
-  return [directoryCheck(facts, etcdRuns), swapCheck(facts), reflinkCheck(facts)].map((check) =>
-    withSubject(facts.path, check),
-  );
+interface DirectoryUse {
+  readonly onlyReads?: boolean;
+  /** The user of a container can need the rights of others. etcd closes `member` to them itself. */
+  readonly isVolume?: boolean;
 }
 
-function directoryCheck(facts: DirectoryFacts, etcdRuns: boolean): Check {
+/** Checks a data or WAL directory, and whether a restore can replace the data in it. */
+export function checkDirectory(facts: DirectoryFacts, etcdRuns: boolean, use: DirectoryUse = {}): Check[] {
+  const { path, problem } = facts;
+  const directory =
+    problem === undefined ? directoryCheck(facts, use) : unreadableDirectory(path, problem, etcdRuns);
+  const swap =
+    use.onlyReads === true ? skipped('data.swap', 'the agent only makes backups') : swapCheck(facts);
+  return [directory, swap, reflinkCheck(facts)].map((check) => withSubject(facts.path, check));
+}
+
+function directoryCheck(facts: DirectoryFacts, { onlyReads, isVolume }: DirectoryUse): Check {
   const id = 'data.directory';
-  const { path, problem, mount, mode = 0 } = facts;
-  if (problem !== undefined) return unreadableDirectory(path, problem, etcdRuns);
+  const { path, mount, mode = 0 } = facts;
+  const { readOnly, type } = mount ?? { readOnly: false, type: '' };
   const found = directoryText(facts);
-  if (mount?.readOnly === true) {
+  if (readOnly && onlyReads !== true) {
     return fail(
       id,
       `the agent cannot write to ${path}: the file system is mounted read-only (${found})`,
       `Run \`systemctl edit lifeboat.service\` and add \`ReadWritePaths=${shellWord(path)}\` under [Service]. If the path is already there, check the disk: \`dmesg\`.`,
     );
   }
-  const type = mount?.type ?? '';
   if (REMOTE.test(type)) {
     return warn(
       id,
@@ -42,7 +50,7 @@ function directoryCheck(facts: DirectoryFacts, etcdRuns: boolean): Check {
       'Move the data to a local disk.',
     );
   }
-  if ((mode & 0o007) !== 0) {
+  if ((mode & 0o007) !== 0 && isVolume !== true) {
     return warn(
       id,
       `every user on this host can access the data of etcd (${found})`,

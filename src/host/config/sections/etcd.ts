@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { OWNER } from '../../../formats/restore-messages.ts';
 import { absolutePath, etcdEndpoint, etcdUrl, listOrOne, seconds } from './fields.ts';
 
 const tls = z
@@ -43,7 +44,7 @@ export const etcdSection = z
       .regex(/^[^\s,=]+$/, 'must not be empty or contain spaces, commas or `=`')
       .describe("The value of the member's `--name`."),
     endpoint: etcdEndpoint().describe(
-      'A client URL of the member on this host: `http://host:port`, `https://host:port`, or a Unix socket as `unix:///path` (with TLS: `unixs:///path`). Do not use the URL of a load balancer or of another member.',
+      'A client URL of the member on this host: `http://host:port`, `https://host:port`, or a Unix socket as `unix:///path` (with TLS: `unixs:///path`). The host `container` stands for the present address of the container of etcd. Do not use the URL of a load balancer or of another member.',
     ),
     peerUrls: listOrOne(
       z
@@ -65,13 +66,10 @@ export const etcdSection = z
       ),
     owner: z
       .string()
-      .regex(
-        /^[A-Za-z_][A-Za-z0-9_.-]*:[A-Za-z_][A-Za-z0-9_.-]*$/,
-        'must be `user:group`, with names instead of numeric IDs',
-      )
+      .regex(OWNER, 'must be `user:group`, by their names or numbers')
       .exactOptional()
       .describe(
-        'The owner of a new data directory, as `user:group`. Used only if there is no old data directory to copy the owner from.',
+        'The owner of new data, as `user:group`. Used only if there is no old data to copy the owner from.',
       ),
     requestTimeoutSeconds: seconds()
       .default(5)

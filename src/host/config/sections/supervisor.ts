@@ -24,6 +24,45 @@ function serviceName(): z.ZodString {
     );
 }
 
+const containerSettings = z.strictObject({
+  engine: z.enum(['docker', 'podman']).describe('The engine of the container. It must run as root.'),
+  name: z
+    .string()
+    .regex(/^[A-Za-z0-9][A-Za-z0-9_.-]*$/, 'must be the name of a container')
+    .describe('The name of the container.'),
+  socket: absolutePath()
+    .exactOptional()
+    .describe("The engine's API. If unset: `/run/docker.sock` or `/run/podman/podman.sock`."),
+});
+export type ContainerSettings = z.output<typeof containerSettings>;
+
+const ofContainer = containerSettings
+  .exactOptional()
+  .describe("Set it if etcd runs in a container. The agent takes etcd's program and address from it.");
+
+const container = z
+  .strictObject({
+    kind: z.literal('container').describe('Docker or Podman runs etcd. The agent must run as root.'),
+    ...containerSettings.shape,
+    ...common,
+  })
+  .describe('container');
+
+const none = z
+  .strictObject({
+    kind: z
+      .literal('none')
+      .describe(
+        'The agent only makes backups. It never stops or starts etcd, and a restore of the cluster is by hand.',
+      ),
+    unit: serviceName()
+      .exactOptional()
+      .describe("The systemd unit of etcd, if it has one. The agent reads etcd's settings there."),
+    manifest: manifestPath().exactOptional().describe('The manifest of etcd, if it is a static pod.'),
+    container: ofContainer,
+  })
+  .describe('none');
+
 const systemd = z
   .strictObject({
     kind: z
@@ -33,6 +72,7 @@ const systemd = z
     systemctl: absolutePath()
       .exactOptional()
       .describe('The systemctl program. If unset: `systemctl` on PATH.'),
+    container: ofContainer,
     ...common,
   })
   .describe('systemd');
@@ -153,7 +193,7 @@ const staticPod = z
   .describe('static-pod');
 
 export const supervisorSection = z
-  .discriminatedUnion('kind', [systemd, childProcess, operatorCommands, staticPod])
+  .discriminatedUnion('kind', [systemd, childProcess, operatorCommands, staticPod, container, none])
   .describe(
     'How the agent starts and stops etcd on this host. `kind` determines which of the keys below apply.',
   );
@@ -180,6 +220,8 @@ export function completeSupervisor(supervisor: SupervisorSection, stateDir: stri
     }
     case 'systemd':
     case 'command':
+    case 'container':
+    case 'none':
       return supervisor;
   }
 }
@@ -193,6 +235,8 @@ export function etcdCommandIn(supervisor: SupervisorSection): readonly string[] 
     case 'systemd':
     case 'command':
     case 'static-pod':
+    case 'container':
+    case 'none':
       return undefined;
   }
 }

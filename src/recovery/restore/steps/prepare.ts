@@ -1,3 +1,4 @@
+import type { Stats } from 'node:fs';
 import { lchown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { findLoginProblem } from '../../../backup/catalog/find-login-problem.ts';
@@ -10,12 +11,12 @@ import {
   writeTextDurably,
 } from '../../../base/files/durable-file.ts';
 import type { OnStepBytes } from '../../../base/repeatable-step.ts';
+import { adoptTree, parseOwner } from '../../../etcd/data-directory/ownership.ts';
 import { databaseIn, snapDirIn } from '../../../etcd/data-directory/paths.ts';
 import { expectedRevision } from '../expected-cluster.ts';
 import { newClusterOf } from '../gate/expected-identity.ts';
 import { openStaging, stagingRootsOf } from '../layout.ts';
 import type { HostContext, RestoringHost } from './host-context.ts';
-import { parseOwner, adoptTree } from '../../../etcd/data-directory/ownership.ts';
 import type { Step } from './step.ts';
 
 /**
@@ -183,13 +184,22 @@ async function restoreIntoStaging(
   );
 }
 
-async function adoptStaged({ layout }: RestoringHost): Promise<void> {
-  const model = await stat((await pathExists(layout.member)) ? layout.member : layout.dataDir);
-  const mode = model.mode & 0o7777;
-  await adoptTree(layout.stagedMember, model, mode);
+async function adoptStaged({ layout, settings }: RestoringHost): Promise<void> {
+  const hasMember = await pathExists(layout.member);
+  const model = await stat(hasMember ? layout.member : layout.dataDir);
+  // A volume often belongs to root, and lets the user of its container write.
+  const ownerLike = async (found: Stats): Promise<{ uid: number; gid: number }> =>
+    found.uid === 0 && settings.newDataDirOwner !== undefined && process.geteuid?.() === 0
+      ? await parseOwner(settings.newDataDirOwner)
+      : found;
+  await adoptTree(
+    layout.stagedMember,
+    hasMember ? model : await ownerLike(model),
+    hasMember ? model.mode & 0o7777 : model.mode & 0o7750,
+  );
   if (layout.wal !== undefined) {
     const walModel = await stat(layout.wal.dir);
-    await adoptTree(layout.wal.staged, walModel, walModel.mode & 0o7777);
+    await adoptTree(layout.wal.staged, await ownerLike(walModel), walModel.mode & 0o7777);
     await syncDirectory(layout.wal.staging);
   }
   await syncDirectory(layout.stagedDataDir);

@@ -15,7 +15,7 @@ test('the example is a valid configuration', () => {
 
 test('with every key uncommented, each alternative is a valid configuration', () => {
   const variants = alternatives(uncommented(example));
-  expect(variants).toHaveLength(16);
+  expect(variants).toHaveLength(24);
   for (const variant of variants) expect(() => parseConfig(variant, 'config.example.yaml')).not.toThrow();
 });
 

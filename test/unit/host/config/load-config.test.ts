@@ -77,7 +77,7 @@ test('reports all problems at once, each with line and column', () => {
       "c.yaml:6:13 etcd.endpoint: must be http://host:port, https://host:port, unix:///path or unixs:///path",
       "c.yaml:7:13 etcd.peerUrls: must contain at least one URL",
       "c.yaml:8:12 etcd.dataDir: must be an absolute path",
-      "c.yaml:10:9 supervisor.kind: must be systemd or process or command or static-pod",
+      "c.yaml:10:9 supervisor.kind: must be systemd or process or command or static-pod or container or none",
       "c.yaml:12:21 mesh.heartbeatSeconds: must be at least 1 (found 0)",
       "c.yaml:14:7 mesh.peers.0.url: is missing",
       "c.yaml:16:9 snapshots.keep: must be a whole number",

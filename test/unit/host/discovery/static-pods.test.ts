@@ -188,6 +188,13 @@ test.each([
   [{ processes: [{ pid: 7, argv: ['kubelet', '--pod-manifest-path=/srv/r/agent/pod-manifests'] }] }, /^RKE2/],
   [{ osRelease: 'NAME="Talos"\nID=talos\n' }, /^Talos is not.*talosctl/],
   [{ processes: [{ pid: 7, argv: ['etcd', '--key-file=/system/secrets/etcd/server.key'] }] }, /^Talos/],
+  [{ processes: [{ pid: 7, argv: ['/usr/local/bin/k0s', 'controller'] }] }, /^k0s .*`k0s backup/],
+  [{ processes: [{ pid: 7, argv: ['/var/lib/k0s/bin/etcd', '--data-dir=/var/lib/k0s/etcd'] }] }, /^k0s/],
+  [
+    { processes: [{ pid: 7, argv: ['etcd', '--key-file=/etc/kubernetes/static-pod-certs/secrets/a.key'] }] },
+    /^OpenShift .*cluster-backup.sh/,
+  ],
+  [{ directories: ['/etc/kubernetes/static-pod-resources/etcd-certs'] }, /^OpenShift/],
   [{ processes: [{ pid: 7, argv: ['less', '/var/lib/rancher/rke2/x'] }] }, /^none$/],
 ])('a distribution is named with what shows it (%#)', (traces, expected) => {
   const found = describeDistribution({ processes: [], directories: [], osRelease: 'ID=debian\n', ...traces });

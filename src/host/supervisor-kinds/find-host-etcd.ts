@@ -1,0 +1,14 @@
+import { findEtcd, fullUnitName, type DiscoveryOptions, type EtcdTarget } from '../discovery/find-etcd.ts';
+import type { FoundEtcd } from '../discovery/found-etcd.ts';
+import { etcdOfNamedContainer, withContainerOf } from './container/find-container.ts';
+
+/** Like `findEtcd`, and also asks the engine of a container. @throws {AgentError} As `findEtcd`. */
+export async function findHostEtcd(target: EtcdTarget, options: DiscoveryOptions): Promise<FoundEtcd> {
+  if (target.container === undefined) {
+    const etcd = await findEtcd(target, options);
+    const isPod = etcd.staticPod !== undefined || etcd.isOrdinaryPod === true;
+    return etcd.contained && !isPod ? await withContainerOf(etcd, options) : etcd;
+  }
+  const etcd = await etcdOfNamedContainer(target.container, options);
+  return target.unit === undefined ? etcd : { ...etcd, unit: fullUnitName(target.unit) };
+}

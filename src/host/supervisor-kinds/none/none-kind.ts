@@ -1,0 +1,58 @@
+import { commonOptions } from '../common-options.ts';
+import { joinByHand } from '../join-by-hand.ts';
+import type { HostSections, SupervisorKind } from '../supervisor-kind.ts';
+import { NoneSupervisor } from './none-supervisor.ts';
+
+type ReadAnswers = Pick<
+  SupervisorKind,
+  | 'etcdName'
+  | 'description'
+  | 'startCommand'
+  | 'logCommand'
+  | 'etcdTarget'
+  | 'container'
+  | 'nextStart'
+  | 'startProgram'
+  | 'keepProgram'
+  | 'etcdUser'
+>;
+
+const unknown = (): Promise<undefined> => Promise.resolve(undefined);
+
+const UNKNOWN_MANAGER: ReadAnswers = {
+  etcdName: 'etcd',
+  description: 'a process',
+  startCommand: '# start etcd as you usually do',
+  logCommand: '# read the log of etcd',
+  etcdTarget: {},
+  container: undefined,
+  nextStart: unknown,
+  startProgram: unknown,
+  keepProgram: undefined,
+  etcdUser: unknown,
+};
+
+/** Somebody else stops and starts etcd. @param behind - The kind that reads its settings, if there is one. */
+export function noneKind(behind: ReadAnswers | undefined, host: HostSections): SupervisorKind {
+  const read = behind ?? UNKNOWN_MANAGER;
+  // The checks of a static pod are about its hold.
+  const { manifest: _, ...etcdTarget } = read.etcdTarget;
+  return {
+    ...read,
+    description: `${read.description} (backups only)`,
+    etcdTarget,
+    systemctl: 'systemctl',
+    controlsEtcd: false,
+    startsUnasked: false,
+    isChildOfAgent: false,
+    stopsControlPlane: false,
+    emptyStartPermitDir: undefined,
+    kubelet: undefined,
+    agentNeeds: { etcdUnit: undefined, directories: [] },
+    open: (context) => Promise.resolve(new NoneSupervisor(commonOptions(host), context)),
+    reasonNotToOpen: unknown,
+    usesConfiguredData: () => Promise.resolve(false),
+    launchForJoin: () => Promise.reject(joinByHand('supervisor.kind is none', host.etcd)),
+    bootUnit: unknown,
+  };
+}

@@ -1,0 +1,136 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
+import { until } from '../../support/until.ts';
+import { HostLab } from '../host-lab.ts';
+import { statusOf } from '../host-scene.ts';
+import { PATIENT, type Host } from '../host.ts';
+import { Operator } from '../set-up-cluster.ts';
+import { inBrackets } from '../why-no-hosts.ts';
+import {
+  advisedCommand,
+  expectGreen,
+  IMAGE,
+  openContainerLab,
+  reportOnFailure,
+  USER,
+  whyNoContainers,
+  type Engine,
+} from './container-lab.ts';
+
+const ENGINES: readonly Engine[] = ['podman', 'docker'];
+/** As in the compose file of APISIX. */
+const SETTINGS = `--user ${USER} --env ETCD_DATA_DIR=/bitnami/etcd/data --env ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 --env ETCD_ADVERTISE_CLIENT_URLS=http://etcd:2379`;
+const VOLUME = '--volume etcd_data:/bitnami/etcd';
+
+const reason = whyNoContainers();
+
+describe.skipIf(reason !== undefined).each(ENGINES)(`one member in %s${inBrackets(reason)}`, (engine) => {
+  const operator = new Operator();
+  let lab: HostLab;
+  let host: Host;
+  let volume = '';
+  const address = (): Promise<string> =>
+    host.run(engine, 'inspect', '--format={{.NetworkSettings.IPAddress}}', 'etcd');
+  const ctl = async (...words: string[]): Promise<string> =>
+    await host.run('etcdctl', `--endpoints=${await address()}:2379`, ...words);
+  const create = async (options: string): Promise<void> => {
+    await host.try(engine, 'rm', '--force', 'etcd');
+    await host.shell(`${engine} run --detach --name etcd ${options} ${IMAGE}`);
+  };
+  const untilServing = (): Promise<void> => until('etcd', async () => (await ctl('get', 'none')) === '');
+
+  beforeAll(async () => {
+    lab = await openContainerLab([engine]);
+    [host] = lab.hosts as [Host];
+    volume = await host.shell(
+      `${engine} volume create etcd_data >&2; ${engine} volume inspect --format '{{.Mountpoint}}' etcd_data`,
+    );
+    await host.run('chown', USER, volume);
+  });
+  afterAll(() => lab[Symbol.asyncDispose]());
+
+  test('init refuses data on no volume, and a container that a stop removes', async () => {
+    for (const [options, why] of [
+      [`${SETTINGS} --user 0`, 'on no volume'],
+      [`${SETTINGS} ${VOLUME} --rm`, '(--rm)'],
+    ] as const) {
+      await create(options);
+      await untilServing();
+      expect(await host.lifeboat('init', '--yes')).toMatchObject({
+        exitCode: 3,
+        stderr: expect.stringContaining(why) as unknown,
+      });
+    }
+    await host.run(engine, 'rename', 'etcd', 'removed');
+    await host.run(engine, 'stop', 'removed');
+  });
+
+  test('after init alone, the advised command brings back each key of an emptied volume', async () => {
+    reportOnFailure([host], operator);
+    await create(`${SETTINGS} ${VOLUME} --restart always`);
+    await untilServing();
+    await operator.type(host, 'lifeboat init');
+    await expectGreen(host);
+    for (const key of ['a', 'b', 'c']) await ctl('put', key, 'before');
+    await host.shell(
+      `etcdctl --endpoints=${await address()}:2379 put last write; rm -rf ${volume}/*; pkill -KILL --uid 1001 etcd`,
+    );
+    await expect.poll(async () => (await statusOf(host)).etcd.problem, PATIENT).toMatch(/lost its data/);
+
+    // As `compose up --force-recreate`.
+    await create(`${SETTINGS} ${VOLUME} --restart always`);
+    await expect.poll(() => host.shell(`${engine} logs etcd 2>&1`), PATIENT).toMatch(/proxy/);
+    await operator.type(host, await advisedCommand(host, 'restore run'));
+    expect((await ctl('get', '', '--prefix')).split('\n').join(' ')).toBe(
+      'a before b before c before last write',
+    );
+    expect(
+      await host.shell(`find ${volume}/data/member ! -uid 1001; ls ${volume}/data | grep proxy || true`),
+    ).toBe('');
+  });
+
+  test('the agent follows a new address, and runs the program of the image without root', async () => {
+    reportOnFailure([host], operator);
+    const before = await address();
+    await host.shell(
+      `${engine} stop etcd; ${engine} run --detach --name neighbour ${IMAGE} etcd gateway start; ${engine} start etcd`,
+    );
+    expect(await address()).not.toBe(before);
+    await untilServing();
+    await ctl('put', 'moved', 'yes');
+    await operator.type(host, 'lifeboat snapshot save');
+    const users = await host.shell(`
+      lifeboat snapshot test-restore >&2 &
+      while kill -0 $!; do ps -C etcd -o uid=,args= | awk '/--name=temporary/ { print $1 }'; done | sort -u
+      wait $!`);
+    expect(users).toBe('65529');
+    await expectGreen(host);
+  });
+
+  test('a unit that runs the container stays the supervisor', async () => {
+    reportOnFailure([host], operator);
+    await host.write(
+      '/etc/systemd/system/kolla-etcd.service',
+      `[Service]\nExecStart=/usr/bin/${engine} start -a etcd\nExecStop=/usr/bin/${engine} stop etcd\nRestart=always\n`,
+    );
+    await host.shell(`
+      systemctl stop lifeboat; rm /etc/etcd-lifeboat/config.yaml; ${engine} stop etcd; ${engine} rm --force etcd neighbour
+      ${engine} create --name etcd ${SETTINGS} ${VOLUME} ${IMAGE}; systemctl start kolla-etcd`);
+    await untilServing();
+    expect(await operator.type(host, 'lifeboat init')).toMatch(
+      /kind: systemd\s+unit: kolla-etcd.service\s+container:/,
+    );
+    await operator.type(host, 'lifeboat snapshot save');
+    await ctl('put', 'moved', 'later');
+    await operator.type(host, 'lifeboat restore run --snapshot latest --discard-current');
+    expect(await ctl('get', 'moved', '--print-value-only')).toBe('yes');
+  });
+
+  (engine === 'podman' ? test : variant)('containers fulfil the contract of a supervisor', async () => {
+    const script = `
+      systemctl stop lifeboat; systemctl start ${engine}.socket; cd /srv/lab/checkout
+      ENGINE=${engine} PATH=/srv/lab:$PATH LIFEBOAT_ETCD_BIN=/srv/lab/bin NO_COLOR=1 node node_modules/vitest/vitest.mjs run \\
+        --configLoader runner --config test/kubernetes/on-host/vitest.config.ts container.on-host`;
+    expect(await host.shell(script)).toMatch(/Tests +\d+ passed/);
+  });
+});
