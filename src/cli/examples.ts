@@ -8,7 +8,6 @@ export interface Example {
 }
 
 const SNAPSHOT = '20261123T143000Z-h1-r1234-abc123';
-const TOKEN = 'x'.repeat(64);
 const AGE_KEY = `age1${'x'.repeat(58)}`;
 const RESTORE = '20261123T150000Z-a1b2c3';
 
@@ -183,7 +182,8 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['Set up the first new host after all hosts were lost', 'init --recover recovery-h1.yaml'],
   ],
   join: [
-    ['Join with the command from `lifeboat init` on another host', `join host1.example.org:7400 ${TOKEN}`],
+    ['Join with the command from `lifeboat init` on another host', 'join host1.example.org:7400'],
+    ['Join from a script', 'join host1.example.org:7400 --token-file token.txt --yes'],
   ],
   invite: [
     ['Print a command for each member of etcd without an agent', 'invite'],

@@ -19,6 +19,7 @@ import {
 } from './identifiers.ts';
 import { atRisk, logStatus, recoveryVerdict } from './log-status.ts';
 import { joinPlan, joinRequest } from './membership.ts';
+import { joinSources } from './new-host.ts';
 import { OFFSITE_METHODS } from './offsite/offsite-methods.ts';
 import { storeFindings } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
@@ -360,6 +361,7 @@ export const CONTROL_METHODS = {
       name: agentName.optional(),
       replaceKey: z.boolean(),
       orNewHost: z.boolean().exactOptional(),
+      from: joinSources.exactOptional(),
       requestedBy: z.string().max(256),
     }),
     result: z.object({ token: z.string().max(256), address: z.string().max(300), expiresAt: isoTime }),

@@ -35,6 +35,8 @@ const refusal = z.object({
 export const newHostAnswer = z.union([admission, refusal]);
 export type NewHostAnswer = z.infer<typeof newHostAnswer>;
 
+export const joinSources = z.array(z.string().min(1).max(255)).min(1).max(16);
+
 /** A permission to join. It has no secret, only the hash of one. */
 const invitation = z.object({
   secretSha256: sha256Hex,
@@ -45,13 +47,15 @@ const invitation = z.object({
   replacesKey: z.boolean(),
   /** A host with a new name may use it, too, because it takes the place of this agent. */
   orNewHost: z.boolean().exactOptional(),
+  /** Host names or IP addresses. The request must come from one of them. */
+  from: joinSources.exactOptional(),
   /** SHA-256 of the certificate that used it. The same host may repeat its request. */
   usedBy: sha256Hex.exactOptional(),
   /** How many times the secret was presented. */
   attempts: z.int().nonnegative(),
 });
 export type Invitation = z.infer<typeof invitation>;
-export type Permission = Pick<Invitation, 'name' | 'replacesKey' | 'orNewHost'>;
+export type Permission = Pick<Invitation, 'name' | 'replacesKey' | 'orNewHost' | 'from'>;
 
 /** `identity/invitations.json` */
 export const invitationFile = z.object({

@@ -61,10 +61,13 @@ export type RequestHandler = (
 
 /**
  * Admits a new host. `certificate` is the PEM of its TLS connection, so the host has its key.
+ * `address` is the source of that connection.
  *
  * @throws {AgentError} `JOIN_REFUSED` with the reason.
  */
-export type AdmitHost = (host: NewHostRequest & { readonly certificate: string }) => Promise<Admission>;
+export type AdmitHost = (
+  host: NewHostRequest & { readonly certificate: string; readonly address: string },
+) => Promise<Admission>;
 
 export interface MeshOptions {
   /** The name of this agent. */

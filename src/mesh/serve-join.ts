@@ -28,13 +28,14 @@ export async function serveJoin(
 ): Promise<void> {
   const { socket } = request;
   const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
+  const address = (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '');
   if (request.method !== 'POST' || certificate === undefined) {
     refuse(response, 403, 'a POST request with a client certificate is required');
     return;
   }
   try {
     const host = parseMessage(newHostRequest, JSON.parse(await readBody(request)), 'request to join');
-    answer(response, 200, await admit({ ...host, certificate: certificate.toString() }));
+    answer(response, 200, await admit({ ...host, certificate: certificate.toString(), address }));
   } catch (error) {
     const isExpected = error instanceof AgentError || error instanceof SyntaxError;
     if (!isExpected) throw error;

@@ -14,7 +14,7 @@ import {
   type HostScene,
 } from './host-scene.ts';
 import { DATA_DIR } from './operator-files.ts';
-import { offerPackage, Operator } from './set-up-cluster.ts';
+import { joinCommandFor, offerPackage, Operator } from './set-up-cluster.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
 
 const reason = whyNoHosts();
@@ -29,11 +29,31 @@ describe.skipIf(reason !== undefined)(`agents that only make backups${inBrackets
       await setUpEtcd(scene, host);
       await host.shell('systemctl enable --now etcd; dpkg --install /srv/packages/*.deb');
     });
-    const [first, ...others] = scene.hosts;
-    const output = await operator.setUpFirst(first, '--backups-only');
-    for (const host of others) await operator.join(host, output);
   });
   afterAll(() => scene[Symbol.asyncDispose]());
+
+  test('join each with its own token, which no process list and no journal shows', async () => {
+    reportOnFailure(scene.hosts, operator);
+    const [first, second, third] = scene.hosts;
+    const output = await operator.setUpFirst(first, '--backups-only');
+    const command = joinCommandFor(second, output);
+    const refused = await operator.try(third, command);
+    expect(refused).toMatchObject({
+      exitCode: 3,
+      stdout: expect.stringContaining(`comes from ${third.address}`) as unknown,
+    });
+
+    const watching = second.shell('until [ -e /run/joined ]; do ps axeww; sleep 0.1; done | sort -u');
+    const typed = await operator.type(second, command).finally(() => second.write('/run/joined', ''));
+    expect(await watching).toContain('lifeboat.mjs join');
+    const journals = await onAll(scene, (host) => host.run('journalctl', '--all', '--output=export'));
+    expect([typed, await watching, ...journals].join()).not.toContain(command.slice(-66, -40));
+
+    const advised = /`(lifeboat invite \S+ --from \S+)`/.exec(refused.stdout)?.[1] ?? '';
+    const again = joinCommandFor(third, await operator.type(first, advised));
+    await third.write('/root/token', `\uFEFF${again.slice(-66)}\r\n`);
+    await operator.type(third, `${again.slice(0, -66)} --token-file /root/token`);
+  });
 
   test('say that a restore is by hand, cannot write to the data, and never block etcd', async () => {
     await expectGreen(scene.hosts[0]);

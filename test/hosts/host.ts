@@ -2,9 +2,9 @@ import { execa } from 'execa';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { labFailure } from '../../tools/test-run/lab-failure.ts';
 import { callAgent } from '../../src/cli/control-client.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
+import { labFailure } from '../../tools/test-run/lab-failure.ts';
 import { until } from '../support/until.ts';
 import type { LabPlace } from './host-lab.ts';
 
@@ -144,6 +144,11 @@ export class Host {
     const result = await typing;
     const stdout = stripVTControlCharacters(result.stdout).replaceAll('\r', '');
     return { exitCode: result.exitCode ?? -1, stdout, stderr: result.stderr };
+  }
+
+  /** The words in front of a command that another program runs on the host. */
+  get commandPrefix(): string[] {
+    return ['setpriv', ...this.#enter()];
   }
 
   /** `try` for what must succeed: its output. */

@@ -1,8 +1,8 @@
 import { copyFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { askHelper, type UnitRequest } from '../../src/host/supervisor/control-helper.ts';
 import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import { askHelper, type UnitRequest } from '../../src/host/supervisor/control-helper.ts';
 import { variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { builtPackage, quickPackage } from './agent-on-host.ts';
@@ -59,7 +59,7 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
   });
 
   test('init and join read a stopped etcd, and a second init changes nothing', async () => {
-    const joins = joinCommandsIn(await autobase.run('lifeboat', 'init', '--yes'));
+    const joins = joinCommandsIn(await autobase.run('lifeboat', 'init', '--yes', '-o', 'json'));
     await kubespray.shell(`${joins[0] ?? 'false'} --yes`);
     await debian.shell(`${joins[1] ?? 'false'} --yes`);
     await Promise.all(members.map((host) => host.run('systemctl', 'start', 'etcd')));
@@ -149,7 +149,9 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
   test('a new host of Autobase replaces the member', async () => {
     members = [spare, kubespray, debian];
     await prepare(spare, AUTOBASE);
-    const [command = 'false'] = joinCommandsIn(await debian.run('lifeboat', 'invite', spare.name));
+    const [command = 'false'] = joinCommandsIn(
+      await debian.run('lifeboat', 'invite', spare.name, '-o', 'json'),
+    );
     await spare.shell(`${command} --yes`);
     await spare.run('lifeboat', 'member', 'replace', autobase.name, '--yes');
     await expectMember(spare);
@@ -165,7 +167,8 @@ async function prepare(host: Host, installer: Installer): Promise<void> {
 }
 
 function joinCommandsIn(output: string): string[] {
-  return output.match(/lifeboat join \S+ \S+/g) ?? [];
+  const { joins } = JSON.parse(output.trim().split('\n').at(-1) ?? '') as { joins: { command: string }[] };
+  return joins.map(({ command }) => command);
 }
 
 async function etcdctl(host: Host, ...args: string[]): Promise<string> {

@@ -27,10 +27,14 @@ export class Operator {
     this.transcript = transcript;
   }
 
-  /** Types a command as root, and confirms what it asks. */
-  async try(host: Host, command: string): Promise<Outcome> {
+  /** Types a command as root, and confirms what it asks. A token is not typed, but pasted at its prompt. */
+  async try(host: Host, line: string): Promise<Outcome> {
+    const tokens = [...(/\blb[\w-]{64}/.exec(line) ?? [])];
+    const command = line.replace(tokens.join(), '');
     this.typed.set(host.name, (this.typed.get(host.name) ?? 0) + 1);
-    const outcome = await host.type(command, answerTo);
+    const outcome = await host.type(command, (output) =>
+      output.includes('Paste the token') && tokens.length > 0 ? `${tokens.pop() ?? ''}\r` : answerTo(output),
+    );
     this.transcript.push(`${host.name}# ${command}\n${outcome.stdout}`);
     return outcome;
   }
@@ -74,15 +78,15 @@ export class Operator {
   }
 }
 
-/** Returns the `lifeboat join ADDRESS TOKEN` that `init` or `invite` printed for this host. */
+/** Returns the command that `init` or `invite` printed for this host, and then its token. */
 export function joinCommandFor(host: Host, output: string): string {
-  const printed = [...output.matchAll(/^(.*)\n\s*(lifeboat join \S+ \S+(?: --backups-only)?)(.*)/gm)];
-  const mine =
-    printed.length === 1
-      ? printed[0]
-      : printed.find(([, above = '', , beside = '']) => `${above} ${beside}`.includes(host.name));
-  if (mine?.[2] === undefined) throw new Error(`no join command for ${host.name} in:\n${output}`);
-  return mine[2];
+  const printed = [...output.matchAll(/# on (.*)\n\s*(lifeboat join .*)\n\s*token: (\S+)/g)];
+  const [, , command, token = ''] =
+    printed.find(([, where = '']) => new RegExp(`${host.name}\\b`).test(where)) ??
+    printed.find(([, where = '']) => printed.length === 1 || where.startsWith('any')) ??
+    [];
+  if (command === undefined) throw new Error(`no join command for ${host.name} in:\n${output}`);
+  return `${command} ${token}`;
 }
 
 /** Confirms a question with `y`, and a restore with the hash that the question shows. */

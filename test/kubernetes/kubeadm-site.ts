@@ -73,7 +73,7 @@ export class KubeadmSite<N extends Nodes = ThreeHosts> implements AsyncDisposabl
     await Promise.all(this.nodes.map((node) => this.operator.type(node, install)));
     const output = await this.operator.type(first, `${init}${options.init}`);
     for (const node of others) {
-      const command = join.replace('lifeboat join ADDRESS TOKEN', joinCommandFor(node, output));
+      const command = join.replace('lifeboat join ADDRESS', joinCommandFor(node, output));
       await this.operator.type(node, `${command}${options.join}`);
     }
     if (hasBucket)

@@ -154,7 +154,7 @@ export async function replaceDisk({ nodes, operator, kit }: KubeadmSite): Promis
   const [, [invite = '', join = ''] = []] = await documentedCommands('kubernetes.md', 'One node is lost');
   const printed = joinCommandFor(lost, await operator.type(survivor, invite));
   const credentials = `--s3-credentials ${KIT_PATHS.CREDENTIALS}`;
-  await operator.type(lost, join.replace('lifeboat join ADDRESS TOKEN', `${printed} ${credentials}`));
+  await operator.type(lost, join.replace('lifeboat join ADDRESS', `${printed} ${credentials}`));
 }
 
 /** All nodes get new disks. Only the bucket and the kit are left. */

@@ -51,7 +51,7 @@ async function init(session: Session, options: InitOptions): Promise<number> {
   using stop = interruptedBy(['SIGTERM', 'SIGINT'], session.surroundings.signals, () => {
     session.surroundings.endNow(1);
   });
-  const made = await loadAndMake(input, stop.signal);
+  const made = await loadAndMake({ ...input, programFile: session.surroundings.programFile }, stop.signal);
   session.note(notes(made));
   if (options.write === undefined) {
     if (session.isJson) session.printJson(document(made));

@@ -19,6 +19,7 @@ import type { EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
 import { readStoredMembers } from '../../host/discovery/stored-members.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
+import { prefixOf } from '../../host/install/npm-package.ts';
 import { findHostEtcd } from '../../host/supervisor-kinds/find-host-etcd.ts';
 
 export interface ConfigInitInput extends Pick<
@@ -26,6 +27,8 @@ export interface ConfigInitInput extends Pick<
   'agentName' | 'supervisor' | 'systemctl' | 'meshTls'
 > {
   readonly target: EtcdTarget;
+  /** The running program. The file then points editors to the JSON Schema that is installed with it. */
+  readonly programFile?: string;
 }
 
 /** A generated configuration, with what was found and what is missing. */
@@ -65,7 +68,7 @@ export async function makeFirstConfig(
     systemctl: input.systemctl ?? 'systemctl',
     signal,
   });
-  const { target: _target, ...said } = input;
+  const { target: _target, programFile, ...said } = input;
   const seen = {
     ...said,
     hostName: await hostName(signal),
@@ -78,10 +81,15 @@ export async function makeFirstConfig(
   noteOtherUrls(etcd, members, unknown);
   const disk = await readDiskFacts(etcd, defaultSnapshotDirectory(first.agent.stateDir));
   const draft = draftConfig(etcd, { ...seen, members, disk });
-  const yaml = draftText(draft);
+  const yaml = schemaLine(programFile) + draftText(draft);
   const others = otherMembers(etcd, members);
   const mayLackMembers = members === undefined && etcd.staticPod !== undefined;
   return { etcd, draft, others, mayLackMembers, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
+}
+
+function schemaLine(programFile: string | undefined): string {
+  if (programFile === undefined) return '';
+  return `# yaml-language-server: $schema=${prefixOf(programFile)}/share/doc/etcd-lifeboat/docs/config.schema.json\n`;
 }
 
 type Members = readonly Member[];

@@ -70,6 +70,7 @@ async function readOrMake(
   const made = await makeFirstConfig(
     {
       target,
+      programFile: session.surroundings.programFile,
       ...(options.backupsOnly === true ? { supervisor: 'none' } : {}),
       ...(options.name === undefined ? {} : { agentName: options.name }),
       ...(meshTls === undefined ? {} : { meshTls }),

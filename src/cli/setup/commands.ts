@@ -1,9 +1,11 @@
 import type { Command } from 'commander';
+import { AgentError } from '../../base/agent-error.ts';
 import { addKitCommands } from '../kit/commands.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { withStop } from '../stop-signals.ts';
 import { givenAddress } from '../terminal/option-values.ts';
 import type { InviteOptions } from './invite.ts';
+import { readToken } from './read-token.ts';
 import type { setUpHost, SetupOptions } from './set-up-host.ts';
 
 /** `lifeboat init`, `join`, `invite` and `kit` */
@@ -29,30 +31,45 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
     );
   withSetupOptions(program.command('join'))
     .argument('<address>', 'host:port of an agent of the cluster')
-    .argument('<token>', 'token from `lifeboat init` or `lifeboat invite`')
+    .argument(
+      '[token]',
+      'token from `lifeboat init` or `lifeboat invite`; better leave it out, and give it at the prompt or on standard input',
+    )
+    .option('--token-file <file>', 'read the token from this file')
     .description('Set up the agent on this host, and connect it to the agents of its cluster')
-    .action((address: string, token: string, options: SetupOptions, command: Command) => {
+    .action((address: string, token: string | undefined, options: JoinOptions, command: Command) => {
       // Replaces the arguments in the process list, where every user of the host could read the token.
-      process.title = 'lifeboat';
-      return run(command, (session) =>
-        withStop(session, (signal) =>
-          loadAndSetUp(
-            session,
-            { ...options, isJoin: true, invitation: { address: givenAddress(address), token } },
-            signal,
-          ),
-        ),
-      );
+      if (token !== undefined) process.title = 'lifeboat';
+      return run(command, (session) => joinAgents(session, givenAddress(address), token, options));
     });
   program
     .command('invite')
     .argument('[name]', 'agent that may join (default: each host that needs it)')
     .option('--replace-key', 'accept a new key for this agent, or for all that are not connected')
+    .option('--from <address>', 'IP address from which the agent joins, if its member has another')
     .description('Print the command with which a new or reinstalled host joins')
     .action((name: string | undefined, options: InviteOptions, command: Command) =>
       run(command, (session) => withStop(session, (signal) => loadAndInvite(session, name, options, signal))),
     );
   addKitCommands(program, run);
+}
+
+interface JoinOptions extends SetupOptions {
+  readonly tokenFile?: string;
+}
+
+async function joinAgents(
+  session: Session,
+  address: string,
+  given: string | undefined,
+  { tokenFile, ...options }: JoinOptions,
+): Promise<number> {
+  if (given !== undefined && tokenFile !== undefined)
+    throw new AgentError('USAGE', 'give either a token or --token-file, not both');
+  const invitation = { address, token: given ?? (await readToken(session, tokenFile)) };
+  return await withStop(session, (signal) =>
+    loadAndSetUp(session, { ...options, isJoin: true, invitation }, signal),
+  );
 }
 
 function withSetupOptions(command: Command): Command {

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { AgentError } from '../../base/agent-error.ts';
 import { shellCommand } from '../../base/shell-word.ts';
 import type { ControlParams } from '../../formats/control.ts';
@@ -6,18 +7,26 @@ import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';
 import { askYesOrNo } from '../terminal/confirm.ts';
-import { hostsWithoutAgent } from './other-hosts.ts';
+import { verbatim } from '../terminal/printable.ts';
+import { indent } from '../terminal/table.ts';
+import { hostsWithoutAgent, type MemberHost } from './other-hosts.ts';
 import { isLocal } from './prepare-identity.ts';
 
 export interface InviteOptions {
   readonly replaceKey?: boolean;
+  readonly from?: string;
 }
 
 /** A command that lets one new host join. */
 export interface JoinCommand {
+  /** Has the token as an argument, which sudo logs. Programs should use `address` and `token`. */
   readonly command: string;
+  readonly address: string;
+  readonly token: string;
+  /** Only a host with one of these names or addresses can use it. If missing, any host can. */
+  readonly from?: readonly string[];
   readonly expiresAt: string;
-  /** The host that it is meant for, if that is known. Any new host can use it. */
+  /** The host that it is meant for, if that is known. */
   readonly host?: string;
   /** It may replace the key of `host`, or of the agent that the operator named. */
   readonly replacesKey?: boolean;
@@ -34,16 +43,28 @@ type TokenRequest = Omit<ControlParams<'mesh.invite'>, 'requestedBy'>;
 export async function invite(
   session: Session,
   name: string | undefined,
-  { replaceKey = false }: InviteOptions,
+  { replaceKey = false, from }: InviteOptions,
   signal: AbortSignal,
 ): Promise<number> {
+  requireUsableSource(name, from);
   const config = await readConfig(session.configFile, { toleratesMixture: true });
   const silent = config.mesh.tls?.isPinned === true ? await silentPeers(session, name, signal) : [];
   const replaces = replaceKey || (await askToReplace(session, silent));
   const joins =
     name === undefined
-      ? await inviteNeeded(session, config, replaces ? silent : undefined, signal)
-      : [await issue(session, { name, replaceKey: replaces }, signal)];
+      ? await inviteNeeded(
+          session,
+          config,
+          { replaced: replaces ? silent : [], wasAsked: !replaceKey },
+          signal,
+        )
+      : [
+          await issue(
+            session,
+            { name, replaceKey: replaces, ...(await sourceOf({ name, from }, config, signal)) },
+            signal,
+          ),
+        ];
   const notConnected = replaces ? [] : silent;
   session.print({ joins, notConnected }, () => [...joinText(joins, config), ...replaceText(notConnected)]);
   return 0;
@@ -65,30 +86,63 @@ async function askToReplace(session: Session, silent: readonly string[]): Promis
   return await askYesOrNo(session, `Accept a new key from ${silent.join(' and ')}?`);
 }
 
-/** @param replaced - The peers that may get a new key. `undefined` if the operator has not allowed that. */
+function requireUsableSource(name: string | undefined, from: string | undefined): void {
+  if (from === undefined) return;
+  if (name === undefined) throw new AgentError('USAGE', '--from needs the name of the agent that may join');
+  if (isIP(from) === 0) throw new AgentError('USAGE', `--from ${from}: must be an IP address`);
+}
+
+/** Returns from where an agent may join: the given address, or that of the peer or member with its name. */
+async function sourceOf(
+  { name, from }: { readonly name: string; readonly from?: string | undefined },
+  config: Config,
+  signal: AbortSignal,
+): Promise<Pick<TokenRequest, 'from'>> {
+  if (from !== undefined) return { from: [from] };
+  const peer = config.mesh.peers.find((each) => each.name === name);
+  if (peer !== undefined) return fromUrls([peer.url]);
+  return fromUrls((await hostsWithoutAgent(config, signal)).find((host) => host.name === name)?.urls ?? []);
+}
+
+function fromUrls(urls: readonly string[]): Pick<TokenRequest, 'from'> {
+  return urls.length === 0 ? {} : { from: [...new Set(urls.map((url) => new URL(url).hostname))] };
+}
+
+/** `replaced`: the peers that may get a new key. `wasAsked`: the operator has only said yes to that. */
 async function inviteNeeded(
   session: Session,
   config: Config,
-  replaced: readonly string[] | undefined,
+  { replaced, wasAsked }: { readonly replaced: readonly string[]; readonly wasAsked: boolean },
   signal: AbortSignal,
 ): Promise<JoinCommand[]> {
-  const joins: JoinCommand[] = [];
-  for (const host of replaced ?? [])
-    joins.push({
-      ...(await issue(session, { name: host, replaceKey: true, orNewHost: true }, signal)),
-      host,
-    });
-  joins.push(...(await inviteAll(session, await hostsWithoutAgent(config, signal), signal)));
-  return joins.length > 0 ? joins : [await issue(session, { replaceKey: false }, signal)];
+  const ofPeers: JoinCommand[] = [];
+  for (const name of replaced) {
+    const request = {
+      name,
+      replaceKey: true,
+      orNewHost: true,
+      ...(await sourceOf({ name }, config, signal)),
+    };
+    ofPeers.push({ ...(await issue(session, request, signal)), host: name });
+  }
+  const ofMembers = await inviteAll(session, await hostsWithoutAgent(config, signal), signal);
+  // The host that takes the place of a lost one can have any address.
+  const needsOpen = ofMembers.length === 0 && (wasAsked || ofPeers.length === 0);
+  return [
+    ...ofPeers,
+    ...ofMembers,
+    ...(needsOpen ? [await issue(session, { replaceKey: false }, signal)] : []),
+  ];
 }
 
 export async function inviteAll(
   session: Session,
-  hosts: readonly string[],
+  hosts: readonly MemberHost[],
   signal: AbortSignal,
 ): Promise<JoinCommand[]> {
   const joins: JoinCommand[] = [];
-  for (const host of hosts) joins.push({ ...(await issue(session, { replaceKey: false }, signal)), host });
+  for (const { name: host, urls } of hosts)
+    joins.push({ ...(await issue(session, { replaceKey: false, ...fromUrls(urls) }, signal)), host });
   return joins;
 }
 
@@ -104,28 +158,36 @@ async function issue(session: Session, request: TokenRequest, signal: AbortSigna
     throw new AgentError('CONFIG_INVALID', message);
   }
   const config = await readConfig(session.configFile, { toleratesMixture: true });
-  const options = configuredKind(config).controlsEtcd ? [] : ['--backups-only'];
-  const command = shellCommand(['lifeboat', 'join', address, token, ...options]);
-  return { command, expiresAt, ...(request.replaceKey ? { replacesKey: true } : {}) };
+  const command = shellCommand(['lifeboat', 'join', address, token, ...joinOptions(config)]);
+  return {
+    command,
+    address,
+    token,
+    expiresAt,
+    ...(request.from && { from: request.from }),
+    ...(request.replaceKey ? { replacesKey: true } : {}),
+  };
 }
 
-/** Lists the commands with their hosts. */
-export function joinText(joins: readonly JoinCommand[], { snapshots }: Config): string[] {
-  const head =
-    joins.length === 1
-      ? 'Install the package on the new host, then run this command there. It works once, for one hour:'
-      : 'Install the package on the other hosts, then run one of these commands on each. Each works once, for one hour:';
-  const needsCredentials = snapshots.offsite?.s3?.credentialsFile !== undefined;
+function joinOptions(config: Config): string[] {
+  return configuredKind(config).controlsEtcd ? [] : ['--backups-only'];
+}
+
+/** Lists the commands with their hosts. The token stands apart, so that no shell and no sudo sees it. */
+export function joinText(joins: readonly JoinCommand[], config: Config): string[] {
+  const needsCredentials = config.snapshots.offsite?.s3?.credentialsFile !== undefined;
   return [
-    head,
-    ...joins.flatMap(({ command, host, replacesKey }) => [
-      ...(host === undefined
-        ? []
-        : [`  # on ${host}${replacesKey === true ? ', or on a new host in its place' : ''}`]),
-      `  ${command}`,
+    'Install the package on each new host, run its command there, and paste its token when it asks. A token works once, for one hour:',
+    ...joins.flatMap(({ address, token, host, from }) => [
+      '',
+      from === undefined
+        ? '  # on any one host: whoever uses this token first is let in'
+        : `  # on ${host ?? 'the new host'}, only from ${from.join(' or ')}`,
+      `  ${shellCommand(['lifeboat', 'join', address, ...joinOptions(config)])}`,
+      ...indent(verbatim([`token: ${token}`])),
     ]),
     ...(needsCredentials
-      ? ['Add `--s3-credentials FILE` to give the host the credentials of the bucket.']
+      ? ['', 'Add `--s3-credentials FILE` to give the host the credentials of the bucket.']
       : []),
   ];
 }

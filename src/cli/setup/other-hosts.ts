@@ -6,11 +6,17 @@ import { findsAgent } from '../../mesh/invitation/find-agent.ts';
 import { makeFirstConfig } from '../host/config-init.ts';
 import { isLocal } from './prepare-identity.ts';
 
+export interface MemberHost {
+  readonly name: string;
+  /** Where the other hosts reach it. */
+  readonly urls: readonly string[];
+}
+
 /** The hosts of the members of etcd that are no peers of this agent. */
 export interface OtherHosts {
   readonly withAgent: readonly string[];
   /** Also those that are off. */
-  readonly withoutAgent: readonly string[];
+  readonly withoutAgent: readonly MemberHost[];
   /** The cluster can have further hosts. */
   readonly mayLackMembers: boolean;
 }
@@ -22,8 +28,8 @@ interface FoundMembers extends Pick<OtherHosts, 'mayLackMembers'> {
 const NONE: FoundMembers = { members: [], mayLackMembers: false };
 
 /** Returns the hosts of the members of etcd that no known agent belongs to. Empty if etcd is not found on this host. */
-export async function hostsWithoutAgent(config: Config, signal: AbortSignal): Promise<string[]> {
-  return (await membersWithoutAgent(config, signal)).members.map(hostNameOf);
+export async function hostsWithoutAgent(config: Config, signal: AbortSignal): Promise<MemberHost[]> {
+  return (await membersWithoutAgent(config, signal)).members.map(hostOf);
 }
 
 /** Asks each host whether an agent runs there, at the port of this agent. With `mesh.tls`, asks no host. */
@@ -40,7 +46,7 @@ export async function askOtherHosts(config: Config, signal: AbortSignal): Promis
   return {
     mayLackMembers,
     withAgent: members.filter((_, index) => found[index]).map(hostNameOf),
-    withoutAgent: members.filter((_, index) => !found[index]).map(hostNameOf),
+    withoutAgent: members.filter((_, index) => !found[index]).map(hostOf),
   };
 }
 
@@ -64,6 +70,10 @@ async function membersWithoutAgent(config: Config, signal: AbortSignal): Promise
     if (error instanceof AgentError) return NONE;
     throw error;
   }
+}
+
+function hostOf(member: Member): MemberHost {
+  return { name: hostNameOf(member), urls: member.peerUrls };
 }
 
 function hostNameOf(member: Member): string {

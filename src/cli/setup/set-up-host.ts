@@ -19,7 +19,13 @@ import { finishSetup } from './finish-setup.ts';
 import { readBucketCredentials, takeOffsiteSettings } from './offsite-settings.ts';
 import { askOtherHosts, joinAdvice } from './other-hosts.ts';
 import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
-import { otherUnitText, setupText, resultText, type OffsiteTakeover } from './setup-text.ts';
+import {
+  otherUnitText,
+  resultText,
+  setupText,
+  type OffsiteTakeover,
+  type SetupResult,
+} from './setup-text.ts';
 
 export interface SetupOptions extends ConfigOptions {
   readonly yes?: boolean;
@@ -57,13 +63,20 @@ export async function setUpHost(
   const isFirst = invitation === undefined;
   const finished = await finishSetup(sessionFor(session, chosen.path), { ...started, isFirst }, signal);
   const result = { ...finished, ...(started.offsite === undefined ? {} : { offsite: started.offsite }) };
-  session.print({ dryRun: false, ...summaryOf(plan, chosen), ...result }, () => [
-    ...(setupChangesAnything(plan) ? [] : otherUnitText(plan)),
-    ...resultText(result, started.chosen.config),
-  ]);
+  session.print(
+    { dryRun: false, changed: hasChanged(plan, result), ...summaryOf(plan, chosen), ...result },
+    () => [
+      ...(setupChangesAnything(plan) ? [] : otherUnitText(plan)),
+      ...resultText(result, started.chosen.config),
+    ],
+  );
   if (result.snapshot.state !== 'failed') return 0;
   session.noteError(result.snapshot.error);
   return 1;
+}
+
+function hasChanged(plan: SetupPlan, { agent, recoveryFile }: SetupResult): boolean {
+  return setupChangesAnything(plan) || agent !== 'kept' || recoveryFile.isNew;
 }
 
 interface Confirmed {

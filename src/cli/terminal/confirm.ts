@@ -1,5 +1,5 @@
+import { confirm, isCancel, password, text } from '@clack/prompts';
 import type { Readable } from 'node:stream';
-import { confirm, isCancel, text } from '@clack/prompts';
 import { AgentError } from '../../base/agent-error.ts';
 import { shownHash } from '../../base/shown-hash.ts';
 import { beginsPlanHash } from '../../formats/plan-hash.ts';
@@ -58,6 +58,16 @@ export async function askYesOrNo(session: Session, question: string): Promise<bo
       input: stdin,
       output: stdout,
     }),
+  );
+  if (isCancel(answer)) throw notConfirmed();
+  return answer;
+}
+
+/** Asks without showing the answer. Writes to stderr, so that it also works with JSON. @throws {AgentError} `CANCELLED` */
+export async function askForSecret(session: Session, message: string): Promise<string> {
+  const { stdin, stderr } = session.surroundings.terminal;
+  const answer = await untilInputEnds(stdin, (signal) =>
+    password({ signal, message, input: stdin, output: stderr }),
   );
   if (isCancel(answer)) throw notConfirmed();
   return answer;

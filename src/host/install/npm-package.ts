@@ -10,7 +10,7 @@ import { filesBelow, readTemplates } from './read-distribution.ts';
 export const NPM_COPY_PREFIX = '/opt/etcd-lifeboat-npm';
 
 const LIBRARY = 'lib/etcd-lifeboat';
-const DOCUMENTS = ['README.md', 'CHANGELOG.md', 'LICENSE', 'config.example.yaml', 'docs'];
+const DOCUMENTS = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'LICENSE', 'config.example.yaml', 'docs'];
 
 /** Returns the root of the npm package or checkout that contains the program. `undefined` for the .deb and the tarball. */
 export function npmPackageOf(programFile: string): string | undefined {

@@ -1,7 +1,10 @@
+import { lookup } from 'node:dns/promises';
+import { BlockList, isIPv6 } from 'node:net';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { shellCommand } from '../../base/shell-word.ts';
 import type { Invitation, NewHostRequest, Permission } from '../../formats/new-host.ts';
 import type { Signers } from '../../formats/signers.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
@@ -35,6 +38,8 @@ interface AgentListOptions {
 /** A host that asks to join. `certificate` is the PEM of its TLS connection. */
 export interface NewHost extends NewHostRequest {
   readonly certificate: string;
+  /** The source of the connection. */
+  readonly address: string;
 }
 
 export interface IssuedToken {
@@ -117,8 +122,11 @@ export class AgentList {
       const { certificate, name, secret, url } = host;
       if (this.#isPresentPeer(host)) return this.text;
       const certificateSha256 = fingerprintOf(certificate);
-      const used = await this.#invitations.use(secret, { name, certificateSha256 }, (invitation) =>
-        this.#problemOf(host, invitation),
+      const used = await this.#invitations.use(
+        secret,
+        { name, certificateSha256 },
+        async (invitation) =>
+          (await this.#otherSource(host, invitation)) ?? this.#problemOf(host, invitation),
       );
       if (used === undefined) throw new AgentError('JOIN_REFUSED', WRONG_TOKEN);
       const event = { event: 'agent-key', agent: name, certificateSha256 } as const;
@@ -205,6 +213,20 @@ export class AgentList {
     return this.#agents.find((agent) => agent.url === url && agent.name !== name);
   }
 
+  async #otherSource({ name, address }: NewHost, invitation: Invitation): Promise<string | undefined> {
+    const { from } = invitation;
+    if (from === undefined || (await isAddressOf(from, address))) return undefined;
+    const invite = shellCommand([
+      'lifeboat',
+      'invite',
+      name,
+      ...(mayReplace(invitation, name) ? ['--replace-key'] : []),
+      '--from',
+      address,
+    ]);
+    return `the token is for the host at ${from.join(' or ')}, but this request comes from ${address}. If this host shall join, for example through NAT, run \`${invite}\` on ${this.#options.self}`;
+  }
+
   #problemOf(host: NewHost, invitation: Invitation): string | undefined {
     const { name, url, certificate } = host;
     if (name === this.#options.self) return `${name} is the name of the host that you ask`;
@@ -248,6 +270,17 @@ export class AgentList {
     this.#agents = agents;
     this.#options.onChange();
   }
+}
+
+/** A name that does not resolve has no address. `BlockList` knows all spellings of an IPv6 address. */
+async function isAddressOf(hosts: readonly string[], source: string): Promise<boolean> {
+  const familyOf = (address: string): 'ipv4' | 'ipv6' => (isIPv6(address) ? 'ipv6' : 'ipv4');
+  const known = new BlockList();
+  for (const host of hosts) {
+    const found = await lookup(host.replace(/^\[(.*)\]$/, '$1'), { all: true }).catch(() => []);
+    for (const { address } of found) known.addAddress(address, familyOf(address));
+  }
+  return known.check(source, familyOf(source));
 }
 
 function mayReplace(invitation: Invitation, name: string): boolean {

@@ -64,12 +64,12 @@ export class Invitations {
   async use(
     secret: string,
     { name, certificateSha256 }: Applicant,
-    findProblem: (invitation: Invitation) => string | undefined,
+    findProblem: (invitation: Invitation) => Promise<string | undefined>,
   ): Promise<Invitation | { readonly refused: string } | undefined> {
     const hash = sha256(secret);
     const found = this.#all.find((one) => timingSafeEqual(Buffer.from(one.secretSha256, 'hex'), hash));
     if (found === undefined || found.attempts >= MAX_ATTEMPTS) return undefined;
-    const refused = this.#refusalOf(found, { name, certificateSha256 }) ?? findProblem(found);
+    const refused = this.#refusalOf(found, { name, certificateSha256 }) ?? (await findProblem(found));
     const used = { ...found, attempts: found.attempts + 1 };
     const next = refused === undefined ? { ...used, usedBy: certificateSha256 } : used;
     await this.#save(this.#all.map((one) => (one === found ? next : one)));

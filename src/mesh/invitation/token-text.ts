@@ -22,7 +22,7 @@ export function parseToken(text: string): Token {
   if (!TOKEN.test(text)) {
     throw new AgentError(
       'USAGE',
-      'the token is incomplete. Copy the whole line that `lifeboat invite` printed',
+      'the token is incomplete. Copy the whole token that `lifeboat invite` printed',
     );
   }
   const bytes = Buffer.from(text.slice(PREFIX.length), 'base64url');

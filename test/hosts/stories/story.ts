@@ -74,13 +74,13 @@ export class Story {
           .match(/(?<=^ +)lifeboat restore run.*/gm)
           ?.at(-1) ?? command
       );
-    const invitation = this.#outputs.find((output) => /^\s*lifeboat join \S+:\d+ /m.test(output)) ?? '';
+    const invitation = this.#outputs.find((output) => /^\s*lifeboat join \S+:\d+/m.test(output)) ?? '';
     const values: Record<string, string | undefined> = {
       ...KIT_PATHS,
       ID: SNAPSHOT_ID.exec(this.#outputs.join('\n'))?.[0],
       ...this.#facts.known,
     };
-    return command.replaceAll(/lifeboat join ADDRESS TOKEN|\b[A-Z_]{2,}\b/g, (placeholder) => {
+    return command.replaceAll(/lifeboat join ADDRESS|\b[A-Z_]{2,}\b/g, (placeholder) => {
       const value = placeholder.includes(' ') ? joinCommandFor(host, invitation) : values[placeholder];
       if (value === undefined) throw new Error(`the operator cannot know ${placeholder} in: ${command}`);
       return value;

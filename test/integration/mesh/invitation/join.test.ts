@@ -400,3 +400,19 @@ test('a host that knows another key for an agent does not report that it has joi
   await rm(join(h2.stateDir, 'identity', 'agents.pem'));
   expect(await joinTo(h1, h2)).toEqual(['h1']);
 });
+
+test.each(['192.0.2.7', '[2001:db8::7]'])(
+  'a token for the member at %s admits no other host, and names the way for NAT',
+  async (address) => {
+    await using h1 = await makeFirstHost();
+    await using h2 = await makeHost('h2');
+    const tokenFor = async (from: string): Promise<string> =>
+      (await h1.list.invite({ ...ANY_HOST, from: [from] }, 'root')).token;
+
+    await expect(h2.join(h1.address, await tokenFor(address))).rejects.toThrow(
+      'run `lifeboat invite h2 --from 127.0.0.1` on h1',
+    );
+    expect(namesAt(h1)).toEqual(['h1']);
+    expect(await h2.join(h1.address, await tokenFor('localhost'))).toEqual(['h1']);
+  },
+);
