@@ -10,6 +10,7 @@ import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts'
 import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
 import type { HostNeed } from './guards.ts';
+import { loneClaimWarnings } from './lone-claim.ts';
 import type { PlanCircumstances } from './plan-request.ts';
 import { revisionWarnings } from './revisions.ts';
 import { testRestoreWarnings } from './test-restore.ts';
@@ -42,6 +43,7 @@ export function measure({ seen, facts, chosen, needs, assessment, decided }: Mea
       ...warningsOf(facts, decided),
       ...testRestoreWarnings(decided, facts, chosen),
       ...rejectedSnapshotWarnings(facts, chosen, assessment),
+      ...(decided.allowForeign ? [] : loneClaimWarnings(facts, chosen.manifest)),
     ],
     hosts: needs.map(({ host, needed }) => ({
       agent: host.agent,

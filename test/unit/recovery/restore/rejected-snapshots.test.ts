@@ -7,6 +7,7 @@ import {
   chooseSnapshot,
   rejectedSnapshotWarnings,
 } from '../../../../src/recovery/restore/plan/choose-snapshot.ts';
+import { loneClaimWarnings } from '../../../../src/recovery/restore/plan/lone-claim.ts';
 import type { PlanInput } from '../../../../src/recovery/restore/plan/plan-request.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -124,4 +125,16 @@ test('only a snapshot of the own history is called newer', () => {
   expect(warnings(child, undone)).toEqual([]);
   expect(warnings(older.clusterId, restored)).toEqual([]);
   expect(warnings('00000000000000cc', restored)).toEqual([]);
+});
+
+test('a plan warns of a snapshot above all members, unless a second host took such a one itself', () => {
+  const claimed = { ...newer, agent: 'h1' };
+  const warningsAt = (revision: number, ofPeer: SnapshotManifest): string[] =>
+    loneClaimWarnings(
+      hosts([claimed], [ofPeer]).map((host) => ({ ...host, etcd: { revision } }) as HostFacts),
+      claimed,
+    );
+  expect(warningsAt(49, claimed)).toEqual([expect.stringMatching(/^Only h1 vouches .* 50, .* 49\./)]);
+  expect(warningsAt(50, claimed)).toEqual([]);
+  expect(warningsAt(49, { ...claimed, agent: 'h2' })).toEqual([]);
 });
