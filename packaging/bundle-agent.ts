@@ -1,6 +1,6 @@
+import { build, type OutputFile, type Plugin } from 'esbuild';
 import { isBuiltin } from 'node:module';
 import { gzipSync } from 'node:zlib';
-import { build, type OutputFile, type Plugin } from 'esbuild';
 import { bundlePage } from './bundle-page.ts';
 import { collectLicenses } from './collect-licenses.ts';
 
@@ -9,6 +9,8 @@ export interface Bundle {
   readonly text: string;
   /** The licenses of all bundled packages. */
   readonly licenses: string;
+  /** The bundled files, as paths below the root. */
+  readonly sources: readonly string[];
 }
 
 // Bundled CommonJS modules need `require`, which ES modules do not have.
@@ -67,7 +69,7 @@ export async function bundleAgent(root: string, release: string): Promise<Bundle
   // Node is named by whoever starts it.
   const text = asAscii(onlyText(outputFiles).replace(/^#!.*\n/, ''));
   const sources = [Object.keys(metafile.inputs), thread.sources, remoteThread.sources, page.sources].flat();
-  return { text, licenses: await collectLicenses(root, [...new Set(sources)]) };
+  return { text, sources, licenses: await collectLicenses(root, [...new Set(sources)]) };
 }
 
 /** Returns a thread program as a CommonJS module, because Node.js runs source text only in that format. */

@@ -20,12 +20,18 @@ export async function collectLicenses(root: string, inputs: readonly string[]): 
   return parts.join('\n');
 }
 
+/** Returns the npm packages that contain `inputs`, sorted by their directories. */
+export async function listPackages(root: string, inputs: readonly string[]): Promise<PackageFacts[]> {
+  const directories = [...new Set(inputs.flatMap((input) => packageOf(input) ?? []))].toSorted();
+  return await Promise.all(directories.map((directory) => factsOf(join(root, directory))));
+}
+
 /** The directory of the npm package that a file belongs to. */
 function packageOf(input: string): string | undefined {
   return /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1];
 }
 
-interface PackageFacts {
+export interface PackageFacts {
   readonly name: string;
   readonly version: string;
   readonly license?: string;

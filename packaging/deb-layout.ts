@@ -11,8 +11,7 @@ import {
   vendorPathOf,
   type PayloadSources,
 } from './payload.ts';
-
-const MAINTAINER = 'The etcd-lifeboat authors <etcd-lifeboat@example.org>';
+import { MAINTAINER, PROJECT } from './project.ts';
 
 export interface ReleaseFacts {
   readonly version: string;
@@ -106,6 +105,7 @@ async function controlText(directory: string, facts: ControlFacts): Promise<stri
   return template
     .replace('@VERSION@', facts.version)
     .replace('@MAINTAINER@', MAINTAINER)
+    .replace('@HOMEPAGE@\n', PROJECT.homepage === undefined ? '' : `Homepage: ${PROJECT.homepage}\n`)
     .replace('@ARCHITECTURE@', DEBIAN_ARCHITECTURE[facts.processor])
     .replace('@INSTALLED_SIZE@', String(facts.sizeKiB));
 }

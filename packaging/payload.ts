@@ -14,7 +14,7 @@ export interface PayloadSources {
   readonly node: NodeRuntime;
 }
 
-const DOCUMENTS = ['README.md', 'CHANGELOG.md', 'config.example.yaml'];
+const DOCUMENTS = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'config.example.yaml'];
 
 /** The program: our bundle, the Node that runs it, and what shells and `man` know of it. */
 export function programEntries({ bundle, node, commandLine }: PayloadSources): PackageEntry[] {

@@ -8,6 +8,7 @@ import {
   FORMER_SECTIONS,
   IGNORED_KEYS,
 } from '../../src/formats/former-names.ts';
+import { configJsonSchema } from './config-json-schema.ts';
 import { configKeys, type ConfigKey } from './config-keys.ts';
 
 const ROOT = new URL('../../', import.meta.url);
@@ -23,12 +24,13 @@ export async function generatedDocuments(): Promise<GeneratedDocument[]> {
   const documents = [
     { name: 'docs/errors.md', text: errorsDocument(source) },
     { name: 'docs/configuration.md', text: configurationDocument(configKeys()) },
+    { name: 'docs/config.schema.json', text: JSON.stringify(configJsonSchema()) },
     { name: 'docs/metrics.md', text: metricsDocument() },
   ];
   return await Promise.all(
     documents.map(async ({ name, text }) => ({
       file: new URL(name, ROOT),
-      text: await format(text, { parser: 'markdown', printWidth: 100, proseWrap: 'always' }),
+      text: await format(text, { filepath: name, printWidth: 100, proseWrap: 'always' }),
     })),
   );
 }
@@ -108,6 +110,7 @@ The configuration is one YAML file: \`/etc/etcd-lifeboat/config.yaml\`, or the f
 - Lines can end with LF, CRLF or CR. A message names each line with a no-break space or another
   invisible character, except in comments.
 - The agent reads the file at its start and never writes it.
+- Editors check the file with the [JSON Schema](config.schema.json) that its first line names.
 
 Generated from the schemas in \`src/host/config/\` by \`npm run docs\`.
 

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { parseConfig } from '../../../../src/host/config/load-config.ts';
 import { configKeys } from '../../../../tools/generate/config-keys.ts';
+import { alternatives, uncommented } from '../../../support/example-alternatives.ts';
 
 const example = await readFile(new URL('../../../../config.example.yaml', import.meta.url), 'utf8');
 
@@ -40,24 +41,6 @@ test('keys that are commented out show their defaults', () => {
   expect(shown.length).toBeGreaterThan(20);
   expect(shown).toEqual(shown.map(([path]) => [path, defaults.get(path)]));
 });
-
-/** Uncomments keys. A `#` and one space start a comment in prose, which stays. */
-function uncommented(text: string): string {
-  return text.replace(/^( *)#(?! \S)(.*)$/gm, '$1$2');
-}
-
-/** Sections with the same name are alternatives. Returns one text for each combination. */
-function alternatives(text: string): string[] {
-  const blocks = text.split(/^(?=[a-z]+:)/m);
-  const nameOf = (block: string): string => /^[a-z]+/.exec(block)?.[0] ?? '';
-  const groups = [...new Set(blocks.map(nameOf))].map((name) =>
-    blocks.filter((block) => nameOf(block) === name),
-  );
-  return groups.reduce<string[]>(
-    (texts, group) => texts.flatMap((before) => group.map((block) => before + block)),
-    [''],
-  );
-}
 
 /** Returns all keys with their values, under the same names as `configKeys`. */
 function valuesOf(text: string): Map<string, unknown> {
