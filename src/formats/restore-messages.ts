@@ -214,7 +214,7 @@ export const nextStartFacts = z.object({
   /** The supervisor also stops and starts the Kubernetes control plane of the host. */
   stopsControlPlane: z.boolean().optional(),
   /** Set if the agent may not stop etcd. It has the owner that restored data needs, if that is known. */
-  byHand: z.object({ owner: z.string().regex(OWNER).optional() }).optional(),
+  byHand: z.object({ owner: z.string().max(129).regex(OWNER).optional() }).optional(),
   /** Set if the snapshot is from Kubernetes: the addresses of its API servers, as far as it has them. */
   apiServers: z.array(z.string().max(256)).max(64).optional(),
 });

@@ -44,7 +44,8 @@ describe.skipIf(reason !== undefined)(`agents that only make backups${inBrackets
     });
 
     const watching = second.shell('until [ -e /run/joined ]; do ps axeww; sleep 0.1; done | sort -u');
-    const typed = await operator.type(second, command).finally(() => second.write('/run/joined', ''));
+    const typed = await operator.type(second, command);
+    await second.write('/run/joined', '');
     expect(await watching).toContain('lifeboat.mjs join');
     const journals = await onAll(scene, (host) => host.run('journalctl', '--all', '--output=export'));
     expect([typed, await watching, ...journals].join()).not.toContain(command.slice(-66, -40));

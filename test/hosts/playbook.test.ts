@@ -55,7 +55,7 @@ describe.skipIf(reason !== undefined)(`the playbook${inBrackets(reason)}`, () =>
     await expectGreen(scene.hosts[0]);
     await expect.poll(async () => (await bucket.objects()).join(), PATIENT).toContain('manifest.json');
     const shown = [output, ...(await onAll(scene, (host) => host.run('journalctl', '--all')))].join();
-    expect(shown.match(/\blb[\w-]{64}/)?.[0]).toBeUndefined();
+    expect(/\blb[\w-]{64}/.exec(shown)?.[0]).toBeUndefined();
     expect(shown.includes(/secret_access_key *= *(\S+)/.exec(bucket.credentials)?.[1] ?? '')).toBe(false);
     await scene.hosts[0].shell('test -f "$(sed -n "1s/.*schema=//p" /etc/etcd-lifeboat/config.yaml)"');
 
@@ -139,6 +139,6 @@ async function play({ hosts }: HostScene, variables: object): Promise<string> {
     all: true,
     reject: false,
   });
-  expect(exitCode, all.slice(-4000)).toBe(0);
+  if (exitCode !== 0) throw new Error(`the playbook failed:\n${all.slice(-4000)}`);
   return all;
 }

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { configSchema } from '../../src/host/config/config-schema.ts';
 
 /** Returns the JSON Schema of the configuration. Editors support draft 7 best. */

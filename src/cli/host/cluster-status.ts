@@ -1,8 +1,8 @@
 import { levelOf, rankProblems } from '../../agent/page/level.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import { BY_HAND_TEXT } from '../../health/advice/commands.ts';
 import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
 import { fillTimeline } from '../../health/assessment/timeline.ts';
-import { BY_HAND_TEXT } from '../../host/supervisor/backups-only.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { formatTable, indent } from '../terminal/table.ts';

@@ -78,9 +78,8 @@ async function loadAndMake(input: ConfigInitInput, signal: AbortSignal): Promise
 
 function inputOf(options: InitOptions, workingDirectory: string): ConfigInitInput {
   requireConsistent(options);
+  requireOnlyContainer(options);
   const { pid, unit, manifest, container, name, supervisor, systemctl } = options;
-  if (container !== undefined && (pid ?? manifest) !== undefined)
-    throw new AgentError('USAGE', 'give --container without --pid and --manifest');
   return {
     target: {
       ...(pid === undefined ? {} : { pid: Number(pid) }),
@@ -92,6 +91,11 @@ function inputOf(options: InitOptions, workingDirectory: string): ConfigInitInpu
     ...(supervisor === undefined ? {} : { supervisor }),
     ...(systemctl === undefined ? {} : { systemctl }),
   };
+}
+
+function requireOnlyContainer({ container, pid, manifest }: InitOptions): void {
+  if (container !== undefined && (pid ?? manifest) !== undefined)
+    throw new AgentError('USAGE', 'give --container without --pid and --manifest');
 }
 
 function requireConsistent({ pid, unit, manifest, force, write }: InitOptions): void {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { decodeInput, MAX_SECRET_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { Session } from '../session.ts';
+import type { Session } from '../session.ts';
 import { askForSecret } from '../terminal/confirm.ts';
 
 /**

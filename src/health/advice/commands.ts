@@ -1,5 +1,5 @@
 import { momentText } from '../../base/moment-text.ts';
-import { commandText, type NextOptions, type NextCommand } from '../../formats/next-command.ts';
+import { commandText, type NextCommand, type NextOptions } from '../../formats/next-command.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 
 /** Returns a member to the current cluster after its data was lost, refused or superseded. */
@@ -56,3 +56,5 @@ export const HINTS = {
   fenced: `Run \`${REJOIN_COMMAND}\` to join the current cluster.`,
   missingDirectory: `If this host lost its data, run \`${REJOIN_COMMAND}\`, or without quorum \`${STATUS_COMMAND}\`. If the path is wrong, correct \`etcd.dataDir\` or \`etcd.walDir\`.`,
 } as const;
+
+export const BY_HAND_TEXT = `a restore of the cluster is by hand: \`${PLAN_COMMAND}\` prints the commands`;

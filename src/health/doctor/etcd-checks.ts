@@ -10,7 +10,7 @@ import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
 import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { BY_HAND_TEXT } from '../../host/supervisor/backups-only.ts';
+import { BY_HAND_TEXT } from '../advice/commands.ts';
 import { checkPeerNames } from './check-peer-names.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';

@@ -1,4 +1,4 @@
-import type { ContainerSettings } from './sections/supervisor.ts';
+import type { ContainerSettings } from './config-schema.ts';
 
 /**
  * The content of a new configuration file: detected values, and keys that the operator must

@@ -31,6 +31,8 @@ type MeshConfig = Omit<ConfigSections['mesh'], 'peers' | 'tls'> & {
 };
 type SnapshotsConfig = ConfigSections['snapshots'] & { directory: string };
 
+export type ContainerSettings = NonNullable<Extract<SupervisorConfig, { kind: 'systemd' }>['container']>;
+
 /** The complete configuration, with all defaults. Keys and units are the same as in the file. */
 export interface Config {
   readonly agent: Readonly<ConfigSections['agent']>;

@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
 import type { ConfigDraft } from './config-draft.ts';
-import type { ContainerSettings } from './sections/supervisor.ts';
+import type { ContainerSettings } from './config-schema.ts';
 
 /**
  * Returns a draft as the text of a configuration file. Keys that the operator must complete have a

@@ -65,8 +65,7 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
       dataDir: settings.dataDir,
       ...(settings.walDir === undefined ? {} : { walDir: settings.walDir }),
       endpoint: endpoint?.url,
-      ...(etcd.program === undefined ? {} : { binary: etcd.program }),
-      ...(etcd.owner === undefined ? {} : { owner: etcd.owner }),
+      ...programKeys(etcd),
       ...(tls === undefined ? {} : { tls }),
     },
     supervisor: seen.supervisor === 'none' ? onlyWatched(etcd) : supervisorFor(etcd, seen, open),
@@ -77,6 +76,10 @@ export function draftConfig(etcd: FoundEtcd, seen: DraftContext): ConfigDraft {
     testRestore: draftTestRestore(etcd, otherNames, seen.disk),
     open,
   };
+}
+
+function programKeys({ program, owner }: FoundEtcd): { binary?: string; owner?: string } {
+  return { ...(program === undefined ? {} : { binary: program }), ...(owner === undefined ? {} : { owner }) };
 }
 
 function askForDataDir({ contained }: FoundEtcd): string {

@@ -62,15 +62,11 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
   const { config, configFile, newText, programFile, extraFiles = [] } = input;
   const etcdAccount = await accountOfEtcd(config, signal);
   const agentUnit = agentUnitOf(configFile);
-  const isRootByChoice = (await hasSystemd()) && (await runsAsRootByChoice(agentUnit, signal));
+  const isRootByChoice = await hasChosenRoot(agentUnit, signal);
   const account = isRootByChoice ? ROOT : etcdAccount;
   const { agentNeeds, kubelet, container, controlsEtcd } = configuredKind(config);
-  const { etcdUnit, directories: ofSupervisor } = agentNeeds;
-  const directories = [
-    ...(controlsEtcd ? directoriesOf(config.etcd) : []),
-    ...writtenDirectoriesOf(config),
-    ...ofSupervisor,
-  ];
+  const { etcdUnit } = agentNeeds;
+  const directories = directoriesToWrite(config);
   if (etcdUnit !== undefined) await requireBus(account);
   const needs = {
     etcdUnit,
@@ -108,6 +104,19 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
     ...(await planNpmInstall(programFile, signal)),
     unreadable: await findUnreadable(read, account, signal),
   };
+}
+
+async function hasChosenRoot(agentUnit: string, signal: AbortSignal): Promise<boolean> {
+  return (await hasSystemd()) && (await runsAsRootByChoice(agentUnit, signal));
+}
+
+function directoriesToWrite(config: SetupInput['config']): string[] {
+  const { agentNeeds, controlsEtcd } = configuredKind(config);
+  return [
+    ...(controlsEtcd ? directoriesOf(config.etcd) : []),
+    ...writtenDirectoriesOf(config),
+    ...agentNeeds.directories,
+  ];
 }
 
 async function findMissing(paths: readonly string[]): Promise<string[]> {

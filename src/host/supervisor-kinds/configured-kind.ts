@@ -1,11 +1,10 @@
 import type { Config } from '../config/config-schema.ts';
-import { completeSupervisor, supervisorSection } from '../config/sections/supervisor.ts';
 import { commandKind } from './command/command-kind.ts';
 import { containerKind, inContainer } from './container/container-kind.ts';
 import { noneKind } from './none/none-kind.ts';
 import { processKind } from './process/process-kind.ts';
 import { staticPodKind } from './static-pod/static-pod-kind.ts';
-import type { HostSections, SectionOf, SupervisorKind } from './supervisor-kind.ts';
+import type { HostSections, SupervisorKind } from './supervisor-kind.ts';
 import { systemdKind } from './systemd/systemd-kind.ts';
 
 /** Returns the answers of the configured `supervisor.kind`. Reads and changes nothing. */
@@ -21,7 +20,10 @@ export function configuredKind(config: HostSections & Pick<Config, 'supervisor'>
     case 'container':
       return containerKind(supervisor, config);
     case 'none':
-      return noneKind(kindBehind(supervisor, config), config);
+      return noneKind(
+        supervisor.watched && configuredKind({ ...config, supervisor: supervisor.watched }),
+        config,
+      );
     case 'process':
       return processKind(supervisor, config);
     case 'command':
@@ -29,19 +31,4 @@ export function configuredKind(config: HostSections & Pick<Config, 'supervisor'>
     case 'static-pod':
       return staticPodKind(supervisor, config);
   }
-}
-
-/** Returns the kind that would control this etcd, if the section names what runs it. */
-function kindBehind(
-  { unit, manifest, container }: SectionOf<'none'>,
-  host: HostSections,
-): SupervisorKind | undefined {
-  const kindOf = (section: object): SupervisorKind =>
-    configuredKind({
-      ...host,
-      supervisor: completeSupervisor(supervisorSection.parse(section), host.agent.stateDir),
-    });
-  if (unit !== undefined) return kindOf({ kind: 'systemd', unit, ...(container && { container }) });
-  if (container !== undefined) return kindOf({ kind: 'container', ...container });
-  return manifest === undefined ? undefined : kindOf({ kind: 'static-pod', manifest });
 }

@@ -1,8 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
 
-export const BY_HAND_TEXT =
-  'a restore of the cluster is by hand: `lifeboat restore plan` prints the commands';
-
 export function backupsOnly(hosts: string): AgentError {
   return new AgentError(
     'RESTORE_BY_HAND',

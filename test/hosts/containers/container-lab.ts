@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFailed } from 'vitest';
 import { etcdDirectory } from '../../kubernetes/kubernetes-lab.ts';
-import { HostLab, openLabOfKind } from '../host-lab.ts';
-import { Host, PATIENT } from '../host.ts';
+import { openLabOfKind, type HostLab } from '../host-lab.ts';
+import { PATIENT, type Host } from '../host.ts';
 import { hostsFile } from '../operator-files.ts';
-import { offerPackage, Operator } from '../set-up-cluster.ts';
+import { offerPackage, type Operator } from '../set-up-cluster.ts';
 import { whyNoHosts } from '../why-no-hosts.ts';
 
 export type Engine = 'podman' | 'docker';

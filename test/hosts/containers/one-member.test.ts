@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { variant } from '../../support/all-cases.ts';
 import { until } from '../../support/until.ts';
-import { HostLab } from '../host-lab.ts';
+import type { HostLab } from '../host-lab.ts';
 import { statusOf } from '../host-scene.ts';
 import { PATIENT, type Host } from '../host.ts';
 import { Operator } from '../set-up-cluster.ts';

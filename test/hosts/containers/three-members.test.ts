@@ -5,7 +5,7 @@ import { variant } from '../../support/all-cases.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { until } from '../../support/until.ts';
 import { makeDocumentedCertificates } from '../documented-certificates.ts';
-import { HostLab } from '../host-lab.ts';
+import type { HostLab } from '../host-lab.ts';
 import {
   contentsOf,
   etcdctl,

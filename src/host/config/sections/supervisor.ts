@@ -34,7 +34,6 @@ const containerSettings = z.strictObject({
     .exactOptional()
     .describe("The engine's API. If unset: `/run/docker.sock` or `/run/podman/podman.sock`."),
 });
-export type ContainerSettings = z.output<typeof containerSettings>;
 
 const ofContainer = containerSettings
   .exactOptional()
@@ -202,7 +201,8 @@ type SupervisorSection = z.output<typeof supervisorSection>;
 
 /** The section with all defaults. */
 export type SupervisorConfig =
-  | Exclude<SupervisorSection, { kind: 'process' | 'static-pod' }>
+  | Exclude<SupervisorSection, { kind: 'process' | 'static-pod' | 'none' }>
+  | (z.output<typeof none> & { watched?: SupervisorConfig })
   | (Extract<SupervisorSection, { kind: 'process' }> & { logFile: string })
   | (Extract<SupervisorSection, { kind: 'static-pod' }> & { controlPlane: string[] });
 
@@ -218,12 +218,27 @@ export function completeSupervisor(supervisor: SupervisorSection, stateDir: stri
       const beside = CONTROL_PLANE_MANIFESTS.map((name) => join(dirname(supervisor.manifest), name));
       return { ...supervisor, controlPlane: supervisor.controlPlane ?? beside };
     }
+    case 'none': {
+      const watched = watchedBy(supervisor);
+      return { ...supervisor, ...(watched && { watched: completeSupervisor(watched, stateDir) }) };
+    }
     case 'systemd':
     case 'command':
     case 'container':
-    case 'none':
       return supervisor;
   }
+}
+
+/** Returns the section that would control this etcd, if the operator has named what runs it. */
+function watchedBy({
+  unit,
+  manifest,
+  container: inside,
+}: z.output<typeof none>): SupervisorSection | undefined {
+  if (unit !== undefined)
+    return systemd.parse({ kind: 'systemd', unit, ...(inside && { container: inside }) });
+  if (inside !== undefined) return container.parse({ kind: 'container', ...inside });
+  return manifest === undefined ? undefined : staticPod.parse({ kind: 'static-pod', manifest });
 }
 
 /** Returns the command line of etcd, if the section contains it. Its flags must match the section `etcd`. */

@@ -1,44 +1,13 @@
 import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
-import { z } from 'zod';
 import { isLoopback } from '../../../base/loopback.ts';
 import { CONTAINER_HOST } from '../../../etcd/client/endpoint.ts';
+import type { ContainerFacts } from '../../../formats/container-inspect.ts';
 import { variablesIn } from '../../discovery/etcd-processes.ts';
 import type { ToHost } from '../../discovery/launch-on-host.ts';
 import type { EtcdLaunch } from '../../discovery/launch.ts';
 import { unwrapLaunch } from '../../discovery/unwrap-launch.ts';
 import { mountAbove } from '../../procfs/mount-table.ts';
-
-const words = z
-  .array(z.string())
-  .nullish()
-  .transform((list) => list ?? []);
-
-/** What Docker and Podman both report, in their API and with `container inspect`. */
-export const containerFacts = z.object({
-  Name: z.string().transform((name) => name.replace(/^\//, '')),
-  Image: z
-    .string()
-    .regex(/^(sha256:)?[0-9a-f]{64}$/)
-    .transform((id) => id.slice(-64)),
-  Path: z.string(),
-  Args: words,
-  State: z.object({ Status: z.string(), Pid: z.int(), ExitCode: z.int(), StartedAt: z.string() }),
-  Config: z.object({ Env: words, User: z.string(), WorkingDir: z.string(), Tty: z.boolean().optional() }),
-  Mounts: z.array(z.object({ Type: z.string(), Source: z.string(), Destination: z.string() })).nullish(),
-  HostConfig: z.object({
-    NetworkMode: z.string(),
-    AutoRemove: z.boolean(),
-    RestartPolicy: z.object({ Name: z.string() }),
-    PortBindings: z
-      .record(z.string(), z.array(z.object({ HostIp: z.string(), HostPort: z.string() })).nullable())
-      .nullish(),
-  }),
-  NetworkSettings: z.object({
-    Networks: z.record(z.string(), z.object({ IPAddress: z.string() })).nullish(),
-  }),
-});
-export type ContainerFacts = z.output<typeof containerFacts>;
 
 /** Returns the first process of the container, if it has one. */
 export function pidOfContainer(facts: ContainerFacts | undefined): number | undefined {
@@ -90,7 +59,10 @@ export function urlsFromHost({ HostConfig }: ContainerFacts, listenUrls: readonl
       /^[1-9]\d*$/.test(HostPort),
     );
     if (published === undefined) return `${scheme}://${CONTAINER_HOST}:${port}`;
-    const { HostIp, HostPort } = published;
-    return `${scheme}://${HostIp.includes(':') ? `[${HostIp}]` : HostIp || '0.0.0.0'}:${HostPort}`;
+    return `${scheme}://${hostInUrl(published.HostIp)}:${published.HostPort}`;
   });
+}
+
+function hostInUrl(address: string): string {
+  return address.includes(':') ? `[${address}]` : address || '0.0.0.0';
 }

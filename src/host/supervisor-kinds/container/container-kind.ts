@@ -1,5 +1,5 @@
 import { pathExists } from '../../../base/files/directories.ts';
-import type { ContainerSettings } from '../../config/sections/supervisor.ts';
+import type { ContainerSettings } from '../../config/config-schema.ts';
 import type { KeptProgram } from '../../discovery/kept-program.ts';
 import { findBootCommand } from '../../discovery/start-at-boot.ts';
 import { commonOptions } from '../common-options.ts';

@@ -1,6 +1,7 @@
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
-import type { ContainerSettings } from '../../config/sections/supervisor.ts';
+import type { ContainerFacts } from '../../../formats/container-inspect.ts';
+import type { ContainerSettings } from '../../config/config-schema.ts';
 import { processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { identifyProcess, isAlive } from '../../procfs/process-identity.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';
@@ -14,7 +15,7 @@ import {
   type Supervisor,
   type SupervisorContext,
 } from '../../supervisor/supervisor.ts';
-import { pidOfContainer, type ContainerFacts } from './container-facts.ts';
+import { pidOfContainer } from './container-facts.ts';
 import { Container } from './container.ts';
 import { findContainerProblem } from './next-etcd.ts';
 import { StartBlock } from './start-block.ts';

@@ -2,14 +2,10 @@ import { request, type IncomingMessage } from 'node:http';
 import { buffer, text } from 'node:stream/consumers';
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { orTimeout } from '../../../base/time-limit.ts';
-import type { ContainerSettings } from '../../config/sections/supervisor.ts';
+import { containerFacts, type ContainerFacts } from '../../../formats/container-inspect.ts';
+import type { ContainerSettings } from '../../config/config-schema.ts';
 import { identifyProcess, isAlive, type ProcessIdentity } from '../../procfs/process-identity.ts';
-import {
-  addressOfContainer,
-  containerFacts,
-  pidOfContainer,
-  type ContainerFacts,
-} from './container-facts.ts';
+import { addressOfContainer, pidOfContainer } from './container-facts.ts';
 
 const SOCKETS = { docker: '/run/docker.sock', podman: '/run/podman/podman.sock' } as const;
 /** At boot, the first request waits for the start of the engine. */

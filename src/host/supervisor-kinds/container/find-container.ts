@@ -2,7 +2,8 @@ import { readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { AgentError } from '../../../base/agent-error.ts';
 import { runCheckedCommand } from '../../../base/run-command.ts';
-import type { ContainerSettings } from '../../config/sections/supervisor.ts';
+import { containerFacts, type ContainerFacts } from '../../../formats/container-inspect.ts';
+import type { ContainerSettings } from '../../config/config-schema.ts';
 import { UNKNOWN_ENGINE } from '../../discovery/container-etcd.ts';
 import { listEtcds, listPrograms, readEtcdProcess } from '../../discovery/etcd-processes.ts';
 import type { EtcdSettings } from '../../discovery/etcd-settings.ts';
@@ -12,14 +13,7 @@ import { showUnit } from '../../discovery/show-unit.ts';
 import { isBelowAny } from '../../procfs/files-below.ts';
 import { mountsOf } from '../../procfs/mount-table.ts';
 import { sessionOf } from '../../procfs/process-identity.ts';
-import {
-  addressOfContainer,
-  containerFacts,
-  pidOfContainer,
-  urlsFromHost,
-  volumesOf,
-  type ContainerFacts,
-} from './container-facts.ts';
+import { addressOfContainer, pidOfContainer, urlsFromHost, volumesOf } from './container-facts.ts';
 import { nextEtcdOf, REMOVED_AT_STOP } from './next-etcd.ts';
 
 type Engine = ContainerSettings['engine'];
@@ -96,7 +90,12 @@ async function stoppedEtcd(facts: ContainerFacts): Promise<FoundEtcd> {
   const [, uid, gid = '0'] = /^(\d+)(?::(\d+))?$/.exec(facts.Config.User || '0') ?? [];
   return {
     ...etcd,
-    ...{ pid: undefined, unit: undefined, program: undefined, contained: true, found: [], unknown: [] },
+    pid: undefined,
+    unit: undefined,
+    program: undefined,
+    contained: true,
+    found: [],
+    unknown: [],
     owner: uid && `${uid}:${gid}`,
     settings: { ...settings, dataDir },
   };

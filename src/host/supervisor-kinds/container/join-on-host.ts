@@ -1,9 +1,10 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import type { AgentError } from '../../../base/agent-error.ts';
 import { parseOwner } from '../../../etcd/data-directory/ownership.ts';
+import type { ContainerFacts } from '../../../formats/container-inspect.ts';
 import { MAX_OPEN_PATHS } from '../../discovery/other-user.ts';
 import { joinByHand } from '../join-by-hand.ts';
 import type { HostSections, LaunchForJoin } from '../supervisor-kind.ts';
-import { volumesOf, type ContainerFacts } from './container-facts.ts';
+import { volumesOf } from './container-facts.ts';
 import { nextEtcdOf } from './next-etcd.ts';
 
 /**

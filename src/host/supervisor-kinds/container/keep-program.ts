@@ -9,12 +9,13 @@ import { PARTIAL_SUFFIX, renameDurably } from '../../../base/files/durable-file.
 import { OneAtATime } from '../../../base/one-at-a-time.ts';
 import { runCheckedCommand } from '../../../base/run-command.ts';
 import { adoptTree } from '../../../etcd/data-directory/ownership.ts';
+import type { ContainerFacts } from '../../../formats/container-inspect.ts';
 import { etcdVersion } from '../../discovery/etcd-version.ts';
 import { PROGRAM_DIRECTORIES } from '../../discovery/image-program.ts';
 import type { KeptProgram } from '../../discovery/kept-program.ts';
 import { IMAGE_PROGRAMS } from '../../discovery/other-user.ts';
-import { launchInside, type ContainerFacts } from './container-facts.ts';
-import { Container } from './container.ts';
+import { launchInside } from './container-facts.ts';
+import type { Container } from './container.ts';
 
 const UNPACK_TIMEOUT_MS = 60_000;
 const MAX_PATHS = 32;

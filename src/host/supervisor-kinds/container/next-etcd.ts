@@ -1,11 +1,12 @@
 import { basename } from 'node:path';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
+import type { ContainerFacts } from '../../../formats/container-inspect.ts';
 import { configFileOf } from '../../discovery/launch.ts';
 import { settingsOnHost } from '../../discovery/pod-etcd.ts';
 import { withConfiguredPaths } from '../../discovery/same-paths.ts';
 import { isBelowAny, realPathOf } from '../../procfs/files-below.ts';
 import type { CommonSupervisorOptions } from '../../supervisor/supervisor.ts';
-import { launchInside, toHostOf, volumesOf, type ContainerFacts } from './container-facts.ts';
+import { launchInside, toHostOf, volumesOf } from './container-facts.ts';
 
 export const REMOVED_AT_STOP = 'is removed when it stops (--rm), so the agent could not start it again';
 
