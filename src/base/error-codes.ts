@@ -698,7 +698,7 @@ export const ERROR_CODES = {
   RESTORE_BY_HAND: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was changed. Type the commands at the end of `lifeboat restore plan`. Or let the agents control etcd: see docs/containers.md.',
+    hint: 'Nothing was changed. For a restore, type the commands at the end of `lifeboat restore plan`. For one member, `lifeboat status --all` has the steps. Or let the agents control etcd: see docs/containers.md.',
   },
   GUARD_REVISION: {
     retryable: false,

@@ -13,6 +13,7 @@ import {
   statusOf,
   type HostScene,
 } from './host-scene.ts';
+import { PATIENT } from './host.ts';
 import { DATA_DIR } from './operator-files.ts';
 import { joinCommandFor, offerPackage, Operator } from './set-up-cluster.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
@@ -76,8 +77,14 @@ describe.skipIf(reason !== undefined)(`agents that only make backups${inBrackets
     const [wanted, { revision = 0 }] = [await contentsOf(first), (await statusOf(first)).etcd];
     await etcdctl(first, 'put', 'key', 'bad');
     await operator.type(first, 'lifeboat changes');
+    const advice = async () => (await first.lifeboat('status', '--all')).stdout;
+    await scene.hosts[2].shell('systemctl stop etcd');
+    await expect.poll(advice, PATIENT).toContain('By hand: start it');
+    await scene.hosts[2].shell(`rm -rf ${DATA_DIR}`);
+    await expect.poll(advice, PATIENT).toContain('etcdctl member add');
+    expect(await advice()).not.toContain('→ lifeboat member');
     for (const host of others) await host.shell(`systemctl stop etcd; rm -rf ${DATA_DIR}`);
-    await advisedCommand(first, 'restore');
+    await advisedCommand(first, 'restore plan');
 
     const refusal = await first.lifeboat('restore', 'run', '--revision', String(revision));
     operator.transcript.push(refusal.stdout);

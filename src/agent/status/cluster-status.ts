@@ -4,6 +4,7 @@ import type { OperationView } from '../../formats/operation-view.ts';
 import type { PeerResult } from '../../formats/peer-methods.ts';
 import { withCopyFirst } from '../../health/advice/recommend-copy.ts';
 import { summarizeCluster, withOperation, withReleases } from '../../health/advice/summarize-cluster.ts';
+import { withoutControl } from '../../health/advice/without-control.ts';
 import { mostInformed, withOwnCommands } from '../../health/assessment/current-operation.ts';
 import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
@@ -39,12 +40,19 @@ export async function readClusterStatus(parts: AgentParts, signal: AbortSignal):
       ({ agent }) =>
         `The problems of ${agent} are unknown: ${noAnswerText(TIMEOUT_MS)}. Run \`lifeboat status\` there.`,
     );
-  const restoresByHand = summaries.some(({ vitals }) => vitals?.restoresByHand);
-  const advised = {
-    ...withDoubts(withCopy(status, evidence, copy), doubts),
-    ...(restoresByHand && { restoresByHand }),
-  };
+  const watchers = summaries.filter(({ vitals }) => vitals?.restoresByHand).map(({ agent }) => agent);
+  const advised = withStepsByHand(withDoubts(withCopy(status, evidence, copy), doubts), watchers);
   return withOperation(withReleases(advised, releasesOf(parts)), operation);
+}
+
+function withStepsByHand(status: ClusterStatus, agents: readonly string[]): ClusterStatus {
+  if (agents.length === 0) return status;
+  const problems = status.problems?.map((problem) => ({
+    ...problem,
+    steps: problem.steps.map((step) => withoutControl(step, agents)),
+  }));
+  const proposals = status.proposals.map((proposal) => withoutControl(proposal, agents));
+  return { ...status, proposals, ...(problems && { problems }), restoresByHand: true };
 }
 
 function withCopy(

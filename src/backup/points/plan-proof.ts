@@ -19,7 +19,8 @@ export function planProof<P extends PieceSummary>(
   snapshots: readonly SnapshotManifest[],
   pieces: readonly P[],
 ): ProofPlan<P> | string {
-  if (!isInLog(tested)) return 'the snapshot is not a state that the members agreed on';
+  if (!isInLog(tested))
+    return 'the log is compared only with a snapshot of a running member, not with a point or an import';
   const chain = chainAt(tested, pieces);
   const index = indexOf(tested);
   const stretch = stretchesOf(chain).find(

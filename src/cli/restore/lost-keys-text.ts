@@ -2,10 +2,13 @@ import { formatCount } from '../../base/units.ts';
 import type { KeyGroup, LostKeys } from '../../formats/lost-keys.ts';
 import type { OperationPlan } from '../../formats/restore-plan.ts';
 
-/** Describes the keys that an operation loses, for example `Lost: 170 keys below /app, 3 below /config`. */
+/** For example `Lost: changes to 170 keys below /app, 3 below /config`. */
 export function lostKeysLines({ measured }: OperationPlan): string[] {
   const { lostKeys } = measured;
-  return lostKeys === undefined ? [] : [`Lost: ${lostKeysText(lostKeys)}`];
+  if (lostKeys === undefined) return [];
+  // A key whose deletion is lost comes back.
+  const changes = 'keys' in lostKeys && lostKeys.keys > 0 ? 'changes to ' : '';
+  return [`Lost: ${changes}${lostKeysText(lostKeys)}`];
 }
 
 const MOST_CHARACTERS = 50;

@@ -44,7 +44,7 @@ export function setupText(plan: SetupPlan, { config, path, remarks }: ChosenConf
   const { memberName, dataDir } = config.etcd;
   const { description } = configuredKind(config);
   return [
-    `etcd: ${description}, member ${memberName}, data in ${dataDir}, user ${account.user}`,
+    `etcd: ${description}, member ${memberName}, data in ${dataDir}, user ${config.etcd.owner ?? account.user}`,
     ...(files.some((file) => file.path === path) ? [] : [`configuration: ${path} (exists)`]),
     '',
     ...(plan.installation === undefined ? [] : installationText(plan.installation)),

@@ -10,6 +10,7 @@ import { adviceSentence, proposalOf, type Advice } from '../../health/advice/adv
 import { planWith } from '../../health/advice/commands.ts';
 import { adviseActions } from '../../health/advice/recommend-actions.ts';
 import { restoreFrom } from '../../health/advice/recommend-restore.ts';
+import { withoutControl } from '../../health/advice/without-control.ts';
 import type { ClusterAssessment } from '../../health/assessment/assess-cluster.ts';
 import { firstRevisionOf } from '../../health/assessment/loss-of-undo.ts';
 import {
@@ -79,7 +80,12 @@ export async function planOperation(
   const byHand = stepsByHand(plan.decided, starts);
   return {
     ...plan,
-    measured: { ...plan.measured, warnings, proposals: proposals.map(proposalOf), ...(byHand && { byHand }) },
+    measured: {
+      ...plan.measured,
+      warnings,
+      proposals: proposals.map((advice) => withoutControl(proposalOf(advice), byHand?.because ?? [])),
+      ...(byHand && { byHand }),
+    },
   };
 }
 

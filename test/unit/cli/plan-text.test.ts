@@ -221,11 +221,11 @@ test.each([
         { prefix: '/config/', keys: 3, example: '/config/a' },
       ],
     },
-    'Lost: 170 keys below /app, 3 below /config, 12 elsewhere',
+    'Lost: changes to 170 keys below /app, 3 below /config, 12 elsewhere',
   ],
   [
     { keys: 1, isAtLeast: true, groups: [{ prefix: '', keys: 1, example: 'a' }] },
-    'Lost: at least 1 key such as a',
+    'Lost: changes to at least 1 key such as a',
   ],
   [{ keys: 0, isAtLeast: true, groups: [] }, 'Lost: unknown keys'],
   [{ unknown: 'h3: no data' }, 'Lost: unknown keys, because they could not be read: h3: no data'],

@@ -135,7 +135,7 @@ function findObstacle(
   { dataDir, walDir, listenClientUrls }: EtcdSettings,
 ): string | undefined {
   if (dataDir === undefined || (walDir !== undefined && !isBelowAny(walDir, volumesOf(facts))))
-    return "has etcd's data or its configuration file on no volume. Such data ends with the container, and the agent cannot replace it. Save it with `etcdctl snapshot save`, and give the container a volume or a bind mount for it";
+    return "has etcd's data or its configuration file on no volume. Such data ends with the container, and the agent cannot reach it. Save it with `etcdctl snapshot save`, and give the container a volume or a bind mount for it";
   return listenClientUrls.length === 0
     ? 'has no client port that this host can reach. Add 0.0.0.0 to --listen-client-urls'
     : undefined;

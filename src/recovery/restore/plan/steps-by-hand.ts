@@ -25,7 +25,7 @@ export function stepsByHand(decided: PlanDecision, starts: Starts): PlanMeasurem
     ...(hosts.length > 1 ? [say(`copy ${file} from ${holder} to the same path on the other hosts`)] : []),
     ...hosts.map((host) => ({
       host: host.agent,
-      what: 'prepare the new data',
+      what: "prepare the new data with the tool from etcd's release archive",
       commands: prepareCommands(decided, { ...host, owner: starts.get(host.agent)?.byHand?.owner }, file),
     })),
     say('stop etcd on all hosts, and keep it stopped. With Kubernetes, stop all API servers first'),
