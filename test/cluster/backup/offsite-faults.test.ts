@@ -159,11 +159,13 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
   });
 
   /**
-   * Uploads the newest snapshot while a client writes. Returns the phases that the agent reported. The client writes only
+   * Uploads a new snapshot while a client writes. Returns the phases that the agent reported. The client writes only
    * from the start of the transfer until it is throttled: on a busy machine, a whole throttled upload takes minutes.
    */
   const phasesOfPush = async (fullSpeed: boolean): Promise<string[]> => {
-    await removeCopies();
+    // The agent replaces a removed copy by itself, and the push would then have nothing to do.
+    await scene.lab.ctl(h1, 'put', 'written', 'before the snapshot');
+    const { id } = await save(scene, h1);
     const ended = new AbortController();
     const phases: string[] = [];
     const needsWrites = (): boolean => !ended.signal.aborted && !phases.includes(THROTTLED);
@@ -181,7 +183,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
       await callAgent({
         socketPath: h1.socket,
         method: 'snapshot.push',
-        params: { id: 'latest', fullSpeed },
+        params: { id, fullSpeed },
         signal: ended.signal,
         onProgress: ({ phase }) => {
           phases.push(phase);
@@ -191,7 +193,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
       ended.abort();
       await writing;
     }
-    expect(await copies()).toHaveLength(1);
+    expect(await copies()).toContain(id);
     return phases;
   };
 
