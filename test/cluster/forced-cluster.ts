@@ -10,8 +10,10 @@ export async function forceLaggingMember(scene: Scene): ReturnType<typeof save> 
   await save(scene, h1);
   const pid = await lab.etcdPid(h1);
   await lab.stopAgent(h1, 'SIGKILL');
-  // etcd keeps only the entries whose commit is in the file, which the next entry writes.
   await putKeys(h1, 200, '/late/');
+  // etcd keeps only the entries whose commit is in the file, which the next entry writes. The last
+  // one must change nothing: the database can keep its effect, and then no replay matches.
+  await lab.ctl(h1, 'del', '/absent');
   process.kill(pid, 'SIGKILL');
   await expect.poll(() => lab.ctl(h2, 'put', '/lost', '1'), PATIENT).toBe('OK');
   await putKeys(h2, 2000, '/lost/');
