@@ -19,6 +19,7 @@ import { sourceRelease } from '../packaging/source-release.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const quiet = process.argv.includes('--quiet');
+const RETRY_PAUSES_SECONDS = [5, 20];
 
 /** Announces a slow step. Prints nothing if the machine is already prepared. */
 function say(text) {
@@ -31,6 +32,20 @@ function run(file, args, options = {}) {
   } catch (error) {
     throw new Error([error.message, error.stdout, error.stderr].filter(Boolean).join('\n'), { cause: error });
   }
+}
+
+/** A mirror can fail for a moment, and on a new machine another program can hold apt's lock. */
+function download(step) {
+  for (const pauseSeconds of RETRY_PAUSES_SECONDS) {
+    try {
+      return step();
+    } catch (error) {
+      if (error.cause?.code === 'ENOENT') throw error;
+      say(`${error.message.split('\n')[0]}. Trying again in ${pauseSeconds} s`);
+      run('sleep', [String(pauseSeconds)]);
+    }
+  }
+  return step();
 }
 
 /** Whether the target is newer than its sources. */
@@ -54,7 +69,7 @@ const INTO_CHECKOUT = ['--global=false', '--location=project', '--include=dev', 
 function installDependencies() {
   if (isCurrent(installed, [join(root, 'package-lock.json')])) return;
   say('installing dependencies (npm ci)');
-  run('npm', ['ci', '--no-audit', '--no-fund', ...INTO_CHECKOUT]);
+  download(() => run('npm', ['ci', '--no-audit', '--no-fund', ...INTO_CHECKOUT]));
 }
 
 function isExecutable(path) {
@@ -80,8 +95,10 @@ function provideEtcd() {
     downloadPackages(cache);
   } catch {
     // New machines often have no package lists yet.
-    run('apt-get', ['update', '-qq']);
-    downloadPackages(cache);
+    download(() => {
+      run('apt-get', ['update', '-qq']);
+      downloadPackages(cache);
+    });
   }
   for (const name of readdirSync(cache).filter((entry) => entry.endsWith('.deb'))) {
     run('dpkg-deb', ['-x', join(cache, name), cache]);
