@@ -14,6 +14,9 @@ import { printableLines } from './cli/terminal/printable.ts';
 
 // Node has read it. A hook that runs Node must not write to the cache of this program.
 delete process.env['NODE_COMPILE_CACHE'];
+// A serial console reports a size of 0, at which the prompts would print one letter on each line.
+for (const stream of [process.stdout, process.stderr])
+  if (stream.columns === 0) Object.assign(stream, { columns: undefined, rows: undefined });
 const output = watchOutput(process.stdout);
 process.exitCode = await runCommandLine(process.argv.slice(2), {
   terminal: process,

@@ -81,9 +81,9 @@ test('Ctrl-C on a restore only detaches: the work goes on, and the operator is t
 
 const noTerminal = execaSync('script', ['--version'], { reject: false }).failed;
 
-test.skipIf(noTerminal)(
-  'at a terminal the plan is shown, and carried out once the beginning of its hash is typed (needs script(1))',
-  async () => {
+test.skipIf(noTerminal).each(['cols 100 rows 50', 'cols 0 rows 0'])(
+  'at a terminal with %s the plan is shown, and carried out once the beginning of its hash is typed (needs script(1))',
+  async (size) => {
     const confirmed: string[] = [];
     await using agent = await startControlAgent({
       'restore.plan': () => Promise.resolve(samplePlan()),
@@ -93,7 +93,7 @@ test.skipIf(noTerminal)(
       },
     });
     const words = [process.execPath, LIFEBOAT, 'restore', 'run', '--socket', agent.socketPath];
-    const terminal = execa('script', ['-qec', `stty cols 100 rows 50; ${words.join(' ')}`, '/dev/null'], {
+    const terminal = execa('script', ['-qec', `stty ${size}; ${words.join(' ')}`, '/dev/null'], {
       reject: false,
     });
     let screen = '';
