@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { shellCommand } from '../../src/base/shell-word.ts';
 import { buildRelease } from '../../tools/release/build-release.ts';
 import { etcdDirectory } from '../kubernetes/kubernetes-lab.ts';
+import { VERSION } from '../package/package-files.ts';
 import { variant } from '../support/all-cases.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -25,8 +26,6 @@ import { PATIENT } from './host.ts';
 import { Operator } from './set-up-cluster.ts';
 import { BUCKET_HOST, openLabBucket } from './stories/lab-bucket.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
-
-import { VERSION } from '../package/package-files.ts';
 
 const PLAYBOOK = join(import.meta.dirname, '../../packaging/ansible/lifeboat.yml');
 const ANSIBLE = '/usr/bin/ansible-playbook';
@@ -61,6 +60,17 @@ describe.skipIf(reason !== undefined)(`the playbook${inBrackets(reason)}`, () =>
 
     const again = await play(scene, variables);
     expect(again.match(/^changed: \S+| changed=\d+/gm)).toEqual([' changed=0', ' changed=0', ' changed=0']);
+  });
+
+  variant('says why a host was refused, shows no token, and continues in the next run', async () => {
+    const scene = await startCluster();
+    const variables = { lifeboat_package: await quickPackage() };
+    const failure = await play(scene, { ...variables, lifeboat_invite: '--from 192.0.2.1' }).catch(String);
+    expect(failure).toMatch(/^Error: the playbook failed.*comes from/s);
+    expect(failure).not.toMatch(/\blb[\w-]{64}/);
+
+    await play(scene, variables);
+    await expectGreen(scene.hosts[0]);
   });
 
   variant('upgrades 0.2.0 while a client writes, and a point from before it can be restored', async () => {
