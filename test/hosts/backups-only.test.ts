@@ -83,6 +83,8 @@ describe.skipIf(reason !== undefined)(`agents that only make backups${inBrackets
     await scene.hosts[2].shell(`rm -rf ${DATA_DIR}`);
     await expect.poll(advice, PATIENT).toContain('etcdctl member add');
     expect(await advice()).not.toContain('→ lifeboat member');
+    for (const command of ['status', 'doctor'])
+      expect((await scene.hosts[2].lifeboat(command)).stdout).not.toContain('lifeboat member');
     for (const host of others) await host.shell(`systemctl stop etcd; rm -rf ${DATA_DIR}`);
     await advisedCommand(first, 'restore plan');
 

@@ -54,7 +54,7 @@ export const HINTS = {
   noQuorum: `Start the stopped members. If their data is lost, run \`${PLAN_COMMAND}\`.`,
   waitsForPeers: `etcd is also silent while it waits for other members: \`${STATUS_COMMAND}\` shows the next step.`,
   fenced: `Run \`${REJOIN_COMMAND}\` to join the current cluster.`,
-  missingDirectory: `If this host lost its data, run \`${REJOIN_COMMAND}\`, or without quorum \`${STATUS_COMMAND}\`. If the path is wrong, correct \`etcd.dataDir\` or \`etcd.walDir\`.`,
+  missingDirectory: `If this host lost its data, \`${STATUS_COMMAND}\` shows the next step. If the path is wrong, correct \`etcd.dataDir\` or \`etcd.walDir\`.`,
 } as const;
 
 export const BY_HAND_TEXT = `a restore of the cluster is by hand: \`${PLAN_COMMAND}\` prints the commands`;

@@ -20,6 +20,8 @@ export interface StoppedEtcdFacts {
   readonly missingManifest?: string | undefined;
   /** False if this host is the whole cluster. */
   readonly hasPeers: boolean;
+  /** Whether the agent only makes backups. It then refuses the commands that start etcd. */
+  readonly restoresByHand?: boolean;
   readonly startCommand: string;
   /** Shows why etcd ended. */
   readonly logCommand: string;
@@ -37,7 +39,7 @@ export interface StoppedEtcd {
 
 /** Explains why etcd is not running. */
 export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
-  const { state, heldBy, fence, missingPath, hasPeers, startCommand } = facts;
+  const { state, heldBy, fence, missingPath, startCommand } = facts;
   if (heldBy === 'unknown') {
     // No restore belongs to this hold, so `restore status` cannot help.
     return { cause: 'etcd is stopped: the hold file blocks it', command: 'lifeboat restore release' };
@@ -48,7 +50,7 @@ export function explainStoppedEtcd(facts: StoppedEtcdFacts): StoppedEtcd {
   if (fence !== undefined) return fenced(fence);
   if (missingPath !== undefined && state.pid === undefined) {
     if (facts.missingManifest !== undefined) return resetNode(facts.missingManifest);
-    const found = missingData(missingPath, facts.emptyStart, hasPeers);
+    const found = missingData(missingPath, facts);
     if (found !== undefined) return found;
   }
   return state.state === 'stopped' ? { cause: 'etcd is stopped', command: startCommand } : failure(facts);
@@ -80,19 +82,19 @@ function failure({ state, isWiped, missingPath, logCommand }: StoppedEtcdFacts):
 /** Returns `undefined` if etcd may start without data, because the host is new. */
 function missingData(
   path: string,
-  emptyStart: EmptyStart | undefined,
-  hasPeers: boolean,
+  { emptyStart, hasPeers, restoresByHand }: StoppedEtcdFacts,
 ): StoppedEtcd | undefined {
   if (emptyStart?.may === 'yes') return undefined;
-  const found = emptyStart === undefined ? undefined : emptyStartText(emptyStart, path);
+  const found = (emptyStart && emptyStartText(emptyStart, path)) ?? `${path} is missing`;
+  const cause = `etcd is stopped: ${found}`;
+  if (restoresByHand === true) return { cause, command: STATUS_COMMAND };
   if (emptyStart?.may === 'unknown') {
     return {
-      cause: `etcd waits: ${found ?? ''}`,
+      cause: `etcd waits: ${found}`,
       command: 'lifeboat doctor --all',
       otherwise: { when: 'for a new cluster', command: NEW_CLUSTER_COMMAND },
     };
   }
-  const cause = `etcd is stopped: ${found ?? `${path} is missing`}`;
   const restore = PLAN_COMMAND;
   if (!hasPeers) return { cause, command: restore };
   return {

@@ -168,7 +168,10 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
   try {
     await supervisor.check(signal);
     if (!configuredKind(config).controlsEtcd)
-      return { ...ok(id, 'the agent only makes backups'), hint: `With this setting, ${BY_HAND_TEXT}.` };
+      return {
+        ...ok(id, 'the agent only makes backups'),
+        hint: `With this setting, ${BY_HAND_TEXT}. They need \`etcdutl\` on each host, or \`etcdctl\` with etcd 3.4.`,
+      };
     return ok(id, `user ${ownUser()} can stop, hold and start ${configuredKind(config).etcdName}`);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;

@@ -16,7 +16,7 @@ export async function findStopCause(
   emptyStart?: EmptyStart,
 ): Promise<StoppedEtcd> {
   const { etcd, mesh } = config;
-  const { startCommand, logCommand, etcdTarget } = configuredKind(config);
+  const { startCommand, logCommand, etcdTarget, controlsEtcd } = configuredKind(config);
   return explainStoppedEtcd({
     state,
     heldBy: await supervisor.heldBy(),
@@ -26,6 +26,7 @@ export async function findStopCause(
     isWiped: await isWiped(memberPathsOf(etcd)),
     emptyStart,
     hasPeers: mesh.peers.length > 0,
+    restoresByHand: !controlsEtcd,
     startCommand,
     logCommand,
   });

@@ -218,6 +218,11 @@ describe('etcd', () => {
       'etcd is stopped: /var/lib/etcd/member is missing. Next: lifeboat restore plan',
     ],
     [
+      'without its data, beside an agent that only makes backups',
+      { ...MISSING, restoresByHand: true },
+      'etcd is stopped: /var/lib/etcd/member is missing. Next: lifeboat status --all',
+    ],
+    [
       'by a fence',
       { ...MISSING, fence: FENCE },
       'etcd is stopped: operation op fenced this member. Next: lifeboat member rejoin',
