@@ -60,8 +60,9 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     ...(all.store.log?.reader.problems ?? []),
   ];
   let ofHistories: string[] = [];
+  let survey = all;
   try {
-    const survey = withinHistory(all, request);
+    survey = withinHistory(all, request);
     ofHistories = otherHistoryNotes(all, survey, request);
     const { manifest, reading, ...found } = await reachIn(task, survey, request);
     requireAllRead(task, survey, request, manifest);
@@ -85,7 +86,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
   } catch (thrown) {
     task.signal.throwIfAborted();
     const error = asAgentError(thrown);
-    if (differenceIn(error) !== undefined) throw askForBase(task, gapOfDifference(error, all));
+    if (differenceIn(error) !== undefined) throw askForBase(task, gapOfDifference(error, survey));
     if (!['LOG_GAP', 'POINT_UNAVAILABLE'].includes(error.code)) throw error;
     // The store has copies of the same marks, and cannot help an etcd that is too old.
     const ofStore = ['isUncertain', 'needsNewerEtcd'].some((name) => name in error.details)
