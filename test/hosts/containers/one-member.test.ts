@@ -25,6 +25,7 @@ const VOLUME = '--volume etcd_data:/bitnami/etcd';
 const reason = whyNoContainers();
 
 describe.skipIf(reason !== undefined).each(ENGINES)(`one member in %s${inBrackets(reason)}`, (engine) => {
+  const onPodman = engine === 'podman' ? test : variant;
   const operator = new Operator();
   let lab: HostLab;
   let host: Host;
@@ -107,7 +108,7 @@ describe.skipIf(reason !== undefined).each(ENGINES)(`one member in %s${inBracket
     await expectGreen(host);
   });
 
-  test('a unit that runs the container stays the supervisor', async () => {
+  onPodman('a unit that runs the container stays the supervisor', async () => {
     reportOnFailure([host], operator);
     await host.write(
       '/etc/systemd/system/kolla-etcd.service',
@@ -126,7 +127,7 @@ describe.skipIf(reason !== undefined).each(ENGINES)(`one member in %s${inBracket
     expect(await ctl('get', 'moved', '--print-value-only')).toBe('yes');
   });
 
-  (engine === 'podman' ? test : variant)('containers fulfil the contract of a supervisor', async () => {
+  onPodman('containers fulfil the contract of a supervisor', async () => {
     const script = `
       systemctl stop lifeboat; systemctl start ${engine}.socket; cd /srv/lab/checkout
       ENGINE=${engine} PATH=/srv/lab:$PATH LIFEBOAT_ETCD_BIN=/srv/lab/bin NO_COLOR=1 node node_modules/vitest/vitest.mjs run \\
