@@ -8,5 +8,6 @@ import { join } from 'node:path';
  */
 export async function temporaryDirectory(parent = tmpdir()): Promise<{ path: string } & AsyncDisposable> {
   const path = await mkdtemp(join(parent, 'lifeboat-test-'));
-  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
+  // A kubelet or an engine can start etcd once more, which creates files during the removal.
+  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true, maxRetries: 5 }) };
 }
