@@ -117,7 +117,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, arg
     ['List the writes of one minute', 'changes --since 2026-11-23T14:30:00Z --until 2026-11-23T14:31:00Z'],
   ],
   'restore plan': [
-    ['Plan a restore from the newest verified snapshot', 'restore plan'],
+    ['Plan a restore of the newest data', 'restore plan'],
     ['Plan a restore from a file', 'restore plan --file /mnt/backup/etcd.db'],
     ['Plan a restore without a dead host', 'restore plan --without h3'],
   ],
