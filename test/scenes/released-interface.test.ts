@@ -76,7 +76,12 @@ async function outputsOfCluster(encryptTo: string[]): Promise<Used['outputs']> {
 }
 
 test('both builds of 0.1.0, and 0.2.0, are recorded', () => {
-  expect(RELEASES.slice(0, 3).map(({ commit }) => commit)).toEqual(['d7b1167', 'dcf06fc', '9e1c9d9']);
+  expect(RELEASES.slice(0, 4).map(({ commit }) => commit)).toEqual([
+    'd7b1167',
+    'dcf06fc',
+    '9e1c9d9',
+    '4ed57ab',
+  ]);
 });
 
 test('an unknown command or option is noticed', async () => {
