@@ -1,6 +1,8 @@
 #!/usr/bin/env node
+import { openSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import type { Writable } from 'node:stream';
+import { ReadStream } from 'node:tty';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from './base/clock.ts';
 import { isThreadBlocked } from './base/directory-access.ts';
@@ -20,6 +22,7 @@ for (const stream of [process.stdout, process.stderr])
 const output = watchOutput(process.stdout);
 process.exitCode = await runCommandLine(process.argv.slice(2), {
   terminal: process,
+  openKeyboard,
   clock: systemClock,
   release: readRelease(),
   workingDirectory: process.cwd(),
@@ -52,6 +55,14 @@ function endProcess(exitStatus = process.exitCode): void {
     process.kill(process.pid, 'SIGTERM');
   }
   process.exit(exitStatus);
+}
+
+function openKeyboard(): ReadStream | undefined {
+  try {
+    return new ReadStream(openSync('/dev/tty', 'r'));
+  } catch {
+    return undefined;
+  }
 }
 
 function fromEnvironment(): { controlSocket?: string; configFile?: string } {

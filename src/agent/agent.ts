@@ -25,6 +25,7 @@ import { inviteHandler } from './control/invite-handler.ts';
 import { memberHandlers } from './control/member-handlers.ts';
 import { offsiteHandlers, offsiteMethods } from './control/offsite-handlers.ts';
 import { openPlanStore } from './control/plan-store.ts';
+import { removePlannedFiles } from './control/planned-files.ts';
 import { pointHandlers, pointMethods } from './control/point-handlers.ts';
 import { restoreHandlers } from './control/restore-handlers.ts';
 import { retentionHandlers } from './control/retention-handlers.ts';
@@ -144,6 +145,7 @@ async function openControl(
 ): Promise<ControlServer> {
   const { config, log } = options;
   const plans = await openPlanStore(config.agent.stateDir, parts.clock, log);
+  opened.repeat(removePlannedFiles(parts, plans));
   const backgroundSaves = new BackgroundSaves(parts);
   opened.onClose('background saves', () => backgroundSaves.close());
   backgroundSaves.resume();

@@ -723,7 +723,7 @@ export const ERROR_CODES = {
   UNDO_INCOMPLETE: {
     retryable: false,
     exitStatus: 3,
-    hint: 'If a host still has old data, restore it from there: `lifeboat restore plan --file DATA_DIR/member.before-OPERATION/snap/db --skip-hash-check --reason TEXT --discard-current`.',
+    hint: 'If a host still has old data, restore it from there: `lifeboat restore plan --file DATA_DIR/member.before-OPERATION --skip-hash-check --reason TEXT --discard-current`.',
   },
   GUARD_CHANGED: {
     retryable: true,

@@ -20,13 +20,18 @@ const SYNC_INTERVAL_BYTES = 32 << 20;
  * not sync the directory.
  *
  * @param to - Must not exist. Removed if this fails.
+ * @param options - `name` stands for `from` in errors.
  * @throws {AgentError} `SNAPSHOT_DAMAGED` for a truncated or damaged file, `NO_SPACE`,
  *   `COMMAND_NOT_FOUND` without the program `zstd`. Rejects with the reason of an aborted signal.
  */
 export async function unpackFile(
   from: string,
   to: string,
-  { packing, signal }: { readonly packing: 'gzip' | 'zstd'; readonly signal: AbortSignal },
+  {
+    packing,
+    name = from,
+    signal,
+  }: { readonly packing: 'gzip' | 'zstd'; readonly name?: string; readonly signal: AbortSignal },
 ): Promise<void> {
   signal.throwIfAborted();
   await using source = await open(from, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -38,7 +43,7 @@ export async function unpackFile(
   } catch (error) {
     await rm(to, { force: true });
     signal.throwIfAborted();
-    throw explain(error, from, to);
+    throw explain(error, name, to);
   } finally {
     await target.close();
   }

@@ -1,7 +1,8 @@
 import { once } from 'node:events';
-import { request, type ClientRequest, type IncomingMessage } from 'node:http';
+import { request, type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
 import { isErrorCode, type ErrorCode } from '../base/error-codes.ts';
+import { limitGarbage } from '../base/limit-garbage.ts';
 import {
   CONTROL_METHODS,
   controlLine,
@@ -14,6 +15,7 @@ import {
 import { withTodaysFields } from '../formats/former-fields.ts';
 import { FORMER_FIELDS } from '../formats/former-names.ts';
 import { joinPart, PARTS_HEADER } from '../formats/result-parts.ts';
+import { FILE_ROUTE, type GivenFile } from '../formats/sent-file.ts';
 
 interface ControlCall<M extends ControlMethod> {
   readonly socketPath: string;
@@ -24,6 +26,8 @@ interface ControlCall<M extends ControlMethod> {
   readonly onProgress?: (progress: Progress) => void;
   /** Receives the content of a file. The next part waits for it. */
   readonly onData?: (chunk: Buffer) => Promise<void>;
+  /** The bytes of the path in `params`. None is read before the agent has accepted the request. */
+  readonly given?: GivenFile | undefined;
 }
 
 /** Time limit for the response headers. The agent sends them before it starts the work. */
@@ -40,7 +44,9 @@ const OTHER_PARAMS = /^[a-z.-]+: params.*(Unrecognized key|received undefined)/;
  */
 export async function callAgent<M extends ControlMethod>(call: ControlCall<M>): Promise<ControlResult<M>> {
   try {
-    const result = await readResponse(call, await send(call));
+    const result = await (call.given === undefined
+      ? readResponse(call, await send(call))
+      : exchangeFile(call, call.given));
     if (result !== undefined) return result.value;
   } catch (error) {
     if (call.signal.aborted)
@@ -69,20 +75,51 @@ async function readResponse<M extends ControlMethod>(
 
 async function send<M extends ControlMethod>(call: ControlCall<M>): Promise<IncomingMessage> {
   const body = JSON.stringify(call.params);
-  const outgoing = request({
-    socketPath: call.socketPath,
-    path: `/v1/${call.method}`,
+  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+  return await firstResponse(post(call, '', headers).end(body), call.socketPath);
+}
+
+/** Reads the response while it sends the file, because the response has the progress, or an error. */
+async function exchangeFile<M extends ControlMethod>(
+  call: ControlCall<M>,
+  { file, bytes }: GivenFile,
+): ReturnType<typeof readResponse<M>> {
+  const outgoing = post(call, FILE_ROUTE, { 'content-type': 'application/octet-stream' });
+  try {
+    outgoing.write(`${JSON.stringify({ params: call.params, file })}\n`);
+    const response = await firstResponse(outgoing, call.socketPath);
+    const answer = readResponse(call, response);
+    if (response.statusCode !== 200) return await answer;
+    return await Promise.race([answer, sendBytes(outgoing, bytes).then(() => answer)]);
+  } finally {
+    outgoing.destroy();
+  }
+}
+
+/** Throws only if the bytes cannot be read. The response tells why the agent did not take them. */
+async function sendBytes(outgoing: ClientRequest, bytes: AsyncIterable<Buffer>): Promise<void> {
+  for await (const chunk of bytes) {
+    if (outgoing.destroyed) return;
+    await new Promise((resolve) => outgoing.write(chunk, resolve));
+    limitGarbage();
+  }
+  outgoing.end();
+}
+
+function post<M extends ControlMethod>(
+  { socketPath, method, signal }: ControlCall<M>,
+  route: string,
+  headers: OutgoingHttpHeaders,
+): ClientRequest {
+  const path = `/v1/${method}${route}`;
+  return request({
+    socketPath,
+    path,
     method: 'POST',
-    headers: {
-      'content-type': 'application/json',
-      'content-length': Buffer.byteLength(body),
-      [PARTS_HEADER]: 'yes',
-    },
-    signal: call.signal,
+    headers: { ...headers, [PARTS_HEADER]: 'yes' },
+    signal,
     agent: false,
   });
-  outgoing.end(body);
-  return await firstResponse(outgoing, call.socketPath);
 }
 
 async function firstResponse(outgoing: ClientRequest, socketPath: string): Promise<IncomingMessage> {

@@ -6,6 +6,7 @@ import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import type { ControlMethod, ControlParams, ControlResult } from '../formats/control.ts';
 import { jsonWithFormerFields } from '../formats/former-fields.ts';
 import { FORMER_FIELDS } from '../formats/former-names.ts';
+import type { GivenFile } from '../formats/sent-file.ts';
 import type { Config } from '../host/config/config-schema.ts';
 import type { ConfigChecks } from '../host/config/load-config.ts';
 import { callAgent } from './control-client.ts';
@@ -20,6 +21,8 @@ import { warningPrinter } from './terminal/warning.ts';
 /** What the command line needs from the process. */
 export interface Surroundings {
   readonly terminal: Terminal;
+  /** Opens the controlling terminal, for a question while standard input has a file. */
+  readonly openKeyboard?: () => Terminal['stdin'] | undefined;
   readonly clock: Clock;
   readonly release: string;
   readonly workingDirectory: string;
@@ -57,6 +60,8 @@ interface CallOptions {
   readonly signal?: AbortSignal;
   /** Receives the content of a file. The next part waits for it. */
   readonly onData?: (chunk: Buffer) => Promise<void>;
+  /** See `sendPath`. */
+  readonly given?: GivenFile | undefined;
 }
 
 /** The options of a running command, and its access to the agent and the terminal. */
@@ -85,6 +90,16 @@ export class Session {
   /** Reports whether the command can prompt the operator. */
   get canAsk(): boolean {
     return !this.isJson && isInteractive(this.surroundings.terminal);
+  }
+
+  /** Returns a session whose questions read the terminal instead of standard input, if there is one. */
+  withKeyboard(): Session {
+    const { terminal, openKeyboard } = this.surroundings;
+    const stdin = openKeyboard?.();
+    if (stdin === undefined) return this;
+    const { stdout, stderr } = terminal;
+    const surroundings = { ...this.surroundings, terminal: { stdin, stdout, stderr } };
+    return new Session(this.#options, surroundings, this.#firstWord);
   }
 
   /**
@@ -137,7 +152,7 @@ export class Session {
   async call<M extends ControlMethod>(
     method: M,
     params: ControlParams<M>,
-    { signal, onData }: CallOptions = {},
+    { signal, onData, given }: CallOptions = {},
   ): Promise<ControlResult<M>> {
     const socketPath = await this.socketPath();
     const display = this.openProgress();
@@ -146,6 +161,7 @@ export class Session {
         socketPath,
         method,
         params,
+        given,
         signal: AbortSignal.any([this.surroundings.stdoutGone, ...(signal === undefined ? [] : [signal])]),
         ...(onData === undefined ? {} : { onData }),
         onProgress: (progress) => display?.show(progress),

@@ -21,7 +21,7 @@ import {
   versionText,
 } from './identifiers.ts';
 import { lostKeys } from './lost-keys.ts';
-import { logEnd } from './snapshot-manifest.ts';
+import { importFacts, logEnd } from './snapshot-manifest.ts';
 
 const MOST_HOSTS = 64;
 const hostNames = z.array(agentName).max(MOST_HOSTS);
@@ -248,6 +248,8 @@ const measured = z.object({
   lossUnknown: sentence.optional(),
   /** The keys that changed in these revisions. Missing if nothing is lost. */
   lostKeys: lostKeys.optional(),
+  /** The members that an imported file lists. */
+  fileMembers: importFacts.shape.members.optional(),
   /** Number of members that the new cluster can lose without losing quorum. */
   faultTolerance: z.int().nonnegative(),
   warnings: z.array(sentence).max(1024),

@@ -53,6 +53,19 @@ export const replayCheck = z.object({
 });
 export type ReplayCheck = z.infer<typeof replayCheck>;
 
+/** What an import found beside the keys. */
+export const importFacts = z.object({
+  /** The members that the database lists. */
+  members: z.array(z.object({ id: etcdId, name: memberName })).max(64),
+  /** The hash of a database and its log, if the log was applied. Each replay gives other bytes. */
+  directorySha256: sha256Hex.exactOptional(),
+  /** Says that the log in the same data directory was not applied, and why. */
+  logWarning: z.string().max(8192).exactOptional(),
+  /** When a plan last asked for the file. Missing if it stays: after `snapshot import` or a restore. */
+  plannedAt: isoTime.exactOptional(),
+});
+export type ImportFacts = z.infer<typeof importFacts>;
+
 export const snapshotManifest = z.object({
   version: z.literal(MANIFEST_VERSION),
   id: z.string().regex(SNAPSHOT_ID, 'is not a snapshot ID').max(128),
@@ -76,6 +89,7 @@ export const snapshotManifest = z.object({
   logEnd: logEnd.exactOptional(),
   history: snapshotHistory.exactOptional(),
   replayCheck: replayCheck.exactOptional(),
+  imported: importFacts.exactOptional(),
   /** Live keys at `revision`. */
   keyCount: count.exactOptional(),
   /** The HashKV that a member with this data returns at `revision`. */

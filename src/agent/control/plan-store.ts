@@ -20,6 +20,8 @@ export interface PlanStore {
    * @throws {AgentError} `PLAN_UNKNOWN`, `ID_AMBIGUOUS`, `PLAN_EXPIRED`, `STATE_DAMAGED`.
    */
   take(beginning: string): Promise<OperationPlan>;
+  /** Returns the plans that have not run, also expired ones. */
+  list(): Promise<OperationPlan[]>;
 }
 
 /** Older plans are removed, because the situation has changed since. */
@@ -27,6 +29,11 @@ const MAX_PLANS = 16;
 
 /** The operator confirms what the plan shows, so the plan must be recent. */
 const PLAN_VALID_MS = 15 * 60_000;
+
+/** The age is negative if the clock was set back since. */
+export function isPlanExpired(madeAt: string, nowMs: number): boolean {
+  return Math.abs(nowMs - Date.parse(madeAt)) > PLAN_VALID_MS;
+}
 
 const PLAN_AGAIN = `Make a new plan with \`${PLAN_COMMAND}\``;
 
@@ -55,12 +62,16 @@ export async function openPlanStore(stateDir: string, clock: Clock, log: Log): P
           PLAN_AGAIN,
         );
       await removeDurably(path);
-      // The age is negative if the clock was set back since.
-      if (Math.abs(clock.now() - Date.parse(plan.measured.at)) <= PLAN_VALID_MS) return plan;
+      if (!isPlanExpired(plan.measured.at, clock.now())) return plan;
       throw new AgentError(
         'PLAN_EXPIRED',
         `plan ${hash} was made at ${plan.measured.at} and was valid for ${formatDuration(PLAN_VALID_MS)}`,
       );
+    },
+    list: async () => {
+      const paths = (await storedHashes(directory)).map((hash) => pathOf(directory, hash));
+      const found = await Promise.all(paths.map((path) => examineStateFile(path, operationPlan)));
+      return found.flatMap((each) => (each.state === 'read' ? [each.value] : []));
     },
   };
 }

@@ -41,11 +41,8 @@ export function snapshotHandlers(
     },
     'snapshot.list': async (_params, { signal }) => await listSnapshots(parts, signal),
     'snapshot.verify': async ({ ids }, context) => ({ verified: await verifyEach(parts, ids, context) }),
-    'snapshot.import': async ({ path }, { signal, onProgress }) => {
-      const onBytes = (bytes: number): void => {
-        onProgress({ phase: 'importing', bytes });
-      };
-      const manifest = await catalog.importFile(path, { onBytes }, signal);
+    'snapshot.import': async ({ path }, { signal, onProgress, given }) => {
+      const manifest = await catalog.importFile(path, { given, onProgress }, signal);
       return { manifest, path: catalog.pathOf(manifest.id), removed: [] };
     },
     'snapshot.export': async ({ id: wanted }, { signal, onProgress, sendData }) => {

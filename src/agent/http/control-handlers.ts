@@ -1,4 +1,5 @@
 import type { ControlMethod, ControlParams, ControlResult, Progress } from '../../formats/control.ts';
+import type { GivenFile } from '../../formats/sent-file.ts';
 
 export interface ControlContext {
   /**
@@ -12,6 +13,8 @@ export interface ControlContext {
   readonly onProgress: (progress: Progress) => void;
   /** Sends a part of a file, at most 512 KiB. Resolves when the client can take more. */
   readonly sendData: (chunk: Buffer) => Promise<void>;
+  /** The bytes of the path in the parameters, if the client sends them. */
+  readonly given?: GivenFile | undefined;
 }
 
 /** The handlers for the methods of the control socket. Parameters are already checked. */

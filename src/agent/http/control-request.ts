@@ -1,20 +1,19 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { finished } from 'node:stream/promises';
+import * as z from 'zod';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { ByteReader } from '../../base/files/byte-reader.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { Log } from '../../base/log/log.ts';
-import {
-  CONTROL_METHODS,
-  type ControlLine,
-  type ControlMethod,
-  type ControlParams,
-} from '../../formats/control.ts';
+import { CONTROL_METHODS, type ControlLine, type ControlMethod } from '../../formats/control.ts';
 import { withTodaysFields } from '../../formats/former-fields.ts';
 import { FORMER_METHODS, FORMER_PARAMS } from '../../formats/former-names.ts';
 import { METHODS_WITH_PARTS, PARTS_HEADER, partsOf } from '../../formats/result-parts.ts';
+import { FILE_ROUTE, METHODS_WITH_FILE, sentFile } from '../../formats/sent-file.ts';
 import type { ControlContext, ControlHandlers } from './control-handlers.ts';
-import { openResponseLines, type ResponseLines } from './response-lines.ts';
+import { openResponseLines } from './response-lines.ts';
 
 interface RequestContext {
   readonly handlers: ControlHandlers;
@@ -41,8 +40,9 @@ export async function handleControlRequest(
   response.on('error', () => undefined);
   const lines = openResponseLines(response, context.clock);
   const signal = AbortSignal.any([gone.signal, context.stopping]);
+  const body = new ByteReader(chunksOf(request));
   try {
-    const call = await prepareCall(request, context.handlers);
+    const call = await prepareCall(request, context.handlers, body);
     begin(response, 200);
     const result = await call({
       signal,
@@ -60,7 +60,10 @@ export async function handleControlRequest(
   } catch (thrown) {
     const error = asAgentError(thrown);
     logFailure(error, request, { ...context, gone: gone.signal });
-    refuse(response, lines, context.stopping.aborted ? stopped(error) : error);
+    if (!response.headersSent) begin(response, error.code === 'METHOD_UNKNOWN' ? 404 : 400);
+    // A client that is sending a file would get EPIPE before it reads the error.
+    const rest = hasFile(request) ? skipRest(request, body) : undefined;
+    lines.finish(errorLine(context.stopping.aborted ? stopped(error) : error), rest);
   }
   if (!response.closed) await once(response, 'close');
 }
@@ -71,14 +74,30 @@ function acceptsParts(request: IncomingMessage): boolean {
 
 type Call = (context: ControlContext) => Promise<unknown>;
 
-async function prepareCall(request: IncomingMessage, handlers: ControlHandlers): Promise<Call> {
+const fileRequest = z.strictObject({ params: z.unknown(), file: sentFile });
+
+async function prepareCall(
+  request: IncomingMessage,
+  handlers: ControlHandlers,
+  body: ByteReader,
+): Promise<Call> {
   const method = methodOf(request);
-  return bind(method, handlers, withTodaysFields(await readJsonBody(request), FORMER_PARAMS[method]));
+  const bound = (params: unknown): Call =>
+    bind(method, handlers, withTodaysFields(params, FORMER_PARAMS[method]));
+  if (!hasFile(request)) return bound(await readJson(request, body.read()));
+  const { params, file } = parse(method, fileRequest, await readJson(request, body.readLine()));
+  const call = bound(params);
+  return (context) => call({ ...context, given: { file, bytes: body.read() } });
+}
+
+function hasFile({ url = '' }: IncomingMessage): boolean {
+  return METHODS_WITH_FILE.some((method) => url === `/v1/${method}${FILE_ROUTE}`);
 }
 
 /** @throws {AgentError} `METHOD_UNKNOWN` */
 function methodOf(request: IncomingMessage): ControlMethod {
-  const named = /^\/v1\/([a-z.-]{1,64})$/.exec(request.url ?? '')?.[1] ?? '';
+  const route = (request.url ?? '').slice(0, hasFile(request) ? -FILE_ROUTE.length : undefined);
+  const named = /^\/v1\/([a-z.-]{1,64})$/.exec(route)?.[1] ?? '';
   const method = FORMER_METHODS.find(({ former }) => former === named)?.today ?? named;
   if (request.method === 'POST' && isControlMethod(method)) return method;
   throw new AgentError(
@@ -92,8 +111,8 @@ function isControlMethod(name: string): name is ControlMethod {
 }
 
 function bind(method: ControlMethod, handlers: ControlHandlers, body: unknown): Call {
-  const params = parseParams(method, body);
-  // `parseParams` returns the parameters of this method. TypeScript cannot infer that for a union.
+  const params = parse<unknown>(method, CONTROL_METHODS[method].params, body);
+  // `parse` returns the parameters of this method. TypeScript cannot infer that for a union.
   const handle = handlers[method] as (params: unknown, context: ControlContext) => Promise<unknown>;
   return (context) => handle(params, context);
 }
@@ -104,9 +123,9 @@ function begin(response: ServerResponse, status: number): void {
   response.flushHeaders();
 }
 
-function refuse(response: ServerResponse, lines: ResponseLines, error: AgentError): void {
-  if (!response.headersSent) begin(response, error.code === 'METHOD_UNKNOWN' ? 404 : 400);
-  lines.finish(errorLine(error));
+async function skipRest(request: IncomingMessage, body: ByteReader): Promise<void> {
+  await body[Symbol.asyncDispose]();
+  await finished(request.resume());
 }
 
 function errorLine(error: AgentError): ControlLine {
@@ -132,16 +151,30 @@ function logFailure(
     context.log.warn(fields, 'control request failed after its client disconnected');
 }
 
-const MAX_BODY_BYTES = 64 * 1024;
+const MAX_JSON_BYTES = 64 * 1024;
+const JSON_TIMEOUT_MS = 10_000;
 
 /**
- * Reads the JSON body of a request. An empty body is the same as `{}`.
+ * Reads the JSON of a request. No bytes are the same as `{}`.
  *
- * @throws {AgentError} `USAGE` if the body is longer than 64 KiB or not JSON. `CANCELLED` if it is
+ * @throws {AgentError} `USAGE` if it is longer than 64 KiB or not JSON. `CANCELLED` if it is
  *   incomplete.
  */
-async function readJsonBody(request: IncomingMessage): Promise<unknown> {
-  const text = (await readBody(request)).toString('utf8');
+async function readJson(request: IncomingMessage, bytes: AsyncIterable<Buffer>): Promise<unknown> {
+  const late = setTimeout(() => request.destroy(), JSON_TIMEOUT_MS);
+  const chunks: Buffer[] = [];
+  let sizeBytes = 0;
+  try {
+    for await (const chunk of bytes) {
+      sizeBytes += chunk.length;
+      if (sizeBytes > MAX_JSON_BYTES)
+        throw new AgentError('USAGE', `the request is longer than ${MAX_JSON_BYTES} bytes`);
+      chunks.push(chunk);
+    }
+  } finally {
+    clearTimeout(late);
+  }
+  const text = Buffer.concat(chunks).toString('utf8');
   try {
     return text === '' ? {} : JSON.parse(text);
   } catch (cause) {
@@ -149,30 +182,25 @@ async function readJsonBody(request: IncomingMessage): Promise<unknown> {
   }
 }
 
-async function readBody(request: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = [];
+/** @throws {AgentError} `CANCELLED` if the body is incomplete, so that a part never counts as the file. */
+async function* chunksOf(request: IncomingMessage): AsyncGenerator<Buffer> {
   let sizeBytes = 0;
   try {
-    for await (const chunk of request as AsyncIterable<Buffer>) {
+    for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       sizeBytes += chunk.length;
-      if (sizeBytes > MAX_BODY_BYTES) {
-        throw new AgentError('USAGE', `the request is longer than ${MAX_BODY_BYTES} bytes`);
-      }
-      chunks.push(chunk);
+      yield chunk;
     }
   } catch (cause) {
-    if (cause instanceof AgentError) throw cause;
     throw new AgentError('CANCELLED', `the connection was lost after ${sizeBytes} bytes of the request`, {
       cause,
     });
   }
-  return Buffer.concat(chunks);
 }
 
 /** Checks the parameters of a method. @throws {AgentError} `USAGE` with the invalid fields. */
-function parseParams<M extends ControlMethod>(method: M, body: unknown): ControlParams<M> {
-  const parsed = CONTROL_METHODS[method].params.safeParse(body);
-  if (parsed.success) return parsed.data as ControlParams<M>;
+function parse<T>(method: ControlMethod, schema: z.ZodType<T>, body: unknown): T {
+  const parsed = schema.safeParse(body);
+  if (parsed.success) return parsed.data;
   const problems = parsed.error.issues.map(
     (issue) => `${['params', ...issue.path.map(String)].join('.')}: ${issue.message}`,
   );

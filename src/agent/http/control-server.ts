@@ -30,7 +30,6 @@ export interface ControlServer {
 
 const MAX_CONNECTIONS = 64;
 const HEADERS_TIMEOUT_MS = 5_000;
-const REQUEST_TIMEOUT_MS = 10_000;
 const MAX_HEADER_BYTES = 8 * 1024;
 /** Time for aborted handlers to send their error. */
 const CLOSE_GRACE_MS = 500;
@@ -48,7 +47,8 @@ export async function openControlServer(options: ControlServerOptions): Promise<
   const open = new Map<Promise<void>, string>();
   const server = createServer({
     headersTimeout: HEADERS_TIMEOUT_MS,
-    requestTimeout: REQUEST_TIMEOUT_MS,
+    // A file can take any time. `readJson` limits the time for the parameters.
+    requestTimeout: 0,
     connectionsCheckingInterval: 1_000,
     maxHeaderSize: MAX_HEADER_BYTES,
   });

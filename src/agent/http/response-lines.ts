@@ -12,7 +12,8 @@ export interface ResponseLines {
   data(chunk: Buffer, signal: AbortSignal): Promise<void>;
   /** Like `data`, for a part of the result. */
   part(result: unknown, signal: AbortSignal): Promise<void>;
-  finish(line: ControlLine): void;
+  /** @param endsAfter - The stream stays open until then. */
+  finish(line: ControlLine, endsAfter?: Promise<unknown>): void;
 }
 
 /**
@@ -67,12 +68,14 @@ export function openResponseLines(stream: Writable, clock: Clock): ResponseLines
     },
     data: (chunk, signal) => writeAndWait(stream, { type: 'data', data: chunk.toString('base64') }, signal),
     part: (result, signal) => writeAndWait(stream, { type: 'part', result }, signal),
-    finish: (line) => {
+    finish: (line, endsAfter) => {
       if (operation !== undefined) write({ type: 'progress', progress: operation });
       ended.abort();
       stream.off('drain', flush);
       write(line);
-      stream.end();
+      const end = (): unknown => stream.end();
+      if (endsAfter === undefined) end();
+      else endsAfter.then(end, end);
     },
   };
 }

@@ -5,6 +5,7 @@ import { etcdReserveBytes, type EtcdOnDisk } from '../../backup/catalog/etcd-res
 import { SnapshotDirectory } from '../../backup/catalog/snapshot-directory.ts';
 import { VerificationQueue } from '../../backup/catalog/verification-queue.ts';
 import { openVerifier } from '../../backup/catalog/verifier.ts';
+import { copiedLogAdder } from '../../backup/take/add-log-entries.ts';
 import { MemberAgreement } from '../../backup/take/member-agreement.ts';
 import { createBackup, type Backup, type BackupOptions } from '../../backup/take/take-snapshot.ts';
 import { systemClock, type Clock } from '../../base/clock.ts';
@@ -67,6 +68,8 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     agent: config.agent.name,
     clock,
     verifier,
+    addLog: (copy, importing) =>
+      copiedLogAdder({ verifier, applyLog, log, catalog: { directory: snapshots.path } })(copy, importing),
     onFailedVerification: (id, problem) => {
       log.error({ id, problem }, 'a stored snapshot failed its verification and can no longer be restored');
     },

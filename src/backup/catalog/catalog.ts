@@ -16,7 +16,7 @@ import type { SnapshotManifest, SnapshotVerification } from '../../formats/snaps
 import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
 import { findLatest } from './find-latest.ts';
 import { canBeLatest, withVerification } from './grade.ts';
-import { importFile } from './import-file.ts';
+import { importedAgain, importFile, isSameImport, type AddLog, type ImportOptions } from './import-file.ts';
 import type { KeepDecision } from './keep-rules.ts';
 import { newestFirst, type Lineage } from './ranking.ts';
 import { requireSpace } from './require-space.ts';
@@ -47,6 +47,8 @@ export interface CatalogSettings {
   readonly agent: string;
   readonly clock: Clock;
   readonly verifier: Verifier;
+  /** Without it, a data directory cannot be imported. */
+  readonly addLog?: AddLog;
   /** The relation of a snapshot to the current cluster. Without it, only the revision orders snapshots. */
   readonly lineage?: (manifest: SnapshotManifest) => Lineage;
   /** Which snapshots to keep. Default: the newest 24, and the newest from another host. */
@@ -75,7 +77,7 @@ export class Catalog {
   readonly #dates: UsableDates;
   /** Serializes changes to manifests, so that no change is lost. */
   readonly #manifestChanges = new OneAtATime();
-  /** A peer and the store can deliver the same snapshot at once. The second must find the first. */
+  /** A peer, the store and an operator can deliver the same snapshot at once. The second must find the first. */
   readonly #adoptions = new OneAtATime();
   #failedVerifications = 0;
   /** Failed verifications that could not be written to the manifest, by snapshot ID. */
@@ -303,26 +305,73 @@ export class Catalog {
     id: string,
     contradiction: Parameters<typeof withContradiction>[1],
   ): Promise<void> {
-    await this.#manifestChanges.run(async () => {
-      await this.#snapshots.replaceManifest(withContradiction(await this.get(id), contradiction));
+    await this.#changeManifest(id, (stored) => withContradiction(stored, contradiction));
+  }
+
+  /**
+   * Copies a file or a data directory into the catalog, unless an earlier import has stored it. For
+   * checks and errors see `importFile` and `changeIn`.
+   */
+  async importFile(path: string, options: ImportOptions, signal: AbortSignal): Promise<SnapshotManifest> {
+    const context = { ...this.#settings, requireSpace: (bytes: number) => this.requireSpace(bytes) };
+    const work = async (watched: AbortSignal): Promise<SnapshotManifest> => {
+      const draft = await this.createDraft();
+      try {
+        const manifest = await importFile(context, { ...options, path, signal: watched }, draft.path);
+        return await this.#adoptions.run(() => this.#publishOnce(draft, manifest, watched));
+      } finally {
+        await draft.discard();
+      }
+    };
+    return await changeIn(this.directory, work, { signal });
+  }
+
+  async #publishOnce(
+    draft: SnapshotDraft,
+    manifest: SnapshotManifest,
+    signal: AbortSignal,
+  ): Promise<SnapshotManifest> {
+    const same = (await this.list()).find((stored) => isSameImport(stored, manifest));
+    // The stored file can have been damaged since.
+    if (same !== undefined && (await this.verify(same.id, signal).catch(() => undefined)) !== undefined)
+      return await this.#changeManifest(same.id, (stored) => importedAgain(stored, manifest));
+    signal.throwIfAborted();
+    await draft.publish(manifest);
+    await this.verifiedFiles.addPublished(manifest);
+    return manifest;
+  }
+
+  /**
+   * Decides about each file that only a plan has imported. `kept` is for good. A pinned file and one
+   * in use are not removed.
+   *
+   * @returns The removed IDs.
+   */
+  async settlePlanned(
+    fateOf: (id: string, plannedAt: string) => Promise<'kept' | 'needed' | 'expired'>,
+  ): Promise<string[]> {
+    return await this.#adoptions.run(async () => {
+      const expired: string[] = [];
+      for (const { id, imported, pin, receivedFrom } of await this.list()) {
+        if (imported?.plannedAt === undefined || receivedFrom !== undefined) continue;
+        const { plannedAt, ...kept } = imported;
+        const fate = await fateOf(id, plannedAt);
+        if (fate === 'kept') await this.#changeManifest(id, (stored) => ({ ...stored, imported: kept }));
+        else if (fate === 'expired' && pin === undefined) expired.push(id);
+      }
+      return await this.#removeUnused(expired);
     });
   }
 
-  /** Copies a file on this host into the catalog. For checks and errors see `importFile` and `changeIn`. */
-  async importFile(
-    path: string,
-    options: { readonly reason?: string; readonly onBytes?: OnBytes },
-    signal: AbortSignal,
+  async #changeManifest(
+    id: string,
+    change: (stored: SnapshotManifest) => SnapshotManifest,
   ): Promise<SnapshotManifest> {
-    const requireSpace = (bytes: number): Promise<unknown> => this.requireSpace(bytes);
-    const context = { snapshots: this.#snapshots, ...this.#settings, requireSpace };
-    const manifest = await changeIn(
-      this.directory,
-      (watched) => importFile(context, { path, signal: watched, ...options }),
-      { signal },
-    );
-    await this.verifiedFiles.addPublished(manifest);
-    return manifest;
+    return await this.#manifestChanges.run(async () => {
+      const changed = change(await this.get(id));
+      await this.#snapshots.replaceManifest(changed);
+      return changed;
+    });
   }
 
   /**
@@ -434,12 +483,9 @@ export class Catalog {
    */
   async pin(id: string, reason?: string): Promise<SnapshotManifest> {
     const at = new Date(this.#settings.clock.now()).toISOString();
-    return await this.#manifestChanges.run(async () => {
-      const { pin: _, ...manifest } = await this.get(id);
-      const changed = reason === undefined ? manifest : { ...manifest, pin: { at, reason } };
-      await this.#snapshots.replaceManifest(changed);
-      return changed;
-    });
+    return await this.#changeManifest(id, ({ pin: _, ...manifest }) =>
+      reason === undefined ? manifest : { ...manifest, pin: { at, reason } },
+    );
   }
 
   /**
@@ -496,9 +542,7 @@ export class Catalog {
 
   /** Durably changes what a manifest says about its history. */
   async recordHistory(id: string, facts: Pick<SnapshotManifest, 'history' | 'endsHistory'>): Promise<void> {
-    await this.#manifestChanges.run(async () => {
-      await this.#snapshots.replaceManifest({ ...(await this.get(id)), ...facts });
-    });
+    await this.#changeManifest(id, (stored) => ({ ...stored, ...facts }));
   }
 
   async #remove(id: string): Promise<void> {

@@ -1,125 +1,224 @@
 import { randomBytes } from 'node:crypto';
-import { stat } from 'node:fs/promises';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { rename, rm } from 'node:fs/promises';
+import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
-import { copyFileDurably, type FileCopy } from '../../base/files/copy-file.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
+import { copyFileDurably } from '../../base/files/copy-file.ts';
+import { shellWord } from '../../base/shell-word.ts';
+import { formatCount } from '../../base/units.ts';
 import { unpackFile } from '../../base/unpack-file.ts';
-import { MANIFEST_VERSION, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { databaseOf } from '../../etcd/data-directory/paths.ts';
+import type { Membership } from '../../etcd/mvcc/membership.ts';
+import { totalBytesOf, type GivenFile, type SentFile } from '../../formats/sent-file.ts';
+import {
+  MANIFEST_VERSION,
+  type ImportFacts,
+  type SnapshotManifest,
+} from '../../formats/snapshot-manifest.ts';
 import { checkFile } from './check-file.ts';
 import { verifiedFacts, type VerifiedFacts } from './database-facts.ts';
-import { packedError, packingOf, type PackingName } from './packed-file.ts';
-import type { SnapshotDirectory } from './snapshot-directory.ts';
+import { openGiven } from './open-given.ts';
+import { packedError, packingOf } from './packed-file.ts';
 import { makeSnapshotId } from './snapshot-id.ts';
+import { receiveDirectory, receiveFile, type Receiving } from './storage/receive-given.ts';
 import type { TrailerCheck } from './trailer-hash.ts';
 import type { Verifier } from './verifier.ts';
 
-export interface ImportContext {
-  readonly snapshots: SnapshotDirectory;
+/**
+ * Applies the log in `dataDir` to `database`, which is a copy of its database.
+ *
+ * @returns Why entries are missing, as a sentence. `database` is then as before.
+ */
+export type AddLog = (
+  copy: { readonly dataDir: string; readonly database: string; readonly onProgress: OnProgress },
+  signal: AbortSignal,
+) => Promise<string | undefined>;
+
+type OnProgress = (progress: {
+  readonly phase: string;
+  readonly bytes: number;
+  readonly totalBytes?: number;
+}) => void;
+
+interface ImportContext {
   readonly agent: string;
   readonly clock: Clock;
   readonly verifier: Verifier;
-  /** @throws {AgentError} `NO_SPACE` */
-  readonly requireSpace: (sizeBytes: number) => Promise<unknown>;
+  readonly addLog?: AddLog | undefined;
+  readonly requireSpace: Receiving['requireSpace'];
 }
 
-export interface ImportRequest {
-  readonly path: string;
+export interface ImportOptions {
+  /** The bytes of the path. Without them, this process opens it. */
+  readonly given?: GivenFile | undefined;
   /** Note for the manifest. */
-  readonly reason?: string;
+  readonly reason?: string | undefined;
+  /** See `ImportFacts.plannedAt`. */
+  readonly isForPlan?: boolean;
+  readonly onProgress?: OnProgress;
+}
+
+interface ImportRequest extends ImportOptions {
+  readonly path: string;
   readonly signal: AbortSignal;
-  readonly onBytes?: OnBytes;
 }
 
 const WITH_TRAILER = { grade: 'hashed', by: 'trailer and structure verified at import' } as const;
 const WITHOUT_TRAILER = { grade: 'raw', by: 'structure verified at import' } as const;
 
 /**
- * Copies a file into the snapshot directory, or unpacks it there if it is packed with gzip or zstd,
- * and verifies the copy. `takenAt` becomes the file's
- * mtime, because the file contains no time and an old state must not look new.
+ * Writes a file to the path of a draft, and verifies it there. Unpacks gzip and zstd, and applies the
+ * log of a data directory. `takenAt` becomes the file's mtime, because the file contains no time and
+ * an old state must not look new.
  *
+ * @returns The manifest for the draft.
  * @throws {AgentError} `FILE_UNREADABLE`, `FILE_PACKED`, `NO_SPACE`, and the errors of
- *   `unpackFile`, `verifyFile` and `checkFile`. The copy is removed then.
+ *   `unpackFile`, `verifyFile` and `checkFile`.
  */
-export async function importFile(context: ImportContext, request: ImportRequest): Promise<SnapshotManifest> {
-  const { sizeBytes, modifiedMs, packing } = await inspect(request.path);
-  await context.requireSpace(sizeBytes);
-  const draft = await context.snapshots.createDraft();
-  try {
-    const { signal } = request;
-    const copy = await copyOrUnpack(request.path, draft.path, { packing, signal });
-    const { bytes, facts } = await verify(context.verifier, draft.path, request);
-    const verification = bytes.hasTrailerSize ? WITH_TRAILER : WITHOUT_TRAILER;
-    const takenAtMs = Math.min(modifiedMs, context.clock.now());
-    const { agent } = context;
-    const random = randomBytes(3);
-    const manifest: SnapshotManifest = {
-      version: MANIFEST_VERSION,
-      id: makeSnapshotId({ atMs: takenAtMs, agent, revision: facts.revision, random }),
-      kind: 'imported',
-      hasTrailer: bytes.hasTrailerSize,
-      grade: verification.grade,
-      verifications: [{ ...verification, at: new Date(context.clock.now()).toISOString() }],
-      sha256: bytes.sha256,
-      sizeBytes: bytes.sizeBytes,
-      ...facts,
-      takenAt: new Date(takenAtMs).toISOString(),
-      agent,
-      method: 'import',
-      reflinked: copy.method === 'reflink',
-      trigger: 'import',
-      ...(request.reason === undefined ? {} : { note: request.reason }),
-    };
-    await draft.publish(manifest);
-    return manifest;
-  } catch (error) {
-    await draft.discard();
-    throw error;
-  }
-}
-
-interface Inspected {
-  readonly sizeBytes: number;
-  readonly modifiedMs: number;
-  readonly packing: PackingName | undefined;
-}
-
-async function inspect(path: string): Promise<Inspected> {
-  try {
-    const found = await stat(path);
-    if (!found.isFile()) throw new Error('it is not a regular file');
-    return { sizeBytes: found.size, modifiedMs: found.mtimeMs, packing: await packingOf(path) };
-  } catch (cause) {
-    throw new AgentError('FILE_UNREADABLE', `cannot read ${path}: ${messageOf(cause)}`, { cause });
-  }
-}
-
-async function copyOrUnpack(
-  from: string,
+export async function importFile(
+  context: ImportContext,
+  request: ImportRequest,
   to: string,
-  { packing, signal }: { readonly packing: PackingName | undefined; readonly signal: AbortSignal },
-): Promise<{ readonly method: FileCopy['method'] }> {
-  if (packing === undefined) return await copyFileDurably(from, to, { signal });
-  if (packing !== 'gzip' && packing !== 'zstd') throw packedError(from, packing);
-  await unpackFile(from, to, { packing, signal });
+): Promise<SnapshotManifest> {
+  const { path, reason, signal, onProgress = () => undefined } = request;
+  const given = request.given ?? (await openGiven(path, signal));
+  const { file } = given;
+  const report = (phase: string, totalBytes: number | undefined) => (bytes: number) => {
+    onProgress({ phase: `${phase} ${path}`, bytes, ...(totalBytes === undefined ? {} : { totalBytes }) });
+  };
+  const totalBytes = totalBytesOf(file);
+  // The database of a directory is on the disk twice, until the log is applied.
+  await context.requireSpace((totalBytes ?? 0) + (file.segments === undefined ? 0 : (file.sizeBytes ?? 0)));
+  const receiving = { ...context, path, signal, onBytes: report('importing', totalBytes) };
+  const ofLog =
+    file.segments === undefined
+      ? await receiveUnpacked(given, to, receiving)
+      : await receiveWithLog(given, to, { ...receiving, onProgress });
+  const { bytes, facts } = await verify(context.verifier, to, {
+    ...receiving,
+    onBytes: report('verifying', undefined),
+  });
+  const { members } = (await context.verifier.readFactsAndMembers(to, signal)).membership;
+  const { agent, clock } = context;
+  const at = new Date(clock.now()).toISOString();
+  const takenAtMs = Math.min(file.modifiedMs ?? Infinity, clock.now());
+  const verification = bytes.hasTrailerSize ? WITH_TRAILER : WITHOUT_TRAILER;
+  return {
+    version: MANIFEST_VERSION,
+    id: makeSnapshotId({ atMs: takenAtMs, agent, revision: facts.revision, random: randomBytes(3) }),
+    kind: 'imported',
+    hasTrailer: bytes.hasTrailerSize,
+    grade: verification.grade,
+    verifications: [{ ...verification, at }],
+    sha256: bytes.sha256,
+    sizeBytes: bytes.sizeBytes,
+    ...facts,
+    takenAt: new Date(takenAtMs).toISOString(),
+    agent,
+    method: 'import',
+    reflinked: false,
+    trigger: 'import',
+    ...(reason === undefined ? {} : { note: reason }),
+    imported: {
+      members: members.slice(0, 64).map(({ id, name }) => ({ id, name: name.slice(0, 256) })),
+      ...compareLogBeside(file, members, facts.consistentIndex),
+      ...ofLog,
+      ...(request.isForPlan === true ? { plannedAt: at } : {}),
+    },
+  };
+}
+
+type LogFacts = Pick<ImportFacts, 'directorySha256' | 'logWarning'>;
+
+async function receiveUnpacked(given: GivenFile, to: string, receiving: Receiving): Promise<LogFacts> {
+  const { path, signal } = receiving;
+  await receiveFile(given, to, receiving);
+  const packing = await packingOf(to);
+  if (packing === undefined) return {};
+  if (packing !== 'gzip' && packing !== 'zstd') throw packedError(path, packing);
+  const packed = `${to}.packed`;
+  await rename(to, packed);
+  await unpackFile(packed, to, { packing, name: path, signal });
+  await rm(packed);
   // The content can be packed again, for example in a `.tar.gz`.
   const inner = await packingOf(to);
-  if (inner !== undefined) throw packedError(from, inner);
-  return { method: 'copy' };
+  if (inner !== undefined) throw packedError(path, inner);
+  return {};
+}
+
+async function receiveWithLog(
+  given: GivenFile,
+  to: string,
+  receiving: Receiving & ImportContext & { readonly onProgress: OnProgress },
+): Promise<LogFacts> {
+  const { path, addLog, onProgress, signal } = receiving;
+  if (addLog === undefined) throw new AgentError('FILE_UNREADABLE', `cannot read ${path}: it is a directory`);
+  const dataDir = `${to}.directory`;
+  const directorySha256 = await receiveDirectory(given, dataDir, receiving);
+  await copyFileDurably(databaseOf(dataDir), to, { signal });
+  const problem =
+    given.file.segments?.length === 0
+      ? "It has no member/wal. If etcd had a --wal-dir, copy that directory's files there."
+      : await addLog({ dataDir, database: to, onProgress }, signal);
+  await rm(dataDir, { recursive: true });
+  if (problem === undefined) return { directorySha256 };
+  const logWarning = `The write-ahead log of ${path} was not applied, so acknowledged writes can be missing. ${problem}`;
+  return { logWarning: logWarning.replaceAll(dataDir, path).slice(0, 8192) };
+}
+
+function compareLogBeside(
+  { logBeside }: SentFile,
+  members: Membership['members'],
+  appliedIndex = 0,
+): LogFacts {
+  if (logBeside === undefined) return {};
+  const { dataDir, end } = logBeside;
+  if (end === undefined)
+    return {
+      logWarning:
+        'The write-ahead log beside the file cannot be read. It can have writes that the file lacks.',
+    };
+  const newer = end.lastIndex - appliedIndex;
+  if (newer <= 0 || (members.length > 0 && !members.some(({ id }) => id === end.memberId))) return {};
+  const entries = newer === 1 ? '1 entry' : `${formatCount(newer)} entries`;
+  return {
+    logWarning: `The write-ahead log beside the file has ${entries} that the file lacks, so acknowledged writes can be missing. To apply the log, name the directory ${shellWord(dataDir)} in place of the file.`,
+  };
 }
 
 async function verify(
   verifier: Verifier,
   copyPath: string,
-  { path, signal, onBytes }: ImportRequest,
+  { path, signal, onBytes }: Receiving,
 ): Promise<{ readonly bytes: TrailerCheck; readonly facts: VerifiedFacts }> {
-  const verification = await verifier.verifyFile(copyPath, {
-    signal,
-    ...(onBytes === undefined ? {} : { onBytes }),
-  });
+  const verification = await verifier.verifyFile(copyPath, { signal, onBytes });
   const checked = checkFile(verification);
   if ('keyspace' in checked) return { bytes: verification.bytes, facts: verifiedFacts(checked.keyspace) };
   const { code, message, details } = checked.refusal;
   throw new AgentError(code, `${path}: ${message}`, { cause: checked.refusal, details });
+}
+
+/** Whether an earlier import has stored the same file or directory. */
+export function isSameImport(stored: SnapshotManifest, { sha256, imported }: SnapshotManifest): boolean {
+  if (stored.kind !== 'imported' || stored.grade === 'failed' || stored.receivedFrom !== undefined)
+    return false;
+  const { directorySha256 } = imported ?? {};
+  if (directorySha256 !== undefined && directorySha256 === stored.imported?.directorySha256) return true;
+  return stored.sha256 === sha256;
+}
+
+/**
+ * Returns what is known after a file was imported again. It stays if either import keeps it. Its data
+ * is as old as the earlier date, because `cp` gives a copy a new one.
+ */
+export function importedAgain(
+  stored: SnapshotManifest,
+  { imported, takenAt }: SnapshotManifest,
+): SnapshotManifest {
+  if (imported === undefined) return stored;
+  const { plannedAt: _, ...kept } = imported;
+  return {
+    ...stored,
+    takenAt: takenAt < stored.takenAt ? takenAt : stored.takenAt,
+    imported: stored.imported?.plannedAt === undefined ? kept : imported,
+  };
 }

@@ -1,12 +1,19 @@
 import { rm } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
+import { copyFileDurably } from '../../base/files/copy-file.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { scratchRoot } from '../../host/temporary-etcd/scratch.ts';
+import type { AddLog } from '../catalog/import-file.ts';
 import type { BackupContext, OnBackupProgress } from './backup-context.ts';
-import type { WalBeside } from './wal-beside.ts';
+import { readWalBeside, type WalBeside } from './wal-beside.ts';
+
+interface LogContext extends Pick<BackupContext, 'verifier' | 'applyLog' | 'log'> {
+  readonly catalog: Pick<BackupContext['catalog'], 'directory'>;
+  readonly settings: Pick<BackupContext['settings'], 'dataDir'>;
+}
 
 interface CopyToComplete {
   /** The copy of the member's database. */
@@ -17,6 +24,8 @@ interface CopyToComplete {
   /** Copies the database again. */
   readonly copyAgain: () => Promise<unknown>;
   readonly onProgress: OnBackupProgress;
+  /** False if the configuration does not name the directory of the log. */
+  readonly isConfigured?: boolean;
 }
 
 type CompletedCopy = Pick<SnapshotManifest, 'logEnd' | 'note'>;
@@ -30,7 +39,7 @@ type CompletedCopy = Pick<SnapshotManifest, 'logEnd' | 'note'>;
  * @throws {AgentError} `CANCELLED`, and the errors of `copyAgain`.
  */
 export async function addLogEntries(
-  context: BackupContext,
+  context: LogContext,
   copy: CopyToComplete,
   signal: AbortSignal,
 ): Promise<CompletedCopy> {
@@ -40,7 +49,7 @@ export async function addLogEntries(
   const { facts, membership } = await context.verifier.readFactsAndMembers(path, signal);
   const { consistentIndex: afterIndex = 0, revision: committedRevision } = facts;
   if (lastIndex < afterIndex) return {};
-  const mismatch = findMismatch(membership, wal);
+  const mismatch = findMismatch(membership, copy);
   if (mismatch !== undefined) return { note: mismatch };
   if (lastIndex === afterIndex) return { logEnd: { term: lastTerm, index: lastIndex, committedRevision } };
   try {
@@ -56,8 +65,21 @@ export async function addLogEntries(
   }
 }
 
+/** Does for the copy of a data directory what `addLogEntries` does for a stopped member. */
+export function copiedLogAdder(context: Omit<LogContext, 'settings'>): AddLog {
+  return async ({ dataDir, database: path, onProgress }, signal) => {
+    const wal = await readWalBeside({ dataDir }, signal);
+    if (wal.problem !== undefined) return `${wal.problem.message}.`;
+    const copyAgain = (): Promise<unknown> => copyFileDurably(databaseOf(dataDir), path, { signal });
+    const copy = { path, wal, status: undefined, copyAgain, onProgress, isConfigured: false };
+    const { logEnd, note } = await addLogEntries({ ...context, settings: { dataDir } }, copy, signal);
+    if (logEnd !== undefined) return undefined;
+    return note ?? 'It ends before the database does.';
+  };
+}
+
 async function applyEntries(
-  { applyLog, catalog, settings }: BackupContext,
+  { applyLog, catalog, settings }: LogContext,
   { path, wal, status, onProgress }: CopyToComplete,
   afterIndex: number,
   signal: AbortSignal,
@@ -74,8 +96,12 @@ async function applyEntries(
 }
 
 /** Returns a note if the log is from another cluster. Its entries would change the wrong keys. */
-function findMismatch({ members }: Membership, wal: CopyToComplete['wal']): string | undefined {
+function findMismatch(
+  { members }: Membership,
+  { wal, isConfigured = true }: CopyToComplete,
+): string | undefined {
   const { memberId } = wal.identity ?? {};
   if (members.length === 0 || members.some(({ id }) => id === memberId)) return undefined;
-  return `The log in ${wal.directory} is from member ${memberId ?? 'unknown'}, which the database does not list. Check etcd.walDir in the configuration.`;
+  const found = `The log in ${wal.directory} is from member ${memberId ?? 'unknown'}, which the database does not list.`;
+  return isConfigured ? `${found} Check etcd.walDir in the configuration.` : found;
 }

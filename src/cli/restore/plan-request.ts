@@ -1,7 +1,7 @@
-import { resolve } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
 import { LARGEST_BUMP, planRequest, type PlanRequest } from '../../formats/plan-request.ts';
+import { pathForAgent } from '../send-path.ts';
 import { wantedPointOf, type PointOptions } from '../snapshot/point-options.ts';
 
 /** The options of `restore plan` and `restore run`, as commander returns them. */
@@ -52,7 +52,7 @@ export function givenPlanFlags(options: PlanOptions): string[] {
 }
 
 /**
- * Converts the options to a request. Makes file paths absolute, because the agent has another working directory.
+ * Converts the options to a request.
  *
  * @throws {AgentError} `USAGE` for options that exclude or require each other.
  */
@@ -118,7 +118,7 @@ function sourceOf(options: PlanOptions, workingDirectory: string, nowMs: number)
   if (sources.length > 1) throw new AgentError('USAGE', `${sources.join(' and ')} cannot be used together`);
   const point = wantedPointOf(options, nowMs, snapshot);
   if (point !== undefined) return { from: 'point', point };
-  if (file !== undefined) return { from: 'file', path: resolve(workingDirectory, file) };
+  if (file !== undefined) return { from: 'file', path: pathForAgent(file, workingDirectory) };
   if (fromMember !== undefined)
     return { from: 'member', ...(fromMember === true ? {} : { agent: fromMember }) };
   return snapshot === undefined ? { from: 'latest' } : { from: 'snapshot', id: snapshot };

@@ -14,6 +14,7 @@ import {
 import { runsPlan } from '../../health/advice/advice.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
+import { LOSS_OF_OTHER_FILE } from '../../recovery/restore/plan/imported-file.ts';
 import { pointLines } from '../snapshot/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
@@ -95,10 +96,10 @@ function byHandText(steps: readonly StepByHand[]): string[] {
 }
 
 const QUORUM = {
-  alive: 'has quorum; this restore replaces its data with older data',
+  alive: 'has quorum; this restore replaces its data',
   lost: 'lost quorum',
   none: 'no member is running',
-  unknown: 'may have quorum; this restore replaces its data with older data',
+  unknown: 'may have quorum; this restore replaces its data',
 } as const;
 
 const GRADES: Readonly<Record<string, string>> = {
@@ -120,6 +121,7 @@ function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): s
     ['test restore', measured.byHand === undefined ? testRestoreText(decided) : undefined],
     ['sha256', snapshot.sha256],
     ['cluster', snapshot.clusterId ?? 'unknown'],
+    ['its members', measured.fileMembers?.map(({ id, name }) => name || id).join(', ') || undefined],
     ['etcd', snapshot.etcdVersion ?? 'unknown'],
     ['stored on', hostsText(holders)],
     ['hash check', skipHashCheck ? `skipped, because: ${reason ?? '(no reason given)'}` : undefined],
@@ -262,7 +264,7 @@ export function describeLoss(plan: RestorePlan): string[] {
 
 /** Revisions of two histories cannot be subtracted, so the loss has no number. */
 function isAheadInOtherHistory({ decided, measured }: RestorePlan): boolean {
-  if (measured.lossUnknown === LOSS_OF_ENDED) return true;
+  if ([LOSS_OF_ENDED, LOSS_OF_OTHER_FILE].includes(measured.lossUnknown ?? '')) return true;
   return measured.lostRevisions === undefined && (measured.newest?.revision ?? 0) > decided.snapshot.revision;
 }
 

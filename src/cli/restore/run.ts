@@ -8,6 +8,7 @@ import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { backupsOnly } from '../../host/supervisor/backups-only.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
+import { isStandardInput, sendPath } from '../send-path.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { HISTORY_OPTION, SKIP_OPTION, TIME_FORMS, withWholeId } from '../snapshot/point-options.ts';
 import { confirmPlan, type Consequences } from '../terminal/confirm.ts';
@@ -70,7 +71,7 @@ function addPlanOptions(command: Command): Command {
     .option('--revision <n>', 'restore this revision, from the log or from inside a snapshot')
     .option('--history <id>', HISTORY_OPTION)
     .option('--skip-unreadable', SKIP_OPTION)
-    .option('--file <path>', 'restore this file on this host')
+    .option('--file <path>', 'restore this snapshot file or copied data directory; - reads standard input')
     .option('--from-member [agent]', 'restore the data of this member (default: the newest data)')
     .option('--skip-hash-check', 'accept a snapshot without a hash; requires --reason')
     .option('--reason <text>', 'why you skip the hash check; recorded in the audit log')
@@ -106,6 +107,8 @@ async function makePlan(session: Session, options: PlanOptions): Promise<Operati
     const point = await withWholeId(session, 'snapshots-anywhere', source.point);
     return await session.call('restore.plan', { ...request, source: { from: 'point', point } });
   }
+  if (source.from === 'file')
+    return await sendPath(session, source.path, (given) => session.call('restore.plan', request, { given }));
   if (source.from !== 'snapshot') return await session.call('restore.plan', request);
   const id = await wholeId(session, 'snapshots-anywhere', source.id);
   return await session.call('restore.plan', { ...request, source: { from: 'snapshot', id } });
@@ -122,10 +125,11 @@ async function makeUndoPlan(
 
 async function runRestore(session: Session, options: RunOptions): Promise<number> {
   if (options.confirm !== undefined) return await runPlan(session, confirmedHash(options.confirm, options));
+  const asking = isStandardInput(options.file) ? session.withKeyboard() : session;
   const requirePrompt = (): void => {
-    requireTerminal(session, 'restore plan', givenPlanFlags(options).length > 0);
+    requireTerminal(asking, 'restore plan', givenPlanFlags(options).length > 0);
   };
-  if (!session.canAsk && !(await restoresByHand(session))) requirePrompt();
+  if (!asking.canAsk && !(await restoresByHand(session))) requirePrompt();
   const plan = await makePlan(session, options);
   const { byHand } = plan.measured;
   if (byHand !== undefined) {
@@ -133,7 +137,7 @@ async function runRestore(session: Session, options: RunOptions): Promise<number
     throw backupsOnly(byHand.because.join(', '));
   }
   requirePrompt();
-  return await confirmAndRun(session, plan);
+  return await confirmAndRun(asking, plan);
 }
 
 async function restoresByHand(session: Session): Promise<boolean> {

@@ -1,4 +1,3 @@
-import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
@@ -7,6 +6,7 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { SaveResult } from '../../formats/snapshot-results.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import { addFilesCommands } from '../files/commands.ts';
+import { pathForAgent, sendPath } from '../send-path.ts';
 import type { Session, RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { warningPrinter } from '../terminal/warning.ts';
@@ -56,11 +56,14 @@ function addTaking(snapshot: Command, run: RunInSession): void {
   snapshot
     .command('import')
     .description('Verify a snapshot file and add it to the snapshots of this host')
-    .argument('<path>', 'snapshot file')
-    .action((path: string, _options: object, command: Command) =>
+    .argument('<path>', 'snapshot file, or copy of a data directory; - reads standard input')
+    .action((typed: string, _options: object, command: Command) =>
       run(command, async (session) => {
-        const absolute = resolve(session.surroundings.workingDirectory, path);
-        return printSaved(session, await session.call('snapshot.import', { path: absolute }), 'imported');
+        const path = pathForAgent(typed, session.surroundings.workingDirectory);
+        const result = await sendPath(session, path, (given) =>
+          session.call('snapshot.import', { path }, { given }),
+        );
+        return printSaved(session, result, 'imported');
       }),
     );
 }
@@ -95,6 +98,8 @@ function addKeeping(snapshot: Command, run: RunInSession): void {
 function printSaved(session: Session, result: SaveResult, verb: string): number {
   session.print(result, (saved) => saveText(saved, verb));
   const warn = warningPrinter(session.surroundings.terminal);
+  const logWarning = result.manifest?.imported?.logWarning;
+  if (logWarning !== undefined) warn(logWarning);
   for (const { path, problem } of result.included?.problems ?? [])
     warn(`the snapshot lacks ${path}: ${problem}`);
   if (result.postSnapshot?.ok !== false) return 0;

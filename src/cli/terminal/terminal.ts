@@ -8,7 +8,7 @@ export type OutputStream = Writable & {
 
 /** The standard streams of a command. */
 export interface Terminal {
-  readonly stdin: Readable & { readonly isTTY?: boolean };
+  readonly stdin: Readable & { readonly isTTY?: boolean; readonly fd?: number };
   readonly stdout: OutputStream;
   readonly stderr: OutputStream;
 }

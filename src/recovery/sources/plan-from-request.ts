@@ -1,3 +1,4 @@
+import { openGiven } from '../../backup/catalog/open-given.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { ControlResult } from '../../formats/control.ts';
@@ -136,26 +137,30 @@ async function snapshotOf(task: SourceTask, request: PlanRequest): Promise<'late
       await refuseNewerSnapshot(task, source.id);
       return { id: source.id };
     case 'file': {
-      const onBytes = (bytes: number): void => {
-        onProgress({ phase: `importing ${source.path}`, bytes });
-      };
-      const options = reason === undefined ? { onBytes } : { onBytes, reason };
+      const given = task.given ?? (await openGiven(source.path, signal));
+      if (given.file.segments !== undefined) requireSkippedCheck(request, 'a data directory');
+      const options = { given, reason, isForPlan: true, onProgress };
       return { id: (await task.catalog.importFile(source.path, options, signal)).id };
     }
     case 'member':
-      return { id: await copyMember(task, { ...request, agent: source.agent }) };
+      return { id: await copyMember(task, request, source.agent) };
   }
+}
+
+/** The options are checked before the copy, because the plan would reject the copy later. */
+function requireSkippedCheck({ skipHashCheck, reason }: PlanRequest, what: string): void {
+  if (!skipHashCheck || reason === undefined)
+    throw new AgentError('SNAPSHOT_UNVERIFIED', `${what} has no hash to verify`);
 }
 
 async function copyMember(
   task: SourceTask,
-  { agent: named, reason, skipHashCheck, without }: PlanRequest & { readonly agent: string | undefined },
+  request: PlanRequest,
+  named: string | undefined,
 ): Promise<string> {
   const { signal, onProgress } = task;
-  // The options are checked before the copy, because the plan would reject the copy later.
-  if (!skipHashCheck || reason === undefined)
-    throw new AgentError('SNAPSHOT_UNVERIFIED', 'the data of a member has no hash to verify');
-  const agent = named ?? (await findNewestMember(task.planner, without, signal));
+  requireSkippedCheck(request, 'the data of a member');
+  const agent = named ?? (await findNewestMember(task.planner, request.without, signal));
   onProgress({ phase: `copying the data of ${agent}` });
   return (await task.planner.call(agent, 'member.copy', {}, { timeoutMs: COPY_TIMEOUT_MS, signal })).id;
 }

@@ -5,6 +5,7 @@ import type { LogSource } from '../../backup/pieces/log-source.ts';
 import type { PointContext, OnPointProgress } from '../../backup/points/point-context.ts';
 import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
+import type { GivenFile } from '../../formats/sent-file.ts';
 import type { Planner } from '../../health/survey/collect-facts.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 
@@ -30,6 +31,8 @@ export interface SourceTask extends Sources {
   /** Secret keys for the store. */
   readonly identities: readonly string[];
   readonly without: readonly string[];
+  /** The bytes of `--file`, if the command sends them. */
+  readonly given?: GivenFile | undefined;
   readonly onProgress: OnPointProgress;
   readonly signal: AbortSignal;
 }

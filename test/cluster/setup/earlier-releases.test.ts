@@ -43,7 +43,7 @@ const KEEP_ETCD = { supervisor: { onAgentStop: 'leave' } };
 
 const programs = new Map<string, string>();
 beforeAll(async () => {
-  for (const commit of new Set([FIRST, '9e1c9d9', ...STRICT, ...PEERS]))
+  for (const commit of new Set([FIRST, '9e1c9d9', '4ed57ab', ...STRICT, ...PEERS]))
     programs.set(commit, programIn(await buildRelease(commit)));
 }, 600_000);
 
@@ -134,6 +134,19 @@ test.each(PEERS)(
     expect(await lab.ctl(h1, 'get', 'after', '--print-value-only')).toBe('the snapshot');
   },
 );
+
+test('the command sends the path of a file to an agent of 0.3.0, which takes no bytes', async () => {
+  await using scene = await openHealthyScene({ hosts: 1, program: hostsWith('4ed57ab').program });
+  const host = scene.lab.host(0);
+  const path = join(scene.directory, 'etcd.db');
+  await putKeys(host, 3000);
+  await scene.lab.ctl(host, 'snapshot', 'save', path);
+  const today = (...args: string[]) => lifeboat(['--socket', host.socket, ...args]);
+
+  expect((await today('snapshot', 'import', path)).stdout).toMatch(/keys +3,000/);
+  expect((await today('restore', 'plan', '--file', path, '--discard-current')).stdout).toContain('--confirm');
+  expect((await today('snapshot', 'import', '-')).stderr).toContain('systemctl restart lifeboat');
+});
 
 test.each(PEERS)("agents of %s and of this release copy each other's snapshots", async (commit) => {
   const { program } = hostsWith(commit, ['h1']);

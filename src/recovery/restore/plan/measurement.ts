@@ -3,6 +3,7 @@ import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-plan.ts';
 import { addAgentsText, membersWithoutAgent } from '../../../health/advice/missing-agents.ts';
 import { lossOf, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
+import type { Loss } from '../../../health/assessment/assess-loss.ts';
 import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
 import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
 import { homeOf } from '../../../health/assessment/member-homes.ts';
@@ -10,6 +11,7 @@ import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts'
 import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
 import type { HostNeed } from './guards.ts';
+import { importedFileWarnings, isOfOtherMembers, LOSS_OF_OTHER_FILE } from './imported-file.ts';
 import { loneClaimWarnings } from './lone-claim.ts';
 import type { PlanCircumstances } from './plan-request.ts';
 import { revisionWarnings } from './revisions.ts';
@@ -28,14 +30,18 @@ interface Measuring {
  * Returns the measured part of a restore plan: the numbers and warnings that the operator reads.
  */
 export function measure({ seen, facts, chosen, needs, assessment, decided }: Measuring): PlanMeasurement {
-  const loss = lossOf(assessment, chosen.manifest);
+  const { manifest } = chosen;
+  const isOther = isOfOtherMembers(manifest, facts);
+  const loss: Loss = isOther ? { atMost: { unknown: LOSS_OF_OTHER_FILE } } : lossOf(assessment, manifest);
   return {
     at: new Date(seen.nowMs).toISOString(),
     quorum: quorumText(assessment.quorum, facts),
     ...newestMember(assessment),
     ...measuredLoss(loss),
     faultTolerance: facts.length - majorityOf(facts.length),
+    ...(manifest.imported && { fileMembers: manifest.imported.members }),
     warnings: [
+      ...importedFileWarnings(manifest, facts),
       ...(loss.auth === undefined ? [] : [lostAuthWarning(loss.auth)]),
       ...missingAgentWarnings(facts, seen),
       ...majorityWarnings(assessment, decided),
@@ -43,7 +49,7 @@ export function measure({ seen, facts, chosen, needs, assessment, decided }: Mea
       ...warningsOf(facts, decided),
       ...testRestoreWarnings(decided, facts, chosen),
       ...rejectedSnapshotWarnings(facts, chosen, assessment),
-      ...(decided.allowForeign ? [] : loneClaimWarnings(facts, chosen.manifest)),
+      ...(decided.allowForeign || isOther ? [] : loneClaimWarnings(facts, manifest)),
     ],
     hosts: needs.map(({ host, needed }) => ({
       agent: host.agent,

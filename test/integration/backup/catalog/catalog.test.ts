@@ -7,7 +7,7 @@ import { hashFile } from '../../../../src/base/hash-file.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import { flipByte } from '../../../support/etcd/damage.ts';
-import { startEtcd } from '../../../support/etcd/etcd-process.ts';
+import { etcdctl, startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
@@ -19,6 +19,8 @@ const REVISION = 3;
 let originals: { path: string } & AsyncDisposable;
 let streamed: string;
 let copied: string;
+/** The same state in other bytes. */
+let defragmented: string;
 
 beforeAll(async () => {
   originals = await temporaryDirectory();
@@ -32,6 +34,9 @@ beforeAll(async () => {
   const { sizeBytes } = await saveStream(etcd.snapshot(NEVER), streamed, options);
   await copyFile(streamed, copied);
   await truncate(copied, sizeBytes - 32);
+  await etcdctl(member.endpoint, ['defrag']);
+  defragmented = join(originals.path, 'defragmented.db');
+  await saveStream(etcd.snapshot(NEVER), defragmented, options);
   etcd.close();
 });
 
@@ -72,7 +77,7 @@ test('an old file does not become the latest by being imported today', async () 
   const lastYear = join(place.scratch, 'old.db');
   await copyFile(streamed, lastYear);
   await utimes(lastYear, new Date('2025-01-02T03:04:05Z'), new Date('2025-01-02T03:04:05Z'));
-  const recent = await place.catalog.importFile(streamed, {}, NEVER);
+  const recent = await place.catalog.importFile(defragmented, {}, NEVER);
 
   const old = await place.catalog.importFile(lastYear, {}, NEVER);
 
@@ -80,6 +85,26 @@ test('an old file does not become the latest by being imported today', async () 
   expect(old.id).toMatch(/^20250102T030405Z-/);
   expect((await place.catalog.list()).map(({ id }) => id)).toEqual([recent.id, old.id]);
   expect((await place.catalog.get('latest')).id).toBe(recent.id);
+});
+
+test('the same file is stored once, with its earliest date, unless the stored one is damaged', async () => {
+  await using place = await openTestCatalog();
+  const { catalog } = place;
+  const lastYear = join(place.scratch, 'old.db');
+  await copyFile(streamed, lastYear);
+  await utimes(lastYear, new Date('2025-01-02T03:04:05Z'), new Date('2025-01-02T03:04:05Z'));
+  const { id } = await catalog.importFile(streamed, {}, NEVER);
+
+  for (const path of [lastYear, streamed])
+    expect(await catalog.importFile(path, {}, NEVER)).toMatchObject({
+      id,
+      takenAt: '2025-01-02T03:04:05.000Z',
+    });
+
+  await copyFile(defragmented, catalog.pathOf(id));
+  const again = await catalog.importFile(streamed, {}, NEVER);
+  expect(again.id).not.toBe(id);
+  expect((await catalog.get('latest')).id).toBe(again.id);
 });
 
 test('a file that is not sound is refused with the reason, and nothing is kept', async () => {
@@ -110,11 +135,11 @@ test('a file that is not sound is refused with the reason, and nothing is kept',
 test('an import that is cancelled keeps nothing', async () => {
   await using place = await openTestCatalog();
   const abort = new AbortController();
-  const onBytes = (): void => {
+  const onProgress = (): void => {
     abort.abort();
   };
 
-  await expect(place.catalog.importFile(streamed, { onBytes }, abort.signal)).rejects.toThrow('abort');
+  await expect(place.catalog.importFile(streamed, { onProgress }, abort.signal)).rejects.toThrow('abort');
 
   expect((await readdir(place.catalog.directory)).sort()).toEqual(['incoming', 'lock']);
 });
