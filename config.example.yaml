@@ -234,7 +234,7 @@ snapshots:
     # As in crontab(5): minute, hour, day of month, month, day of week, or for example '@hourly'.
     # The quotes are required, because `*` and `@` are special in YAML.
     cron: '*/30 * * * *'
-    # In time zones other than UTC, daylight saving changes can skip runs.
+    # A daily run happens once, also on the days when summer time begins and ends.
     #timeZone: UTC
     # Maximum random delay before each run. It prevents all hosts from taking snapshots at the same
     # time.

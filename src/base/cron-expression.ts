@@ -9,6 +9,11 @@ export interface CronTimes {
   readonly weekdays: readonly number[];
   /** Whether it is enough that `days` or `weekdays` has a day. In crontab(5), it is if neither field starts with `*`. */
   readonly isEitherDay: boolean;
+  /**
+   * Whether a local time that comes twice is due twice. In cron(8), it is if the minute or the hour
+   * starts with `*`. A list of all hours counts as `*`.
+   */
+  readonly isRepeated: boolean;
 }
 
 interface CronField {
@@ -80,6 +85,7 @@ function parseFields(written: readonly string[]): ReturnType<typeof parseCron> {
     months: at(4),
     weekdays: ascending(at(5).map((weekday) => weekday % 7)),
     isEitherDay: [words[3], words[5]].every((word) => word?.startsWith('*') === false),
+    isRepeated: at(2).length === 24 || [words[1], words[2]].some((word) => word?.startsWith('*') === true),
   };
 }
 

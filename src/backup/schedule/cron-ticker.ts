@@ -3,14 +3,15 @@ import { AgentError, messageOf } from '../../base/agent-error.ts';
 import { systemClock } from '../../base/clock.ts';
 import { parseCron, type CronTimes } from '../../base/cron-expression.ts';
 import type { Log } from '../../base/log/log.ts';
-import { clockChangeMs, longestPauseMs } from './longest-pause.ts';
+import { nextDueMs, zoneOffsetOf } from './due-times.ts';
+import { longestPauseMs } from './longest-pause.ts';
 import { patternsOf } from './validate-cron.ts';
 
 interface TickerOptions {
   readonly cron: string;
   readonly timeZone: string;
   readonly log: Log;
-  /** Called at each due time. Called twice if both the day of month and the day of week make it due. */
+  /** Called at each due time. Called twice if two patterns for node-cron have it. */
   readonly onDue: (due: Date) => void;
   /** Called for each due time that was missed because the event loop was blocked. */
   readonly onMissed: (due: Date) => void;
@@ -35,21 +36,24 @@ export function startTicker(options: TickerOptions): CronTicker {
   // By default, node-cron prints to the console. The module and each task have separate loggers.
   const logger = loggerInto(options.log);
   setLogger(logger);
-  const tasks = patternsOf(timesOf(options.cron)).map((pattern) => {
+  const times = timesOf(options.cron);
+  const offsetAt = zoneOffsetOf(options.timeZone);
+  const isDue = (date: Date): boolean => nextDueMs(times, offsetAt, Number(date) - 1) === Number(date);
+  const tasks = utcPatternsOf(times, options.timeZone).map((pattern) => {
     const task = schedule(
       pattern,
       ({ date }) => {
-        options.onDue(date);
+        if (isDue(date)) options.onDue(date);
       },
-      { timezone: options.timeZone, logger },
+      { timezone: 'UTC', logger },
     );
     task.on('execution:missed', ({ date }) => {
-      options.onMissed(date);
+      if (isDue(date)) options.onMissed(date);
     });
     return task;
   });
   return {
-    next: () => new Date(Math.min(...tasks.flatMap((task) => task.getNextRuns(1)).map(Number))),
+    next: () => new Date(nextDueMs(times, offsetAt, systemClock.now())),
     restart: async () => {
       for (const task of tasks) {
         await task.stop();
@@ -64,7 +68,20 @@ export function startTicker(options: TickerOptions): CronTicker {
 
 /** Returns the longest interval between two due times of a valid cron expression, in milliseconds. */
 export function longestWaitOf(cron: string, timeZone: string): number {
-  return longestPauseMs(timesOf(cron)) + clockChangeMs(timeZone, new Date(systemClock.now()));
+  return longestPauseMs(timesOf(cron), zoneOffsetOf(timeZone), systemClock.now());
+}
+
+/** Each time zone differs from UTC by quarters of an hour, and changes its clocks at such a quarter. */
+const QUARTERS = [0, 15, 30, 45];
+
+/**
+ * Returns patterns that have at least the due times. node-cron runs in UTC, because in another time
+ * zone it leaves out the hours that a change of the clocks skips or repeats.
+ */
+function utcPatternsOf(times: CronTimes, timeZone: string): string[] {
+  if (timeZone === 'UTC') return patternsOf(times);
+  const minutes = new Set(times.minutes.flatMap((minute) => QUARTERS.map((shift) => (minute + shift) % 60)));
+  return [`${times.seconds.join()} ${[...minutes].join()} * * * *`, `0 ${QUARTERS.join()} * * * *`];
 }
 
 function timesOf(cron: string): CronTimes {

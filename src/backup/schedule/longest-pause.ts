@@ -1,12 +1,25 @@
 import type { CronTimes } from '../../base/cron-expression.ts';
+import { isDueOn, isEveryHour, type ZoneOffset } from './due-times.ts';
 
+const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
 /** Weekdays and leap years repeat after 28 years. Two such cycles contain each pause in full. */
 const CALENDAR = { fromMs: Date.UTC(2028, 0, 1), days: 56 * 366 };
 
+/** Returns the longest time between two runs, with the changes of the clocks in the year after `fromMs`. */
+export function longestPauseMs(times: CronTimes, offsetAt: ZoneOffset, fromMs: number): number {
+  const pauseMs = longestLocalPauseMs(times);
+  const changeMs = clockChangeMs(offsetAt, fromMs);
+  const isSameAfterChange =
+    isEveryHour(times) &&
+    pauseMs <= HOUR_MS &&
+    times.minutes.every((minute) => times.minutes.includes((minute + changeMs / 60_000) % 60));
+  return isSameAfterChange ? pauseMs : pauseMs + changeMs;
+}
+
 /** Returns the longest time between two runs, by the local clock. It does not depend on today's date. */
-export function longestPauseMs(times: CronTimes): number {
+function longestLocalPauseMs(times: CronTimes): number {
   const timesOfDayMs = times.hours.flatMap((hour) =>
     times.minutes.flatMap((minute) =>
       times.seconds.map((second) => ((hour * 60 + minute) * 60 + second) * 1000),
@@ -18,21 +31,9 @@ export function longestPauseMs(times: CronTimes): number {
   return Math.max(largestGap(timesOfDayMs), largestGap(dueDaysMs) - busyMs);
 }
 
-/** Returns by how much the clocks of a time zone change in the year after `from`. A pause can be longer by this much. */
-export function clockChangeMs(timeZone: string, from: Date): number {
-  const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
-  const offsetsMs = Array.from({ length: 27 }, (_, index) => {
-    const text = format.format(from.getTime() + index * 14 * DAY_MS);
-    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(text) ?? [];
-    return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
-  });
+function clockChangeMs(offsetAt: ZoneOffset, fromMs: number): number {
+  const offsetsMs = Array.from({ length: 27 }, (_, index) => offsetAt(fromMs + index * 14 * DAY_MS));
   return Math.max(...offsetsMs) - Math.min(...offsetsMs);
-}
-
-function isDueOn(date: Date, { days, months, weekdays, isEitherDay }: CronTimes): boolean {
-  if (!months.includes(date.getUTCMonth() + 1)) return false;
-  const [isDay, isWeekday] = [days.includes(date.getUTCDate()), weekdays.includes(date.getUTCDay())];
-  return isEitherDay ? isDay || isWeekday : isDay && isWeekday;
 }
 
 function largestGap(ascending: readonly number[]): number {

@@ -70,9 +70,6 @@ export async function startSchedule(options: ScheduleOptions): Promise<Schedule>
   const { cron, timeZone, log } = options;
   const problem = validateCron(cron, timeZone);
   if (problem !== undefined) throw new AgentError('CONFIG_INVALID', `invalid schedule: ${problem}`);
-  if (timeZone !== 'UTC') {
-    log.warn({ timeZone }, 'the schedule does not use UTC, daylight saving changes can skip runs');
-  }
   const found = await readRecord(options);
   if (found.problem !== undefined) {
     log.warn(

@@ -1,16 +1,17 @@
 import { createTask, validate } from 'node-cron';
 import { messageOf } from '../../base/agent-error.ts';
 import { parseCron, type CronTimes } from '../../base/cron-expression.ts';
+import { zoneOffsetOf } from './due-times.ts';
 
-/** Returns why a cron expression is invalid or never due in a time zone, or `undefined`. */
+/** Returns why a cron expression is invalid or never due, or why the time zone is unknown, or `undefined`. */
 export function validateCron(expression: string, timeZone: string): string | undefined {
   const times = parseCron(expression);
   if ('problem' in times) return times.problem;
   const patterns = patternsOf(times);
   if (patterns.length === 0) return 'is never due: its day of month is impossible in its months';
   try {
-    for (const pattern of patterns)
-      createTask(pattern, () => undefined, { timezone: timeZone }).getNextRuns(1);
+    zoneOffsetOf(timeZone);
+    for (const pattern of patterns) createTask(pattern, () => undefined, { timezone: 'UTC' }).getNextRuns(1);
     return undefined;
   } catch (error) {
     return messageOf(error);

@@ -33,7 +33,7 @@ export function scheduleKeys({ jitterSeconds, jitterReason }: JitterOptions) {
       .refine(isTimeZone, 'must be an IANA time zone, for example UTC or Europe/Berlin')
       .default('UTC')
       .describe(
-        'The time zone for `cron`. In time zones other than UTC, daylight saving changes can skip or delay runs.',
+        'The time zone for `cron`. A run in the hour that summer time skips happens at the change. In the hour that it repeats, a run happens twice only if the minute or the hour starts with `*`.',
       ),
     jitterSeconds: z
       .int('must be a whole number of seconds')

@@ -45,12 +45,11 @@ test('uses the configured time zone', async () => {
   expect(job.schedule.status().next).toBe('2026-03-03T02:00:00.000Z');
 });
 
-test('warns that daylight saving changes can skip runs', async () => {
+test('the next run is at the change of the clocks if summer time skips its time', async () => {
   vi.setSystemTime(new Date('2026-03-28T12:00:00Z'));
   const job = await lab.scheduled({ cron: '30 2 * * *', timeZone: 'Europe/Berlin' });
-  // 02:30 does not exist on the 29th in Berlin: that day has no run.
-  expect(job.schedule.status().next).toBe('2026-03-30T00:30:00.000Z');
-  expect(job.said).toContain('warn the schedule does not use UTC, daylight saving changes can skip runs');
+  // 02:30 does not exist on the 29th in Berlin.
+  expect(job.schedule.status().next).toBe('2026-03-29T01:00:00.000Z');
 });
 
 test('delays a run by a random part of the jitter', async () => {
