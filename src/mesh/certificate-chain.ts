@@ -9,9 +9,14 @@ export function certificatesIn(text: string): [X509Certificate, ...X509Certifica
   return [first, ...others];
 }
 
-/** Returns the earliest expiry, because a chain needs all of its certificates. */
+/**
+ * Returns the earliest expiry, because a chain needs each of its CAs. If a CA is in the chain twice,
+ * its later certificate counts.
+ */
 export function chainExpiryMs(chain: readonly X509Certificate[]): number {
-  return Math.min(...chain.map(expiryMs));
+  const versionsOf = ({ publicKey }: X509Certificate): X509Certificate[] =>
+    chain.slice(1).filter((other) => other.publicKey.equals(publicKey));
+  return Math.min(...chain.map((one, index) => (index === 0 ? expiryMs(one) : caExpiryMs(versionsOf(one)))));
 }
 
 /** Returns the latest expiry, because old CAs can remain in the list. */

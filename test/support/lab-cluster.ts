@@ -60,6 +60,8 @@ export interface LabOptions {
   readonly serverTls?: CertificateFiles;
   /** TLS between the etcd members, with certificates from this CA. */
   readonly peerTls?: CertificateFiles & { readonly caFile: string };
+  /** etcd creates its own certificates, for clients and for peers. */
+  readonly autoTls?: boolean;
   /** The address on which all processes listen, for example `[::1]`. */
   readonly loopback?: string;
   /** Arguments in front of each agent's command line, for example `env` with variables. */
@@ -241,8 +243,8 @@ export async function startLab(options: LabOptions): Promise<LabCluster> {
 function placeOf(options: LabOptions, index: number, ports: readonly number[]): LabHost {
   const name = `h${index + 1}`;
   const directory = join(options.directory, name);
-  const scheme = options.clientTls === undefined ? 'http' : 'https';
-  const peerScheme = options.peerTls === undefined ? 'http' : 'https';
+  const scheme = options.clientTls === undefined && options.autoTls !== true ? 'http' : 'https';
+  const peerScheme = options.peerTls === undefined && options.autoTls !== true ? 'http' : 'https';
   const loopback = options.loopback ?? '127.0.0.1';
   const [clientPort = 0, peerPort = 0, meshPort = 0, monitoringPort = 0] = ports.slice(index * 4);
   return {
@@ -289,6 +291,9 @@ function baseConfig(
       binary: etcdBinary('etcd'),
       requestTimeoutSeconds: 3,
       ...(options.clientTls === undefined ? {} : { tls: { ...options.clientTls } }),
+      ...(options.autoTls === true
+        ? { tls: { caFile: join(place.dataDir, 'fixtures/client/cert.pem') } }
+        : {}),
       ...(walDir === undefined ? {} : { walDir }),
     },
     supervisor: {
@@ -304,6 +309,7 @@ function baseConfig(
         ...['--heartbeat-interval', '50', '--election-timeout', '500'],
         ...clientTlsFlags(options),
         ...peerTlsFlags(options),
+        ...(options.autoTls === true ? ['--auto-tls', '--peer-auto-tls'] : []),
         ...(options.etcdFlags ?? []),
       ],
     },

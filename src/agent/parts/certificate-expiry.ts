@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { messageOf } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import { readPemFile } from '../../base/files/input-file.ts';
+import { isYetToBeMade, readTlsFile } from '../../etcd/client/tls-files.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { caExpiryMs, certificatesIn, chainExpiryMs } from '../../mesh/certificate-chain.ts';
 
@@ -16,15 +17,16 @@ export interface CertificateExpiry {
 /** Reads all configured certificate files. Reads them again on each call, because renewals replace them. */
 export async function readCertificateExpiries({ mesh, etcd }: Config): Promise<CertificateExpiry[]> {
   const files = [
-    ['mesh', mesh.tls?.certFile, chainExpiryMs],
-    ['mesh_ca', mesh.tls?.caFile, caExpiryMs],
-    ['etcd_client', etcd.tls?.certFile, chainExpiryMs],
-    ['etcd_ca', etcd.tls?.caFile, caExpiryMs],
+    ['mesh', mesh.tls?.certFile, chainExpiryMs, readPemFile],
+    ['mesh_ca', mesh.tls?.caFile, caExpiryMs, readPemFile],
+    ['etcd_client', etcd.tls?.certFile, chainExpiryMs, readTlsFile],
+    ['etcd_ca', etcd.tls?.caFile, caExpiryMs, readTlsFile],
   ] as const;
-  const read = files.map(async ([certificate, path, expiryMsOf]) => {
+  const read = files.map(async ([certificate, path, expiryMsOf, readFile]) => {
     if (path === undefined) return [];
     try {
-      const certificates = certificatesIn(String(await lookAt(dirname(path), () => readPemFile(path))));
+      if (await lookAt(dirname(path), () => isYetToBeMade(path))) return [];
+      const certificates = certificatesIn(String(await lookAt(dirname(path), () => readFile(path))));
       return [{ certificate, path, expiresAtMs: expiryMsOf(certificates) }];
     } catch (error) {
       return [{ certificate, path, problem: messageOf(error) }];

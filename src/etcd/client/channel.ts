@@ -1,10 +1,9 @@
 import { ChannelCredentials, Client, type ChannelOptions } from '@grpc/grpc-js';
 import { isIP } from 'node:net';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { readPemFile } from '../../base/files/input-file.ts';
-import type { EtcdConnectionOptions, EtcdTlsFiles } from './connection-options.ts';
+import type { EtcdConnectionOptions } from './connection-options.ts';
 import { parseEndpoint, presentEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
+import { loadTlsContext } from './tls-context.ts';
 
 /**
  * `calls`: one connection for all small calls. `stream`: a separate connection with a large
@@ -47,39 +46,14 @@ export async function openChannel(options: EtcdConnectionOptions, purpose: Chann
   const common = { ...COMMON, ...BY_PURPOSE[purpose] };
   if (!secure) return new Client(target, ChannelCredentials.createInsecure(), common);
   const expectedName = options.tls?.serverName ?? host;
-  return new Client(target, await tlsCredentials(options.tls, expectedName), {
+  const credentials = ChannelCredentials.createFromSecureContext(await loadTlsContext(options.tls), {
+    checkServerIdentity: expectServer(expectedName),
+  });
+  return new Client(target, credentials, {
     ...common,
     // TLS does not allow an IP address as the server name (DEP0123 in Node.js), but grpc-js would
-    // send it. etcd ignores this name, because it has only one certificate. `tlsCredentials`
+    // send it. etcd ignores this name, because it has only one certificate. `expectServer`
     // compares the certificate with `expectedName`.
     'grpc.ssl_target_name_override': isIP(expectedName) === 0 ? expectedName : 'localhost',
   });
-}
-
-async function tlsCredentials(
-  tls: EtcdTlsFiles | undefined,
-  expectedName: string,
-): Promise<ChannelCredentials> {
-  const [ca, key, cert] = await Promise.all([
-    readIfNamed(tls?.caFile),
-    readIfNamed(tls?.keyFile),
-    readIfNamed(tls?.certFile),
-  ]);
-  try {
-    return ChannelCredentials.createSsl(ca, key, cert, { checkServerIdentity: expectServer(expectedName) });
-  } catch (cause) {
-    const files = [tls?.caFile, tls?.certFile, tls?.keyFile].filter((file) => file !== undefined).join(', ');
-    throw new AgentError('ETCD_AUTH_FAILED', `cannot use the TLS files ${files}: ${messageOf(cause)}`, {
-      cause,
-    });
-  }
-}
-
-async function readIfNamed(file: string | undefined): Promise<Buffer | null> {
-  if (file === undefined) return null;
-  try {
-    return await readPemFile(file);
-  } catch (cause) {
-    throw new AgentError('FILE_UNREADABLE', messageOf(cause), { cause, details: { path: file } });
-  }
 }

@@ -1,11 +1,11 @@
 import { request as plainRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { isIP } from 'node:net';
-import { readPemFile } from '../../base/files/input-file.ts';
 import { orTimeout } from '../../base/time-limit.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
 import { parseEndpoint, presentEndpoint } from './endpoint.ts';
 import { expectServer } from './server-identity.ts';
+import { loadTlsContext } from './tls-context.ts';
 
 /** A page that a member serves on its client URL beside gRPC. */
 interface ClientPage {
@@ -47,22 +47,15 @@ async function overTls(
   host: string,
 ): Promise<IncomingMessage> {
   const expectedName = tls?.serverName ?? host;
-  const [ca, cert, key] = await Promise.all([tls?.caFile, tls?.certFile, tls?.keyFile].map(readIfNamed));
   const options = {
     ...request,
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
+    secureContext: await loadTlsContext(tls),
     servername: isIP(expectedName) === 0 ? expectedName : '',
     checkServerIdentity: expectServer(expectedName),
   };
   return await new Promise((resolve, reject) => {
     tlsRequest(options, resolve).once('error', reject).end();
   });
-}
-
-async function readIfNamed(file: string | undefined): Promise<Buffer | undefined> {
-  return file === undefined ? undefined : await readPemFile(file);
 }
 
 async function textOf(response: IncomingMessage, maxBytes: number): Promise<string> {

@@ -6,6 +6,7 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { openChannel } from './channel.ts';
 import type { EtcdConnectionOptions } from './connection-options.ts';
 import { presentEndpoint } from './endpoint.ts';
+import { isYetToBeMade } from './tls-files.ts';
 
 /** The shared channel for small calls. Opens a new channel when the address or a certificate file changes. */
 export class CurrentChannel {
@@ -57,9 +58,12 @@ export class CurrentChannel {
 async function certificateFingerprint({ tls }: EtcdConnectionOptions): Promise<string> {
   const files = [tls?.caFile, tls?.certFile, tls?.keyFile].filter((file) => file !== undefined);
   try {
-    const found = await Promise.all(files.map((file) => stat(file, { bigint: true })));
-    return found.map(fileFingerprint).join('\n');
+    return (await Promise.all(files.map(fingerprintOf))).join('\n');
   } catch (cause) {
     throw new AgentError('FILE_UNREADABLE', messageOf(cause), { cause });
   }
+}
+
+async function fingerprintOf(file: string): Promise<string> {
+  return (await isYetToBeMade(file)) ? 'absent' : fileFingerprint(await stat(file, { bigint: true }));
 }

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { readPemFile } from '../../base/files/input-file.ts';
 import { readPassword } from './auth-token.ts';
 import type { EtcdAuth } from './connection-options.ts';
+import { readTlsFile } from './tls-files.ts';
 
 /** The settings that decide as which user the agent logs in to etcd. */
 export interface LoginSettings {
@@ -34,7 +34,7 @@ export async function readLogin({ auth, certFile }: LoginSettings): Promise<Etcd
 
 async function readCommonName(path: string): Promise<string | undefined> {
   try {
-    const { subject } = new X509Certificate(await readPemFile(path)).toLegacyObject();
+    const { subject } = new X509Certificate(await readTlsFile(path)).toLegacyObject();
     // Go, and so etcd, uses the last of several common names.
     return [subject.CN].flat().at(-1);
   } catch (cause) {

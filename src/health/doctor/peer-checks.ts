@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
+import { readPemFile } from '../../base/files/input-file.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { ClockSample } from '../assessment/clock-offset.ts';
 import { checkCertificate } from './checks/certificate.ts';
@@ -43,7 +44,7 @@ async function identityCheck({ config, clock }: DoctorContext): Promise<Check> {
   const id = 'mesh.certificate';
   const { tls, secretFile } = config.mesh;
   if (tls !== undefined) {
-    const facts = await readCertificate(tls, config.agent.name);
+    const facts = await readCertificate({ ...tls, read: readPemFile }, config.agent.name);
     const uses = ['server', 'client'] as const;
     return checkCertificate(facts, { id, name: config.agent.name, uses, chain: true, nowMs: clock.now() });
   }

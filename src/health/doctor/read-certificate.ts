@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { messageOf } from '../../base/agent-error.ts';
-import { readPemFile } from '../../base/files/input-file.ts';
+import { readTlsFile } from '../../etcd/client/tls-files.ts';
 import { caExpiryMs, certificatesIn, chainExpiryMs, leadsTo } from '../../mesh/certificate-chain.ts';
 import { hasDnsName } from '../../mesh/peer-certificate.ts';
 import type { CertificateFacts } from './checks/certificate.ts';
@@ -10,10 +10,15 @@ interface CertificateFiles {
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;
+  /** Reads a file as its user does. Default: as for a connection to etcd. */
+  readonly read?: (path: string) => Promise<Buffer>;
 }
 
 /** Reads a certificate, its key and its CA. Files that cannot be read are listed in `problems`; nothing is thrown. */
-export async function readCertificate(files: CertificateFiles, name?: string): Promise<CertificateFacts> {
+export async function readCertificate(
+  { read: readFile = readTlsFile, ...files }: CertificateFiles,
+  name?: string,
+): Promise<CertificateFacts> {
   const problems: string[] = [];
   const attempt = async <T>(path: string, read: () => Promise<T>): Promise<T | undefined> => {
     try {
@@ -25,9 +30,9 @@ export async function readCertificate(files: CertificateFiles, name?: string): P
     }
   };
   const [cas, chain, key, keyMode] = [
-    await attempt(files.caFile, async () => certificatesIn(String(await readPemFile(files.caFile)))),
-    await attempt(files.certFile, async () => certificatesIn(String(await readPemFile(files.certFile)))),
-    await attempt(files.keyFile, async () => createPrivateKey(await readPemFile(files.keyFile))),
+    await attempt(files.caFile, async () => certificatesIn(String(await readFile(files.caFile)))),
+    await attempt(files.certFile, async () => certificatesIn(String(await readFile(files.certFile)))),
+    await attempt(files.keyFile, async () => createPrivateKey(await readFile(files.keyFile))),
     await attempt(files.keyFile, async () => (await stat(files.keyFile)).mode),
   ];
   const leaf = chain?.[0];

@@ -1,5 +1,5 @@
-import { X509Certificate } from 'node:crypto';
-import { readPemFile } from '../../base/files/input-file.ts';
+import type { X509Certificate } from 'node:crypto';
+import { readTlsCertificates } from '../../etcd/client/tls-files.ts';
 
 interface Certificate {
   /** The file that contains it. */
@@ -71,14 +71,11 @@ function dateProblem({ path, x509 }: Certificate, nowMs: number): string | undef
   return nowMs > to.getTime() ? `${name} expired at ${to.toISOString()}` : undefined;
 }
 
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-
 /** Returns `undefined` for a file that is not set, cannot be read or has no certificates. */
 export async function readCertificates(path: string | undefined): Promise<CertificateFile | undefined> {
   if (path === undefined) return undefined;
   try {
-    const blocks = (await readPemFile(path)).toString().match(PEM_CERTIFICATE) ?? [];
-    const [first, ...others] = blocks.map((block) => ({ path, x509: new X509Certificate(block) }));
+    const [first, ...others] = (await readTlsCertificates(path)).map((x509) => ({ path, x509 }));
     return first === undefined ? undefined : [first, ...others];
   } catch {
     return undefined;

@@ -1,14 +1,14 @@
 import { createPrivateKey } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { readPemFile } from '../../base/files/input-file.ts';
 import { readPassword } from '../../etcd/client/auth-token.ts';
 import { openChannel } from '../../etcd/client/channel.ts';
 import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
 import { parseEndpoint } from '../../etcd/client/endpoint.ts';
 import { expectServer } from '../../etcd/client/server-identity.ts';
+import { isYetToBeMade, readTlsFile } from '../../etcd/client/tls-files.ts';
 import { chainProblem, hasChain, noneValidProblem, readCertificates } from './chain-problems.ts';
-import { pathOf } from './etcd-settings.ts';
+import { makesOwnCertificate, pathOf, serverCertificateOf } from './etcd-settings.ts';
 import type { EtcdLaunch } from './launch.ts';
 import { isFullyKnown, type NextEtcd } from './next-settings.ts';
 
@@ -69,8 +69,9 @@ async function serverProblem(
 ): Promise<string | undefined> {
   const unloadable = await loadProblem(etcd.launch, '');
   if (unloadable !== undefined) return unloadable;
-  const own = await readCertificates(etcd.settings.certFile);
-  if (own === undefined) return undefined;
+  const own = await readCertificates(serverCertificateOf(etcd.settings));
+  const untrusted = tls && (await newCertificateProblem(tls.caFile, etcd));
+  if (own === undefined || untrusted !== undefined) return untrusted;
   const [{ path, x509 }] = own;
   const name = tls?.serverName ?? parseEndpoint(endpoint).host;
   const mismatch = expectServer(name)(name, x509.toLegacyObject());
@@ -78,7 +79,22 @@ async function serverProblem(
   return chainProblem({ own, trusted: await readCertificates(tls?.caFile) }, nowMs);
 }
 
+/** With `--auto-tls`, etcd replaces a lost certificate. Only the new file can make the agent trust it. */
+async function newCertificateProblem(
+  caFile: string,
+  { settings, launch }: NextEtcd,
+): Promise<string | undefined> {
+  if (!isFullyKnown(launch)) return undefined;
+  const isAwaited = await isYetToBeMade(caFile);
+  if (!settings.autoTls)
+    return isAwaited ? `${caFile} does not exist, and etcd creates it only with --auto-tls` : undefined;
+  const made = serverCertificateOf(settings);
+  if (isAwaited || made === undefined || !(await isMissing(made))) return undefined;
+  return `etcd will create a new certificate (--auto-tls), which is not in ${caFile}: set \`etcd.tls.caFile\` to ${made}`;
+}
+
 async function peerProblem({ launch }: NextEtcd, nowMs: number): Promise<string | undefined> {
+  if (makesOwnCertificate(launch, 'peer-')) return undefined;
   const unloadable = await loadProblem(launch, 'peer-');
   if (unloadable !== undefined) return unloadable;
   const own = await readCertificates(pathOf(launch, 'peer-cert-file'));
@@ -91,7 +107,7 @@ async function peerProblem({ launch }: NextEtcd, nowMs: number): Promise<string 
 /** Finds what keeps etcd from loading the TLS files for its clients, or for its peers. */
 async function loadProblem(launch: EtcdLaunch, prefix: '' | 'peer-'): Promise<string | undefined> {
   // A path can contain a variable.
-  if (!isFullyKnown(launch)) return undefined;
+  if (!isFullyKnown(launch) || makesOwnCertificate(launch, prefix)) return undefined;
   for (const name of ['cert-file', 'key-file', 'trusted-ca-file']) {
     const path = pathOf(launch, prefix + name);
     if (path !== undefined && (await isMissing(path)))
@@ -100,7 +116,7 @@ async function loadProblem(launch: EtcdLaunch, prefix: '' | 'peer-'): Promise<st
   const [leaf] = (await readCertificates(pathOf(launch, `${prefix}cert-file`))) ?? [];
   const keyFile = pathOf(launch, `${prefix}key-file`);
   if (leaf === undefined || keyFile === undefined) return undefined;
-  const key = await readPemFile(keyFile)
+  const key = await readTlsFile(keyFile)
     .then(createPrivateKey)
     .catch(() => undefined);
   return key === undefined || leaf.x509.checkPrivateKey(key)

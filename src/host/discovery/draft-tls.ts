@@ -1,9 +1,8 @@
-import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { readPemFile } from '../../base/files/input-file.ts';
 import type { ConfigDraft, OpenKey } from '../config/config-draft.ts';
+import { hasChain, readCertificates } from './chain-problems.ts';
 import type { ChosenEndpoint } from './choose-endpoint.ts';
-import type { EtcdSettings } from './etcd-settings.ts';
+import { serverCertificateOf, type EtcdSettings } from './etcd-settings.ts';
 
 /** The properties of the server certificate of etcd. */
 export interface ServerCertificate {
@@ -21,30 +20,21 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
 /** Returns `undefined` when etcd has no certificate, or when this user cannot read it. */
 export async function readServerCertificate(settings: EtcdSettings): Promise<ServerCertificate | undefined> {
-  if (settings.certFile === undefined) return undefined;
-  const certificate = await readCertificate(settings.certFile);
-  if (certificate === undefined) return undefined;
-  const ca = settings.trustedCaFile === undefined ? undefined : await readCertificate(settings.trustedCaFile);
+  const own = await readCertificates(serverCertificateOf(settings));
+  // The draft contains the path anyway. `lifeboat doctor` reports why the file is unusable.
+  if (own === undefined) return undefined;
+  const [{ x509: certificate }] = own;
   const uses = certificate.keyUsage as readonly string[] | undefined;
   return {
     dnsNames: [...(certificate.subjectAltName ?? '').matchAll(/DNS:([A-Za-z0-9.-]+)/g)].map(
       ([, name = '']) => name,
     ),
     isForClients: uses === undefined || uses.includes(CLIENT_AUTH),
-    isSelfSigned: certificate.checkIssued(certificate),
-    isSignedByClientCa: ca !== undefined && certificate.checkIssued(ca) && certificate.verify(ca.publicKey),
+    isSelfSigned: certificate.verify(certificate.publicKey),
+    isSignedByClientCa: hasChain({ own, trusted: await readCertificates(settings.trustedCaFile) }),
     covers: (host) =>
       (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined,
   };
-}
-
-async function readCertificate(path: string): Promise<X509Certificate | undefined> {
-  try {
-    return new X509Certificate(await readPemFile(path));
-  } catch {
-    // The draft contains the path anyway. `lifeboat doctor` reports why the file is unusable.
-    return undefined;
-  }
 }
 
 interface TlsFiles {
@@ -63,7 +53,9 @@ export function draftTls(
   if (endpoint?.secure !== true) return undefined;
   const caFile = caFileFor(settings, certificate, open);
   const client = made ?? clientFilesFor(settings, certificate, open);
-  const serverName = serverNameFor(endpoint, certificate, open);
+  const serverName = settings.autoTls
+    ? autoTlsNameFor(endpoint, settings)
+    : serverNameFor(endpoint, certificate, open);
   return {
     ...(caFile === undefined ? {} : { caFile }),
     ...client,
@@ -72,11 +64,13 @@ export function draftTls(
 }
 
 function caFileFor(
-  { trustedCaFile, certFile, autoTls }: EtcdSettings,
+  settings: EtcdSettings,
   certificate: ServerCertificate | undefined,
   open: OpenKey[],
 ): string | undefined {
-  if (certificate?.isSelfSigned === true) return certFile;
+  const { trustedCaFile, autoTls } = settings;
+  const certFile = serverCertificateOf(settings);
+  if (certFile !== undefined && (autoTls || certificate?.isSelfSigned === true)) return certFile;
   if (trustedCaFile !== undefined && (certificate === undefined || certificate.isSignedByClientCa)) {
     if (certificate === undefined) {
       open.push({
@@ -112,6 +106,12 @@ function clientFilesFor(
     why: 'set certFile and keyFile. etcd requires client certificates (--client-cert-auth).',
   });
   return {};
+}
+
+/** The certificate of `--auto-tls` has the hosts of the listen URLs as they are written, even 0.0.0.0. */
+function autoTlsNameFor({ host }: ChosenEndpoint, { listenClientUrls }: EtcdSettings): string | undefined {
+  const hosts = listenClientUrls.flatMap((url) => /^https?:\/\/\[?(.+?)\]?:\d+\/?$/.exec(url)?.[1] ?? []);
+  return hosts.includes(host) ? undefined : hosts[0];
 }
 
 function serverNameFor(

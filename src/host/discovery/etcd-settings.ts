@@ -1,4 +1,5 @@
 import { resolve } from 'node:path/posix';
+import { AUTO_TLS_CERTIFICATE } from '../../etcd/client/tls-files.ts';
 import { urlsOf } from '../config/etcd-command.ts';
 import { configFileOf, readFlags, variableOf, type EtcdLaunch } from './launch.ts';
 
@@ -22,6 +23,7 @@ export interface EtcdSettings {
   readonly keyFile: string | undefined;
   readonly trustedCaFile: string | undefined;
   readonly clientCertAuth: boolean;
+  /** See `makesOwnCertificate`. */
   readonly autoTls: boolean;
   /** At each start, etcd removes all other members from the member list. */
   readonly forceNewCluster: boolean;
@@ -51,6 +53,7 @@ export function settingsOf(launch: EtcdLaunch): EtcdSettings {
   const path = (value: string | undefined): string | undefined => absolute(value, launch.workingDirectory);
   const name = take('name', 'default');
   const peerUrls = urlsOf(take('initial-advertise-peer-urls', 'http://localhost:2380'));
+  const autoTls = makesOwnCertificate(launch, '');
   return {
     name,
     dataDir: path(take('data-dir', `${name}.etcd`)),
@@ -61,9 +64,9 @@ export function settingsOf(launch: EtcdLaunch): EtcdSettings {
     initialCluster: clusterOf(take('initial-cluster', ''), { name, peerUrls, look }),
     certFile: path(look('cert-file')?.value),
     keyFile: path(look('key-file')?.value),
-    trustedCaFile: path(look('trusted-ca-file')?.value),
-    clientCertAuth: isOn(look('client-cert-auth')),
-    autoTls: isOn(look('auto-tls')),
+    trustedCaFile: autoTls ? undefined : path(look('trusted-ca-file')?.value),
+    clientCertAuth: !autoTls && isOn(look('client-cert-auth')),
+    autoTls,
     forceNewCluster: isOn(look('force-new-cluster')),
     unsafeNoFsync: isOn(look('unsafe-no-fsync')),
     sources,
@@ -82,6 +85,21 @@ export function lookupOf(launch: EtcdLaunch): Lookup {
 /** Returns the absolute path that a flag names, if it is set and its base is known. */
 export function pathOf(launch: EtcdLaunch, flag: string): string | undefined {
   return absolute(lookupOf(launch)(flag)?.value, launch.workingDirectory);
+}
+
+/**
+ * Whether etcd creates its certificate for clients, or for peers. It then ignores the CA file of
+ * that side, and asks for no certificate (etcd: embed/config.go, `ClientSelfCert`).
+ */
+export function makesOwnCertificate(launch: EtcdLaunch, prefix: '' | 'peer-'): boolean {
+  const look = lookupOf(launch);
+  const hasFiles = ['cert-file', 'key-file'].some((name) => (look(prefix + name)?.value ?? '') !== '');
+  return isOn(look(`${prefix}auto-tls`)) && !hasFiles;
+}
+
+/** Returns the file of the certificate that etcd shows to its clients. */
+export function serverCertificateOf({ autoTls, dataDir, certFile }: EtcdSettings): string | undefined {
+  return autoTls ? absolute(AUTO_TLS_CERTIFICATE, dataDir) : certFile;
 }
 
 /** Whether etcd refuses changes of the member list while voters are down. */

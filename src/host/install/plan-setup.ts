@@ -4,6 +4,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { isYetToBeMade } from '../../etcd/client/tls-files.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import type { Config } from '../config/config-schema.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
@@ -192,7 +193,7 @@ async function filesToRead({ config, extraFiles = [] }: SetupInput): Promise<str
   const ofBucket = filesIn(config.snapshots.offsite ?? {});
   const paths: string[] = [];
   for (const path of filesIn(config)) {
-    if (extraFiles.some((file) => file.path === path)) continue;
+    if (extraFiles.some((file) => file.path === path) || (await isYetToBeMade(path))) continue;
     if (!ofBucket.includes(path) || (await pathExists(path))) paths.push(path);
   }
   return paths;

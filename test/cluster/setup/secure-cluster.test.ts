@@ -1,5 +1,8 @@
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makeCertificates } from '../../support/certificates.ts';
+import type { LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   clusterIdAt,
@@ -10,6 +13,7 @@ import {
   loseMembers,
   openHealthyScene,
   plan,
+  planUndo,
   refused,
   run,
   save,
@@ -76,4 +80,37 @@ test('on IPv6, with TLS and certificates for clients, members and agents, the ce
   expect(await refused(scene, h1, 'restore', 'plan')).toMatchObject({ code: 'GUARD_QUORUM_ALIVE' });
   // Node says each of its warnings once in a process, for example of a server that is dialled by address.
   for (const host of scene.hosts) expect(await scene.lab.agentLog(host)).not.toMatch(/^\(node:\d+\)/m);
+});
+
+test('with the certificates that etcd creates, rejoin, restore and undo work after disks are lost', async () => {
+  const ctlFlags = ['--insecure-skip-tls-verify', '--insecure-transport=false'];
+  await using scene = await openHealthyScene({ hosts: 3, autoTls: true, ctlFlags });
+  const { lab } = scene;
+  const [h1, h2, h3] = threeOf(scene);
+  const certificateOf = (host: LabHost) => readFile(join(host.dataDir, 'fixtures/client/cert.pem'), 'utf8');
+  const loseDisk = async (host: LabHost): Promise<void> => {
+    await lab.stopAgent(host, 'SIGTERM');
+    await rm(host.dataDir, { recursive: true });
+    await lab.startAgent(host);
+  };
+  await lab.ctl(h1, 'put', 'written', 'before');
+  const held = await contentsOf(scene, h1);
+  const [kept, lost] = [await certificateOf(h1), await certificateOf(h3)];
+
+  await loseDisk(h3);
+  expect(await lab.cli(h3, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+  expect(await contentsOf(scene, h3)).toEqual(held);
+  expect(await certificateOf(h3)).not.toBe(lost);
+
+  await Promise.all([loseDisk(h2), loseDisk(h3)]);
+  await untilQuorumIsLost(scene, [h1]);
+  await save(scene, h1);
+  const made = await plan(scene, h2);
+  expect(await run(scene, h2, made)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
+  await expectContentsEverywhere(scene, held);
+
+  const undo = await planUndo(scene, h1, made.id, '--discard-current');
+  expect(await run(scene, h1, undo)).toMatchObject({ view: { phase: 'finished' } });
+  expect(await contentsOf(scene, h1)).toEqual(held);
+  expect(await certificateOf(h1)).toBe(kept);
 });

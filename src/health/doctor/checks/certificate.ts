@@ -110,7 +110,7 @@ function usageResults({ uses, certFile }: CertificateFacts, requirements: Requir
   return [fail(requirements.id, found, `Create a certificate with \`extendedKeyUsage=${wanted}\`.`)];
 }
 
-function expiryResults(facts: CertificateFacts, { id, nowMs, renewal }: Requirements): Check[] {
+function expiryResults(facts: CertificateFacts, { id, nowMs, renewal, chain }: Requirements): Check[] {
   const { certFile, caFile, validFromMs = nowMs, validToMs = nowMs, caValidToMs } = facts;
   const own = expiryResult(id, certFile, validToMs, nowMs);
   const results = [own.hint === undefined || renewal === undefined ? own : { ...own, hint: renewal }];
@@ -120,8 +120,10 @@ function expiryResults(facts: CertificateFacts, { id, nowMs, renewal }: Requirem
       fail(id, found, 'Check the clock of this host with `timedatectl`, or create a new certificate.'),
     );
   }
-  if (caValidToMs !== undefined) results.push(expiryResult(id, caFile, caValidToMs, nowMs));
-  return results;
+  if (caValidToMs === undefined) return results;
+  const ofCa = expiryResult(id, caFile, caValidToMs, nowMs);
+  // Without `chain`, the other side verifies the certificate with its own file, which can have a renewed CA.
+  return [...results, !chain && ofCa.status === 'fail' ? { ...ofCa, status: 'warn' } : ofCa];
 }
 
 function expiryResult(id: CheckId, file: string, endMs: number, nowMs: number): Check {

@@ -4,7 +4,9 @@ import { absolutePath, etcdEndpoint, etcdUrl, listOrOne, seconds } from './field
 
 const tls = z
   .strictObject({
-    caFile: absolutePath().describe("The CA certificate for the member's certificate, PEM."),
+    caFile: absolutePath().describe(
+      "The certificates to trust, PEM: a root CA, an intermediate CA, or the member's own certificate. With `--auto-tls`, name `fixtures/client/cert.pem` in the data directory, and not a copy. If that file is lost, the agent trusts the one that etcd creates there.",
+    ),
     certFile: absolutePath()
       .exactOptional()
       .describe(

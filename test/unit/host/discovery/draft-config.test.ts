@@ -75,6 +75,17 @@ test('all hosts of a cluster derive the same names, and the draft is valid', () 
   expect(draft.open.map(({ key }) => key)).toEqual(['etcd.tls.certFile']);
 });
 
+test.each([
+  ['https://127.0.0.1:2379', {}],
+  ['https://0.0.0.0:2379', { serverName: '0.0.0.0' }],
+  ['https://[::]:2379', { serverName: '::' }],
+])('with --auto-tls on %s, the draft trusts the certificate that etcd creates', (url, name) => {
+  const flags = ['--data-dir', '/d', '--listen-client-urls', url, '--auto-tls', '--client-cert-auth'];
+  const { etcd, open } = draftConfig(found(flags), ALONE);
+  expect(etcd.tls).toEqual({ caFile: '/d/fixtures/client/cert.pem', ...name });
+  expect(open).toEqual([]);
+});
+
 test('hosts with an IP address get the names of their members', () => {
   const flags = ['--name', 'm1', '--initial-advertise-peer-urls=http://10.0.0.1:2380'];
   const cluster = '--initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380';

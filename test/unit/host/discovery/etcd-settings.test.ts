@@ -89,10 +89,10 @@ test('switches take no word with them, and the last of two flags counts', () => 
 });
 
 test.each(['1', 't', 'T', 'true', 'True', 'TRUE'])('%s turns each switch on', (value) => {
-  const argv = ['etcd', `--auto-tls=${value}`, `--unsafe-no-fsync=${value}`];
+  expect(settingsOf(launched({ argv: ['etcd', `--auto-tls=${value}`] })).autoTls).toBe(true);
+  const argv = ['etcd', `--unsafe-no-fsync=${value}`];
   const environment = { ETCD_CLIENT_CERT_AUTH: value, ETCD_FORCE_NEW_CLUSTER: value };
   expect(settingsOf(launched({ argv, environment }))).toMatchObject({
-    autoTls: true,
     unsafeNoFsync: true,
     clientCertAuth: true,
     forceNewCluster: true,
