@@ -1,6 +1,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -82,7 +83,7 @@ test('on IPv6, with TLS and certificates for clients, members and agents, the ce
   for (const host of scene.hosts) expect(await scene.lab.agentLog(host)).not.toMatch(/^\(node:\d+\)/m);
 });
 
-test('with the certificates that etcd creates, rejoin, restore and undo work after disks are lost', async () => {
+test('with the certificates that etcd creates, rejoin and restore work after disks are lost', async () => {
   const ctlFlags = ['--insecure-skip-tls-verify', '--insecure-transport=false'];
   await using scene = await openHealthyScene({ hosts: 3, autoTls: true, ctlFlags });
   const { lab } = scene;
@@ -108,9 +109,13 @@ test('with the certificates that etcd creates, rejoin, restore and undo work aft
   const made = await plan(scene, h2);
   expect(await run(scene, h2, made)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
   await expectContentsEverywhere(scene, held);
+  expect(await certificateOf(h1)).toBe(kept);
+  if (!RUNS_ALL) return;
 
-  const undo = await planUndo(scene, h1, made.id, '--discard-current');
-  expect(await run(scene, h1, undo)).toMatchObject({ view: { phase: 'finished' } });
-  expect(await contentsOf(scene, h1)).toEqual(held);
+  // The first restore has no undo, because two hosts had no data.
+  const { view } = await run(scene, h1, await plan(scene, h1, '--discard-current'));
+  const undo = await planUndo(scene, h1, view.operation);
+  expect(await run(scene, h1, undo)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
+  await expectContentsEverywhere(scene, held);
   expect(await certificateOf(h1)).toBe(kept);
 });
