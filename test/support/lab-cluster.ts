@@ -290,10 +290,7 @@ function baseConfig(
       dataDir: place.dataDir,
       binary: etcdBinary('etcd'),
       requestTimeoutSeconds: 3,
-      ...(options.clientTls === undefined ? {} : { tls: { ...options.clientTls } }),
-      ...(options.autoTls === true
-        ? { tls: { caFile: join(place.dataDir, 'fixtures/client/cert.pem') } }
-        : {}),
+      ...agentTlsOf(place, options),
       ...(walDir === undefined ? {} : { walDir }),
     },
     supervisor: {
@@ -325,6 +322,11 @@ function baseConfig(
     snapshots: { copies: 0 },
     restore: { peerGraceSeconds: 5, gateTimeoutSeconds: 60 },
   };
+}
+
+function agentTlsOf({ dataDir }: LabHost, { clientTls, autoTls }: LabOptions): { tls?: object } {
+  if (autoTls === true) return { tls: { caFile: join(dataDir, 'fixtures/client/cert.pem') } };
+  return clientTls === undefined ? {} : { tls: { ...clientTls } };
 }
 
 function clientTlsFlags({ clientTls, serverTls }: LabOptions): string[] {

@@ -67,7 +67,7 @@ async function serverProblem(
   etcd: NextEtcd,
   nowMs: number,
 ): Promise<string | undefined> {
-  const unloadable = await loadProblem(etcd.launch, '');
+  const unloadable = etcd.settings.autoTls ? undefined : await loadProblem(etcd.launch, '');
   if (unloadable !== undefined) return unloadable;
   const own = await readCertificates(serverCertificateOf(etcd.settings));
   const untrusted = tls && (await newCertificateProblem(tls.caFile, etcd));
@@ -107,7 +107,7 @@ async function peerProblem({ launch }: NextEtcd, nowMs: number): Promise<string 
 /** Finds what keeps etcd from loading the TLS files for its clients, or for its peers. */
 async function loadProblem(launch: EtcdLaunch, prefix: '' | 'peer-'): Promise<string | undefined> {
   // A path can contain a variable.
-  if (!isFullyKnown(launch) || makesOwnCertificate(launch, prefix)) return undefined;
+  if (!isFullyKnown(launch)) return undefined;
   for (const name of ['cert-file', 'key-file', 'trusted-ca-file']) {
     const path = pathOf(launch, prefix + name);
     if (path !== undefined && (await isMissing(path)))

@@ -51,7 +51,7 @@ export function draftTls(
   open: OpenKey[],
 ): ConfigDraft['etcd']['tls'] {
   if (endpoint?.secure !== true) return undefined;
-  const caFile = caFileFor(settings, certificate, open);
+  const caFile = selfSignedFileOf(settings, certificate) ?? caFileFor(settings, certificate, open);
   const client = made ?? clientFilesFor(settings, certificate, open);
   const serverName = settings.autoTls
     ? autoTlsNameFor(endpoint, settings)
@@ -63,14 +63,18 @@ export function draftTls(
   };
 }
 
-function caFileFor(
+function selfSignedFileOf(
   settings: EtcdSettings,
+  certificate: ServerCertificate | undefined,
+): string | undefined {
+  return settings.autoTls || certificate?.isSelfSigned === true ? serverCertificateOf(settings) : undefined;
+}
+
+function caFileFor(
+  { trustedCaFile, certFile, autoTls }: EtcdSettings,
   certificate: ServerCertificate | undefined,
   open: OpenKey[],
 ): string | undefined {
-  const { trustedCaFile, autoTls } = settings;
-  const certFile = serverCertificateOf(settings);
-  if (certFile !== undefined && (autoTls || certificate?.isSelfSigned === true)) return certFile;
   if (trustedCaFile !== undefined && (certificate === undefined || certificate.isSignedByClientCa)) {
     if (certificate === undefined) {
       open.push({

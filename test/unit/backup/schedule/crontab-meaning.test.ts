@@ -129,7 +129,7 @@ test.each(Object.entries(CHANGES))('in %s, no pause is longer than the longest',
     const longestMs = longestPauseMs(times, offsetAt, Date.parse(from));
     for (let dueMs = Date.parse(from) - DAY_MS; dueMs < Date.parse(from) + DAY_MS;) {
       const nextMs = nextDueMs(times, offsetAt, dueMs);
-      expect(nextMs - dueMs, cron).toBeLessThanOrEqual(longestMs);
+      expect(nextMs - dueMs).toBeLessThanOrEqual(longestMs);
       dueMs = nextMs;
     }
   }
