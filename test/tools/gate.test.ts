@@ -87,6 +87,7 @@ const SAMPLE_PROJECT = {
       test('data', (context) => { if (isFirst(context)) throw new Error('wrong'); });
     });`,
   'test/hook.test.js': `describe('a', () => { beforeAll(() => { throw new Error('no cluster'); }); test('b', () => {}); });`,
+  'test/unhandled.test.js': `test('leaves a promise', () => { Promise.reject(new Error('nobody waits')); });`,
   'test/unloadable.test.js': `throw new Error('cannot load');`,
 };
 
@@ -111,6 +112,11 @@ test('only a failure of the lab is repeated, and the report also has failed hook
       skipped: ['is skipped'],
       failed: [{ name: 'fails', error: 'always', details: ['tests.test.js:4', 'more'] }],
       repeated: [{ name: 'is flaky', error: 'LAB FAILURE: first' }],
+    },
+    {
+      path: 'test/unhandled.test.js',
+      passed: 1,
+      failed: [{ name: 'unhandled error in test/unhandled.test.js', error: 'nobody waits' }],
     },
     { path: 'test/unloadable.test.js', passed: 0, failed: [{ error: 'cannot load' }] },
     {

@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { execa } from 'execa';
 import { mkdir, readFile } from 'node:fs/promises';
-import { availableParallelism } from 'node:os';
+import { availableParallelism, constants } from 'node:os';
 import { join, relative } from 'node:path';
 import { messageOf } from '../../src/base/agent-error.ts';
 import { whyNotBuildable } from '../programs/provide-etcd.ts';
@@ -9,6 +9,7 @@ import { whyNoKubernetes } from '../programs/provide-kubernetes.ts';
 import { filesOf, formatFailures, formatSum, sumOf } from '../test-run/report.ts';
 import { ROOT, type TestOutcome } from '../test-run/run-tests.ts';
 import { listTestFiles } from '../test-run/test-files.ts';
+import { formatCauses } from './causes.ts';
 import { filesThatRan, findProblems, skipsOf } from './find-problems.ts';
 import { listJobs, SKIPPED_BY_NPM_TEST, STAGES, withBuild, type Job } from './jobs.ts';
 import { runQueue } from './queue.ts';
@@ -20,15 +21,21 @@ import {
   hasPassed,
   readResults,
   writeResults,
+  writeSum,
   type JobResult,
 } from './results.ts';
-import { runJob } from './run-job.ts';
+import { excerptOfLog, runJob } from './run-job.ts';
 
 // `npm run gate` checks the code and runs every test file. .ci/run installs what it needs.
 
 /** A test waits about as long as it computes. */
 const SLOTS = 2 * availableParallelism();
 const LOGS = join(GATE_DIRECTORY, new Date().toISOString().replaceAll(/[-:]|\.\d+/g, ''));
+
+const PROGRESS_MS = 60_000;
+
+/** The jobs that run, each with the uptime at its start in seconds. */
+type Running = Map<Job, number>;
 
 interface Options {
   readonly only?: readonly string[];
@@ -61,9 +68,43 @@ async function requirePrograms(jobs: readonly Job[]): Promise<void> {
   if (problem !== undefined) throw new Error(`The gate cannot run all tests: ${problem}`);
 }
 
+function logFileOf({ name }: Job): string {
+  return join(LOGS, `${name.replaceAll(/[^\w.]+/g, '-')}.log`);
+}
+
+function sayWithTime(text: string): void {
+  say(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);
+}
+
+/** SIGKILL leaves no time for a report. These lines then show what hung, and what had failed. */
+function tellProgress(running: Running, ended: () => JobResult[]): void {
+  setTimeout(() => {
+    const jobs = [...running].map(([{ name }, at]) => `${name} (${(process.uptime() - at).toFixed(0)} s)`);
+    const failed = ended().flatMap((result) => (hasPassed(result) ? [] : result.suite));
+    sayWithTime(
+      `running ${jobs.join(', ')}${failed.length > 0 ? `; failed so far: ${failed.join(', ')}` : ''}`,
+    );
+    tellProgress(running, ended);
+  }, PROGRESS_MS).unref();
+}
+
+/** A time limit sends a signal. The running jobs then count as failed, the oldest first. */
+function reportOnSignal(running: Running, ended: () => JobResult[]): void {
+  for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'] as const)
+    process.on(signal, () => {
+      const stopped = [...running].map(([job, at]) => {
+        const seconds = process.uptime() - at;
+        const error = `had run for ${seconds.toFixed(0)} s when the gate got ${signal}`;
+        return resultOf(job, { seconds, files: [], error, details: excerptOfLog(logFileOf(job)) });
+      });
+      report([...stopped, ...ended()], []);
+      process.exit(128 + constants.signals[signal]);
+    });
+}
+
 /** Prints a line for the job, and its whole output if any attempt failed. */
 async function runAndTell(job: Job): Promise<JobResult> {
-  const logFile = join(LOGS, `${job.name.replaceAll(/[^\w.]+/g, '-')}.log`);
+  const logFile = logFileOf(job);
   const outcome = await runJob(job, logFile).catch((error: unknown) => ({
     seconds: 0,
     files: [],
@@ -73,8 +114,7 @@ async function runAndTell(job: Job): Promise<JobResult> {
   const isRepeated = outcome.files.some(({ repeated }) => repeated.length > 0);
   if (isRepeated || !hasPassed(result)) say(await readFile(logFile, 'utf8').catch(messageOf));
   const [cpu, seconds] = costOf([outcome]);
-  const at = process.uptime().toFixed(0).padStart(4);
-  say(`${at} s  ${hasPassed(result) ? 'ok    ' : 'FAILED'}  ${job.name} (${seconds} s, ${cpu} s of CPU)`);
+  sayWithTime(`${hasPassed(result) ? 'ok    ' : 'FAILED'}  ${job.name} (${seconds} s, ${cpu} s of CPU)`);
   return result;
 }
 
@@ -98,10 +138,14 @@ function report(results: readonly JobResult[], expected: readonly string[]): voi
   say(`${results.flatMap(filesOf).flatMap(({ repeated }) => repeated).length} tests were repeated.`);
   process.stdout.write(formatFailures(results));
   for (const problem of problems) say(`failed: ${problem}`);
+  const causes = formatCauses(results, problems);
+  if (causes.length > 0) say(['', 'Why the gate failed:', ...causes].join('\n'));
   say(`This run took ${process.uptime().toFixed(0)} s. Its output is in ${relative(ROOT, LOGS)}.`);
   const sum = sumOf(results);
   const failed = sum.failed + problems.length;
-  say(formatSum({ ...sum, failed }));
+  const line = formatSum({ ...sum, failed });
+  writeSum(line);
+  say(line);
   if (failed > 0) process.exitCode = 1;
 }
 
@@ -115,20 +159,26 @@ async function main({ only, failed }: Options): Promise<void> {
   writeResults([...results.values()]);
   await mkdir(LOGS, { recursive: true });
   say(`Jobs to run: ${jobs.length}, up to ${SLOTS} at once.`);
+  const running: Running = new Map();
+  const ended = (): JobResult[] =>
+    [...new Set([...chosen, ...jobs])].flatMap(({ name }) => results.get(name) ?? []);
+  tellProgress(running, ended);
+  reportOnSignal(running, ended);
   let begun = 0;
   await runQueue(jobs, SLOTS, async (job) => {
     begun += 1;
     const incomplete = [...results.values()].flatMap((result) => result.incomplete ?? []);
     const words = job.name === SKIPPED_BY_NPM_TEST ? incomplete : job.words;
     if (words.length === 0) return true;
+    running.set(job, process.uptime());
     const result = await runAndTell({ ...job, words });
+    running.delete(job);
     writeResults([...results.set(job.name, result).values()]);
     return hasPassed(result);
   });
-  const own = [...new Set([...chosen, ...jobs])].flatMap(({ name }) => results.get(name) ?? []);
   if (begun < jobs.length)
     say(`${jobs.length - begun} jobs did not run. To continue: npm run gate -- --failed`);
-  report(own, begun < jobs.length ? [] : await expectedFiles(only === undefined ? undefined : chosen));
+  report(ended(), begun < jobs.length ? [] : await expectedFiles(only === undefined ? undefined : chosen));
 }
 
 /** The whole gate asks git, so that it also notices a file that is in no stage. */

@@ -33,6 +33,12 @@ export function writeResults(results: readonly JobResult[]): void {
   renameSync(`${RESULTS}.partial`, RESULTS);
 }
 
+/** .ci/run ends with these numbers if a later step fails. */
+export function writeSum(line: string): void {
+  mkdirSync(GATE_DIRECTORY, { recursive: true });
+  writeFileSync(join(GATE_DIRECTORY, 'sum'), `${line}\n`);
+}
+
 export function hasPassed(result: JobResult): boolean {
   return sumOf([result]).failed === 0 && skipsOf([result]).every(({ reason }) => reason !== undefined);
 }

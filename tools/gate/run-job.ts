@@ -1,4 +1,5 @@
 import { execa } from 'execa';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { builtEtcd } from '../programs/provide-etcd.ts';
 import { cpuSecondsOf, createCpuGroup, inCpuGroup, removeCpuGroup } from '../test-run/cpu-group.ts';
 import { REPEAT_LAB_FAILURES } from '../test-run/lab-failure.ts';
 import { readReport, ROOT, VITEST, type TestOutcome } from '../test-run/run-tests.ts';
+import { excerptOf, killOf } from './causes.ts';
 import type { Job } from './jobs.ts';
 
 /**
@@ -36,7 +38,7 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
   const startedMs = performance.now();
   try {
     const command = [...(group === undefined ? [] : inCpuGroup(group)), ...commandOf(job)];
-    const { exitCode = 1 } = await execa('sh', ['-c', 'exec "$@" >>"$0" 2>&1', logFile, ...command], {
+    const end = await execa('sh', ['-c', 'exec "$@" >>"$0" 2>&1', logFile, ...command], {
       cwd: ROOT,
       env: {
         ...(await etcdVariableOf(job)),
@@ -48,9 +50,13 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
       stdio: 'ignore',
       reject: false,
     });
+    const { exitCode = 1 } = end;
     const ofCommand = { files: [], ...(exitCode === 0 ? {} : { error: `exit status ${exitCode}` }) };
+    const { files, error } = job.runner === 'command' ? ofCommand : await readReport(report, exitCode);
+    const cause = killOf(end) ?? error;
     return {
-      ...(job.runner === 'command' ? ofCommand : await readReport(report, exitCode)),
+      files,
+      ...(cause === undefined ? {} : { error: cause, details: excerptOfLog(logFile) }),
       seconds: (performance.now() - startedMs) / 1000,
       cpuSeconds: group === undefined ? undefined : cpuSecondsOf(group, labFile),
     };
@@ -58,6 +64,11 @@ export async function runJob(job: Job, logFile: string): Promise<TestOutcome> {
     if (group !== undefined) removeCpuGroup(group);
     await rm(scratch, { recursive: true, force: true });
   }
+}
+
+/** A job that could not start has no log. */
+export function excerptOfLog(logFile: string): string[] {
+  return existsSync(logFile) ? excerptOf(readFileSync(logFile, 'utf8')) : [];
 }
 
 function commandOf({ runner, words }: Job): string[] {

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
+import type { SerializedError, TestError } from 'vitest';
 import type { Reporter, TestCase, TestModule } from 'vitest/node';
 import { LAB_FAILURE } from './lab-failure.ts';
 
@@ -43,11 +44,24 @@ export function fileReporter(reportPath: string): Reporter {
       for (const { stack, message } of test.result().errors ?? [])
         process.stdout.write(`first failure of ${test.fullName}:\n${stack ?? message}\n`);
     },
-    onTestRunEnd: (files) => writeFile(reportPath, JSON.stringify(files.map(resultOf))),
+    onTestRunEnd: (files, unhandled) => {
+      // The crash of a worker names no file.
+      const fileOf = (error: SerializedError): TestModule | undefined =>
+        files.find(({ moduleId }) => moduleId === error['VITEST_TEST_PATH']) ??
+        files.find((file) => ['queued', 'pending'].includes(file.state())) ??
+        files[0];
+      const results = files.map((file) =>
+        resultOf(
+          file,
+          unhandled.filter((error) => fileOf(error) === file),
+        ),
+      );
+      return writeFile(reportPath, JSON.stringify(results));
+    },
   };
 }
 
-function resultOf(file: TestModule): FileResult {
+function resultOf(file: TestModule, unhandled: readonly SerializedError[]): FileResult {
   const path = file.relativeModuleId;
   const testsIn = (state: 'passed' | 'failed' | 'skipped' | 'pending'): TestCase[] => [
     ...file.children.allTests(state),
@@ -67,8 +81,9 @@ function resultOf(file: TestModule): FileResult {
     passed: testsIn('passed').length - wrong.length,
     skipped: testsIn('skipped').map(({ fullName }) => fullName),
     failed: [
+      ...unhandled.map((error) => failureOf(`unhandled error in ${path}`, error)),
       ...[...testsIn('failed'), ...wrong].map(withError),
-      ...outsideOfTests.map(({ message }) => ({ name: path, error: firstLine(message) })),
+      ...outsideOfTests.map((error) => failureOf(path, error)),
       ...unfinished,
     ],
     repeated: repeated.filter((test) => !wrong.includes(test)).map(withError),
@@ -76,18 +91,24 @@ function resultOf(file: TestModule): FileResult {
 }
 
 function withError(test: TestCase): FailedTest {
-  const [{ message, diff = '', stacks = [] } = { message: '' }] = test.result().errors ?? [];
+  return failureOf(test.fullName, test.result().errors?.[0] ?? { message: '' });
+}
+
+/** The types of vitest promise a message, but a test can throw any value. */
+function failureOf(name: string, error: Partial<TestError>): FailedTest {
+  const { message = '', diff = '', stacks = [], cause } = error;
+  const causes = typeof cause?.message === 'string' ? [`caused by: ${firstLine(cause.message)}`] : [];
   const places = stacks.slice(0, 3).map(({ file, line }) => `${basename(file)}:${line}`);
   const changed = stripVTControlCharacters(diff)
     .split('\n')
     .filter((line) => /^[-+] (?!Expected$|Received$)/.test(line));
-  const lines = [places.join(' < '), ...changed, ...message.split('\n').slice(1)].filter(
+  const lines = [places.join(' < '), ...changed, ...message.split('\n').slice(1), ...causes].filter(
     (line) => line.trim() !== '',
   );
   const details = lines.slice(0, DETAILS.lines).map((line) => line.slice(0, DETAILS.columns));
-  return { name: test.fullName, error: firstLine(message), details };
+  return { name, error: firstLine(message), details };
 }
 
-function firstLine(text = ''): string {
+function firstLine(text: string): string {
   return text.split('\n', 1)[0] ?? '';
 }

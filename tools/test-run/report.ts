@@ -22,9 +22,10 @@ export function filesOf({ outcome }: Row): readonly FileResult[] {
   return 'notRun' in outcome ? [] : outcome.files;
 }
 
-function failuresOf(row: Row): FailedTest[] {
+export function failuresOf(row: Row): FailedTest[] {
   const { outcome, suite } = row;
-  const ofRun = 'error' in outcome ? [{ name: suite, error: outcome.error }] : [];
+  const ofRun =
+    'error' in outcome ? [{ name: suite, error: outcome.error, details: outcome.details ?? [] }] : [];
   return [...filesOf(row).flatMap(({ failed }) => failed), ...ofRun];
 }
 

@@ -24,6 +24,8 @@ export interface TestOutcome {
   readonly files: readonly FileResult[];
   /** Why the run failed although no test did. */
   readonly error?: string;
+  /** The lines of its output that explain `error`. */
+  readonly details?: readonly string[];
 }
 
 /** Runs vitest in a process of its own, prints its output, and returns the result of each file. */
