@@ -13,6 +13,7 @@ export const whyNoBrowser = CHROMIUM === undefined ? 'chromium is not installed'
 
 /** For a busy machine, as everywhere in the tests. */
 const TIMEOUT_MS = 60_000;
+const HEIGHT = 800;
 
 /** `LIFEBOAT_SCREENSHOTS=DIR`: where the tests write what they see. */
 const SCREENSHOTS = process.env['LIFEBOAT_SCREENSHOTS'];
@@ -44,7 +45,7 @@ export async function openWindow(
   options: { readonly width: number; readonly colorScheme: 'light' | 'dark' },
 ): Promise<Window> {
   const { width, colorScheme } = options;
-  const settings: BrowserContextOptions = { viewport: { width, height: 800 }, colorScheme };
+  const settings: BrowserContextOptions = { viewport: { width, height: HEIGHT }, colorScheme };
   const context = await browser.newContext(settings);
   await context.grantPermissions(['clipboard-read', 'clipboard-write']);
   const page = await context.newPage();
@@ -59,7 +60,7 @@ export async function openWindow(
   return { name: `${width}-${colorScheme}`, page, problems };
 }
 
-/** Writes `page-SITUATION-WIDTH-SCHEME.png`, if the tests were told to. The documentation contains some of them. */
+/** Writes `page-SITUATION-WIDTH-SCHEME.png`, if `npm run docs:pictures` asks for it. */
 export async function takeScreenshot({ name, page }: Window, situation: string): Promise<void> {
   if (SCREENSHOTS === undefined) return;
   await mkdir(SCREENSHOTS, { recursive: true });
@@ -75,4 +76,22 @@ export async function accessibilityProblems({ page }: Window): Promise<string[]>
   return violations
     .filter(({ impact }) => impact === 'serious' || impact === 'critical')
     .map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(' ')}`);
+}
+
+const LAYOUT = join(import.meta.dirname, 'page', 'layout-problems.mjs');
+
+/** A small and a usual phone, the narrowest window with the wide layout, and a desktop. */
+const WIDTHS = [320, 390, 770, 1280];
+
+/** Returns the words that break, the texts that overlap, and all that leaves its box, at each width. */
+export async function layoutProblems({ page }: Window): Promise<string[]> {
+  const script = await readFile(LAYOUT, 'utf8');
+  const own = page.viewportSize();
+  const problems: string[] = [];
+  for (const width of WIDTHS) {
+    await page.setViewportSize({ width, height: HEIGHT });
+    problems.push(...(await page.evaluate<string[]>(script)).map((problem) => `${width} px: ${problem}`));
+  }
+  if (own !== null) await page.setViewportSize(own);
+  return problems;
 }

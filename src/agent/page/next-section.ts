@@ -1,7 +1,7 @@
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import { parseCommand } from '../../formats/next-command.ts';
 import type { CopiedCommand } from './copy-command.ts';
-import { element } from './element.ts';
+import { element, withCode } from './element.ts';
 import { nextSteps, type NextStep } from './next-steps.ts';
 
 /** The command to type now, and below it the alternatives. */
@@ -27,7 +27,7 @@ export function stepBlock(
   return element(
     'div',
     { class: 'step' },
-    what === undefined ? undefined : element('p', {}, what),
+    what === undefined ? undefined : element('p', {}, ...withCode(what)),
     loss === undefined ? undefined : element('p', { class: 'loss' }, `Loses ${loss}`),
     command === undefined ? undefined : commandBlock(command, note, copied),
   );
@@ -43,8 +43,7 @@ export function commandBlock(
     'div',
     { class: 'command' },
     note === undefined ? undefined : element('span', { class: 'note' }, note),
-    // A line breaks only between words, not at the hyphens of an option.
-    element('code', {}, ...command.split(' ').flatMap((word) => [element('span', {}, word), ' '])),
+    element('code', {}, command),
     element(
       'button',
       { type: 'button', 'data-copies': command, 'aria-live': 'polite' },

@@ -1,6 +1,6 @@
 import type { StatusProblem, RepairStep } from '../../formats/problem.ts';
 import type { CopiedCommand } from './copy-command.ts';
-import { element, icon } from './element.ts';
+import { element, icon, withCode } from './element.ts';
 import { commandBlock } from './next-section.ts';
 
 /** One card for each problem, with the steps of its repair. */
@@ -14,7 +14,7 @@ export function problemsSection(
       'article',
       { class: `problem ${level}` },
       element('h2', {}, icon(level), title),
-      element('p', {}, `${found}.`),
+      element('p', {}, ...withCode(`${found}.`)),
       ...steps.map((step) => repairBlock(step, copied)),
     );
   });
@@ -22,12 +22,10 @@ export function problemsSection(
 
 function repairBlock({ what, host, command }: RepairStep, copied: CopiedCommand | undefined): Element {
   const where = host === undefined ? undefined : element('strong', {}, `On ${host}: `);
-  // Messages mark names and commands as Markdown does.
-  const words = what.split('`').map((text, index) => (index % 2 === 0 ? text : element('code', {}, text)));
   return element(
     'div',
     { class: 'step' },
-    element('p', {}, where, ...words, '.'),
+    element('p', {}, where, ...withCode(`${what}.`)),
     command === undefined ? undefined : commandBlock(command, undefined, copied),
   );
 }

@@ -1,8 +1,11 @@
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
 import type { Level } from '../../../src/agent/page/level.ts';
 import {
   accessibilityProblems,
+  layoutProblems,
   openBrowser,
   openWindow,
   takeScreenshot,
@@ -48,10 +51,18 @@ async function expectShown(
     await expect.poll(() => page.locator('body').getAttribute('data-level'), PATIENT).toBe(level);
     for (const [section, text] of Object.entries(shown))
       await expect.poll(() => page.locator(section).innerText(), PATIENT).toContain(text);
-    await takeScreenshot(window, situation);
-    const isTooWide = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
-    expect({ situation, isTooWide, problems }).toEqual({ situation, isTooWide: false, problems: [] });
+    expect({ situation, problems }).toEqual({ situation, problems: [] });
     expect(await accessibilityProblems(window)).toEqual([]);
+  }
+  await expectTidy(windows, situation);
+}
+
+/** Takes the pictures, and checks the layout. The colours do not change it, so one window is enough. */
+async function expectTidy(windows: readonly Window[], situation: string): Promise<void> {
+  for (const window of windows) await takeScreenshot(window, situation);
+  for (const window of windows.slice(0, 1)) {
+    expect.soft({ situation, layout: await layoutProblems(window) }).toEqual({ situation, layout: [] });
+    expect.soft(await window.page.locator('main p', { hasText: '`' }).allInnerTexts()).toEqual([]);
   }
 }
 
@@ -128,7 +139,16 @@ test.skipIf(whyNoBrowser !== undefined)(
 
     await lab.stopAgent(h1, 'SIGTERM');
     for (const { page } of windows) await page.getByText('No connection to the agent').waitFor();
+    await expectTidy(windows, 'no-connection');
+
+    const config = parseDocument(await readFile(h1.configFile, 'utf8'));
+    config.setIn(['snapshots', 'log'], { everySeconds: 1 });
+    await writeFile(h1.configFile, config.toString());
     await lab.startAgent(h1);
-    for (const { page } of windows) await page.locator('#connection').waitFor({ state: 'hidden' });
+    for (const { page } of windows) {
+      await page.locator('#connection').waitFor({ state: 'hidden' });
+      await expect.poll(() => page.locator('#timeline').innerText(), PATIENT).toMatch(/go back\s+from \d/);
+    }
+    await expectTidy(windows, 'log');
   },
 );
