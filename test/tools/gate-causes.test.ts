@@ -24,6 +24,7 @@ test('the excerpt of an output has its end and its first errors, without colours
     '\u001B[31mError: no space\u001B[39m',
     'src/a.ts(1,2): error TS2322: wrong type',
     'FATAL ERROR: out of memory',
+    'npm error code ECONNRESET',
     ...numbered('after', 50),
     '',
     '    at run (file:///a.js:1:2)',
@@ -33,6 +34,7 @@ test('the excerpt of an output has its end and its first errors, without colours
     'Error: no space',
     'src/a.ts(1,2): error TS2322: wrong type',
     'FATAL ERROR: out of memory',
+    'npm error code ECONNRESET',
     ...numbered('after', 50).slice(-10),
   ]);
 });
@@ -78,9 +80,9 @@ test.each([
   {
     what: 'a failed npm ci',
     step: 'ci',
-    does: 'echo cause; exit 7',
+    does: 'echo npm error cause; seq 50; exit 7',
     status: 7,
-    end: /^cause\n.*`npm ci .*exit status 7.*\n0 passed, 1 failed, 0 skipped$/,
+    end: /npm error cause\n.*`npm_ci`.*exit status 7.*\n0 passed, 1 failed, 0 skipped$/,
   },
   {
     what: 'a failed installation',

@@ -13,7 +13,7 @@ const EXCERPT = { errors: 4, last: 10 };
 
 /** Of JavaScript, and of a crash of Node itself. */
 const STACK_FRAME = /^\s*(at .*(:\d+|<anonymous>|index \d+)\)?$|❯ .*:\d+:\d+$|\d+: 0x)/;
-const ERROR_LINE = /^\s*(\w*Error\b|FATAL|E: |Err:)|\berror\b(:| TS| {2})/;
+const ERROR_LINE = /^\s*(\w*Error\b|FATAL|E: |Err:|npm error )|\berror\b(:| TS| {2})/;
 
 /** Returns the end of a program's output, and before it the first errors that the end lacks. */
 export function excerptOf(output: string): string[] {
