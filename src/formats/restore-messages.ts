@@ -145,6 +145,8 @@ export const gateRequest = z.object({
   countAtRevision: revision.optional(),
   /** If set, return whether clients have changed keys after this revision, or users and roles. */
   putsAfterRevision: revision.optional(),
+  /** The time for all checks together. After it, the host reports the check that has not ended. */
+  withinMs: z.int().positive().max(3_600_000).optional(),
 });
 export type GateRequest = z.infer<typeof gateRequest>;
 

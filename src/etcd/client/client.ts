@@ -22,6 +22,8 @@ export interface EtcdClient extends MaintenanceCalls, ClusterCalls, KeyValueCall
   quotaBytes(signal: AbortSignal): Promise<number | undefined>;
   /** See `readClusterVersion`. */
   clusterVersion(signal: AbortSignal): Promise<string | undefined>;
+  /** Runs `work` with a connection of its own, on which a call may take at least `timeoutMs`. */
+  withTimeout<T>(timeoutMs: number, work: (etcd: EtcdClient) => Promise<T>): Promise<T>;
   /** Running calls and streams continue. New calls fail with `CANCELLED`. */
   close(): void;
 }
@@ -38,6 +40,17 @@ export function connectEtcd(options: EtcdConnectionOptions): EtcdClient {
     holdsV2Keys: (signal) => holdsV2Keys(options, signal),
     quotaBytes: (signal) => readQuota(options, signal),
     clusterVersion: (signal) => readClusterVersion(options, signal),
+    withTimeout: async (timeoutMs, work) => {
+      const etcd = connectEtcd({
+        ...options,
+        requestTimeoutMs: Math.max(timeoutMs, options.requestTimeoutMs),
+      });
+      try {
+        return await work(etcd);
+      } finally {
+        etcd.close();
+      }
+    },
     close: () => {
       connection.close();
     },

@@ -5,6 +5,7 @@ import type { GateFacts, GateRequest } from '../../../formats/restore-messages.t
 import type { OperationDecision } from '../../../formats/restore-plan.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
 import { expectedRevision, memberHosts } from '../expected-cluster.ts';
+import { GateDeadline } from './gate-deadline.ts';
 import { evaluateGate, type GateVerdict, evaluateWrites } from './gate-verdict.ts';
 
 interface GateOptions {
@@ -13,19 +14,20 @@ interface GateOptions {
   /** Hosts that the operator excluded. */
   readonly without: readonly string[];
   readonly call: CallAgent;
-  /**
-   * How long the gate can wait while all hosts are reachable and no etcd makes progress with loading
-   * its data. After that, it has failed.
-   */
+  /** How long the gate waits while all hosts are reachable and no etcd loads its data. */
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly onChange: () => void;
 }
 
 const POLL_INTERVAL_MS = 100;
-const ASK_TIMEOUT_MS = 15_000;
-/** HashKV reads the whole history, so it takes far longer than other requests. */
-const HASH_TIMEOUT_MS = 30 * 60_000;
+/** The time for a host's answer, in addition to the time for its checks. */
+const ANSWER_MS = 15_000;
+/**
+ * The checks of a host get the time that the gate has left, within these limits. A comparison gets
+ * the most, because HashKV reads the whole history.
+ */
+const CHECKS_MS = { least: 5000, most: 30 * 60_000 };
 
 /** A compaction can spoil a comparison, which can take longer than the gate may wait. So many do not count. */
 const FREE_COMPARISONS = 3;
@@ -61,7 +63,7 @@ export class GateRun {
 
   /**
    * Waits until the gate has passed or failed. Waits without limit for unreachable hosts, because
-   * they never cause a rollback, and for an etcd that still loads its data.
+   * they never cause a rollback. `GateDeadline` limits each other wait.
    *
    * @returns `undefined` if the gate passed, else the failure.
    */
@@ -69,13 +71,12 @@ export class GateRun {
     const { plan, epoch, without, clock, timeoutMs } = this.#options;
     const baseRequest = { operation: plan.operation, epoch };
     let request: Omit<GateRequest, 'disarm'> = baseRequest;
-    const loading = new LoadingWatch();
-    let idleSinceMs = clock.now();
+    const deadline = new GateDeadline(timeoutMs, clock.now());
     let comparisons = 0;
     for (;;) {
       signal.throwIfAborted();
-      const facts = await this.#ask(request, signal);
-      if (request !== baseRequest && comparisons++ < FREE_COMPARISONS) idleSinceMs = clock.now();
+      const facts = await this.#ask(request, deadline, signal);
+      if (request !== baseRequest && comparisons++ < FREE_COMPARISONS) deadline.restart(clock.now());
       const verdict = evaluateGate(plan, facts, without);
       if (verdict.type === 'passed') {
         this.#pass(verdict);
@@ -94,15 +95,10 @@ export class GateRun {
       // Choose a new revision for the next comparison: etcd may have compacted the old one.
       request = baseRequest;
       this.#setStatus(verdict.waitingFor);
-      const mustWait = verdict.unreachable || loading.hasProgress(facts.values(), clock.now());
-      idleSinceMs = mustWait ? clock.now() : Math.min(idleSinceMs, clock.now());
-      if (clock.now() - idleSinceMs > timeoutMs) {
-        const waited = Math.round(timeoutMs / 1000);
-        return {
-          code: 'TIMED_OUT',
-          message: `the acceptance gate made no progress for ${waited} s: ${verdict.waitingFor.join('; ')}`,
-        };
-      }
+      const [responses, nowMs] = [[...facts.values()], clock.now()];
+      if (verdict.unreachable) deadline.restart(nowMs);
+      else deadline.note(responses, nowMs);
+      if (deadline.leftMs(nowMs) < 0) return deadline.failure(verdict.waitingFor, responses, nowMs);
       await clock.sleep(POLL_INTERVAL_MS, signal);
     }
   }
@@ -119,18 +115,17 @@ export class GateRun {
   async clientsWrote(served: () => ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
     const { plan, epoch, clock, timeoutMs } = this.#options;
     const baseRequest = { operation: plan.operation, epoch, putsAfterRevision: expectedRevision(plan) };
-    const loading = new LoadingWatch();
-    let idleSinceMs = clock.now();
+    const deadline = new GateDeadline(timeoutMs, clock.now());
     for (;;) {
       signal.throwIfAborted();
-      const facts = await this.#ask(baseRequest, signal);
+      const facts = await this.#ask(baseRequest, deadline, signal);
       const verdict = evaluateWrites(memberHosts(plan).length, facts, served());
       if (verdict !== 'unknown') return verdict !== 'none';
       this.#setStatus(['checking whether clients have written to the new cluster']);
-      const mustWait =
-        [...facts.values()].includes(undefined) || loading.hasProgress(facts.values(), clock.now());
-      idleSinceMs = mustWait ? clock.now() : Math.min(idleSinceMs, clock.now());
-      if (clock.now() - idleSinceMs > timeoutMs) return true;
+      const [responses, nowMs] = [[...facts.values()], clock.now()];
+      if (responses.includes(undefined)) deadline.restart(nowMs);
+      else deadline.note(responses, nowMs);
+      if (deadline.leftMs(nowMs) < 0) return true;
       await clock.sleep(POLL_INTERVAL_MS, signal);
     }
   }
@@ -148,14 +143,21 @@ export class GateRun {
     this.#options.onChange();
   }
 
-  async #ask(request: Omit<GateRequest, 'disarm'>, signal: AbortSignal): Promise<Facts> {
-    const { plan, without, call } = this.#options;
-    const timeoutMs = request.hashAtRevision === undefined ? ASK_TIMEOUT_MS : HASH_TIMEOUT_MS;
+  async #ask(
+    request: Omit<GateRequest, 'disarm'>,
+    deadline: GateDeadline,
+    signal: AbortSignal,
+  ): Promise<Facts> {
+    const { plan, without, call, clock } = this.#options;
+    const leftMs = request.hashAtRevision === undefined ? deadline.leftMs(clock.now()) : Infinity;
+    const withinMs = Math.ceil(Math.min(Math.max(leftMs, CHECKS_MS.least), CHECKS_MS.most));
+    // The host answers first. Otherwise a slow etcd would count as an unreachable host.
+    const timeoutMs = withinMs + ANSWER_MS;
     const hosts = memberHosts(plan).filter(({ agent }) => !without.includes(agent));
     const disarming = plan.alarms.action === 'disarm' ? hosts[0]?.agent : undefined;
     const answers = await Promise.all(
       hosts.map(async ({ agent }) => {
-        const params: GateRequest = { ...request, disarm: agent === disarming };
+        const params: GateRequest = { ...request, withinMs, disarm: agent === disarming };
         const facts = await call(agent, 'restore.gate', params, { timeoutMs, signal }).catch(() => undefined);
         return [agent, facts] as const;
       }),
@@ -168,49 +170,5 @@ export class GateRun {
     const since = seen?.servingSinceMs;
     if (since === undefined) return;
     this.#servingSinceMs = Math.min(this.#servingSinceMs ?? since, since);
-  }
-}
-
-type Work = NonNullable<GateFacts['work']>;
-
-/** Long enough to tell etcd's work from its timers and from the precision of the kernel's clock. */
-const WINDOW_MS = 5000;
-/**
- * An etcd that waits for other members uses 1 % of a core (3.4). One that loads its database or
- * replays its log uses a whole core, or waits for the disk.
- */
-const BUSY_CPU_SHARE = 0.1;
-const BUSY_FAULTS_PER_SECOND = 5;
-
-/** Finds out whether etcd makes progress while it loads its data and does not respond yet. */
-export class LoadingWatch {
-  readonly #seen = new Map<string, { readonly work: Work; readonly atMs: number }>();
-
-  /**
-   * Reports whether any etcd has worked since the last window. A process that replaced an earlier one
-   * does not count: an etcd that fails while it loads would otherwise be waited for without end.
-   *
-   * @param facts - The hosts' responses. `undefined` for an unreachable host.
-   */
-  hasProgress(facts: Iterable<GateFacts | undefined>, nowMs: number): boolean {
-    return [...facts].map((seen) => this.#isBusy(seen, nowMs)).includes(true);
-  }
-
-  #isBusy(seen: GateFacts | undefined, nowMs: number): boolean {
-    if (seen?.work === undefined) return false;
-    const { agent, work } = seen;
-    const before = this.#seen.get(agent);
-    if (before === undefined) {
-      this.#seen.set(agent, { work, atMs: nowMs });
-      return false;
-    }
-    const elapsedMs = nowMs - before.atMs;
-    if (before.work.pid !== work.pid || (elapsedMs >= 0 && elapsedMs < WINDOW_MS)) return false;
-    this.#seen.set(agent, { work, atMs: nowMs });
-    return (
-      elapsedMs > 0 &&
-      (work.cpuMs - before.work.cpuMs >= BUSY_CPU_SHARE * elapsedMs ||
-        (work.majorFaults - before.work.majorFaults) * 1000 >= BUSY_FAULTS_PER_SECOND * elapsedMs)
-    );
   }
 }

@@ -1,6 +1,7 @@
 import { asAgentError } from '../../../base/agent-error.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { readTextIfPresent } from '../../../base/files/durable-file.ts';
+import { orTimeout } from '../../../base/time-limit.ts';
 import type { EtcdClient } from '../../../etcd/client/client.ts';
 import { countKeys, hashAt, readMembers, readLinearizably } from '../../../etcd/client/cluster-reads.ts';
 import { walDirIn } from '../../../etcd/data-directory/paths.ts';
@@ -20,7 +21,7 @@ export interface ProbedMember {
   readonly clock: Clock;
 }
 
-type Checks = Pick<GateRequest, 'disarm' | 'hashAtRevision' | 'countAtRevision'>;
+type Checks = Pick<GateRequest, 'disarm' | 'hashAtRevision' | 'countAtRevision' | 'withinMs'>;
 
 /** If the revoke is lost, the lease expires after a minute. */
 const LEASE_TTL_SECONDS = 60;
@@ -50,8 +51,13 @@ export async function probeGate(
       await probeMember({ etcd, alarms: plan.decided.alarms, clock }, request, seen, signal);
     else await keepProblem(seen, findWrites(context, { etcd, revision }, seen, signal));
   }
-  const work = pid === undefined || seen.clusterId !== undefined ? undefined : await workOf(pid);
+  const work = pid === undefined || hasResponded(seen) ? undefined : await workOf(pid);
   return work === undefined ? seen : { ...seen, work };
+}
+
+/** An etcd that refuses the agent has loaded its data, too. */
+function hasResponded({ clusterId, problem }: GateFacts): boolean {
+  return clusterId !== undefined || problem?.code === 'ETCD_AUTH_FAILED';
 }
 
 /** Runs the checks of the gate on a member, and adds their results to `seen`. */
@@ -73,23 +79,39 @@ async function keepProblem(seen: GateFacts, asking: Promise<void>): Promise<void
   }
 }
 
-/**
- * Sends the requests in the order in which a starting etcd can serve them. Each result is in `seen`
- * even if a later request fails.
- */
+/** Asks for the status with the usual timeout, because an etcd that loads its data lets it wait. */
 async function askEtcd(
   probe: ProbedMember,
   request: Checks,
   seen: GateFacts,
   signal: AbortSignal,
 ): Promise<void> {
-  const { etcd, clock } = probe;
-  const status = await etcd.status(signal);
+  const status = await probe.etcd.status(signal);
   seen.clusterId = status.clusterId;
   seen.memberId = status.memberId;
   seen.revision = status.revision;
   if (status.leaderId === undefined) return;
   seen.leaderId = status.leaderId;
+  const { withinMs } = request;
+  if (withinMs === undefined) await runChecks(probe, request, seen, signal);
+  // On a slow disk, each write can need more than the usual timeout.
+  else
+    await probe.etcd.withTimeout(withinMs, (etcd) =>
+      runChecks({ ...probe, etcd }, request, seen, orTimeout(signal, withinMs)),
+    );
+}
+
+/**
+ * Sends the requests in the order in which a starting etcd can serve them. Each result is in `seen`
+ * even if a later request fails.
+ */
+async function runChecks(
+  probe: ProbedMember,
+  request: Checks,
+  seen: GateFacts,
+  signal: AbortSignal,
+): Promise<void> {
+  const { etcd, clock } = probe;
   if (request.disarm) await disarm(probe, signal);
   // This request goes through consensus, so afterwards the leader has committed an entry in its
   // term. A new leader drops linearizable reads that arrive earlier. etcd 3.4 then blocks all other

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LoadingWatch } from '../../../../src/recovery/restore/gate/gate-run.ts';
+import { GateDeadline, LoadingWatch } from '../../../../src/recovery/restore/gate/gate-deadline.ts';
 
 const facts = (work: { cpuMs?: number; majorFaults?: number; pid?: number }, agent = 'h1') => ({
   ...({ agent, process: 'running' } as const),
