@@ -83,6 +83,8 @@ export const hostFacts = z.object({
   etcdProblem: z.string().max(8192).optional(),
   /** True if etcd accepted the connection and did not respond, as it does after a start without quorum. */
   isEtcdSilent: z.boolean().optional(),
+  /** True if `etcd` is missing because the member is a learner, which refuses the login of the agent. */
+  refusesAsLearner: z.boolean().optional(),
   /** True if etcd runs with `--unsafe-no-fsync`. Its log can then lack acknowledged writes. */
   skipsFsync: z.boolean().optional(),
   /** The version of the etcd program that will start. */

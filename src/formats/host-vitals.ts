@@ -30,6 +30,7 @@ export type EtcdAccess = z.infer<typeof etcdAccess>;
 const memberVitals = z.object({
   memberId: etcdId,
   revision,
+  isLearner: z.boolean().optional(),
   hasQuorum: z.boolean().optional(),
   leaderId: etcdId.optional(),
   sizeBytes,

@@ -26,6 +26,10 @@ export const memberFacts = z.object({
   etcd: runningMember
     .extend({ isLearner: z.boolean(), revision: revision.optional(), members: z.array(memberSeen).max(64) })
     .optional(),
+  /** Where the member's log stood after its linearizable read. `index` is its last committed entry. */
+  position: z
+    .object({ leaderId: etcdId.optional(), term: z.int().nonnegative(), index: z.int().nonnegative() })
+    .optional(),
   /** The last known members on the hosts of its peers. */
   peerMembers: z
     .array(memberIdentity.extend({ agent: agentName }))

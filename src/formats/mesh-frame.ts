@@ -11,7 +11,7 @@ export interface ProtocolRange {
  * The protocol versions of this release. Raise `newest` when a message changes. `oldest` is at
  * most the version of the previous release. docs/formats.md says what each version means.
  */
-export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 3 };
+export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 4 };
 
 /** The first release (d7b1167) announces version 1, but its messages differ. It counts as this version. */
 export const FIRST_RELEASE_PROTOCOL = 0;

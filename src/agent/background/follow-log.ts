@@ -7,6 +7,7 @@ import { messageOf } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
+import { isLearnerWithoutSnapshots, voterOf, type LearnerParts } from '../parts/learner.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
 import { unlessRestoring } from '../parts/unless-restoring.ts';
@@ -14,8 +15,9 @@ import { forkFinder } from './find-forks.ts';
 
 type Parts = Pick<
   AgentParts,
-  'backup' | 'operations' | 'joins' | 'underWay' | 'activity' | 'tally' | 'history' | 'clock' | 'log'
+  'backup' | 'operations' | 'joins' | 'underWay' | 'activity' | 'tally' | 'etcd' | 'log'
 > &
+  LearnerParts &
   Omit<Parameters<typeof forkFinder>[0], 'archive'> & {
     readonly archive: Archive | undefined;
     readonly points: PointContext;
@@ -30,10 +32,11 @@ const MAX_RETRY_MS = 30 * 60_000;
 export function followLog(parts: Parts, opened: ShutdownStack): Pick<AgentParts, 'settleLog'> {
   const { archive, operations, joins } = parts;
   if (archive === undefined) return { settleLog: () => Promise.resolve() };
-  archive.start(() => {
+  const whyPaused = (): string | undefined => {
     if (operations.active !== undefined) return 'a restore is running';
     return joins.isRunning ? 'a rejoin is running' : undefined;
-  });
+  };
+  archive.start(whyPaused, async (signal) => (await voterOf(parts, signal))?.position);
   opened.onClose('log archive', () => archive.close());
   const [attempts, attempt] = [new OneAtATime(), firstBaseKeeper(parts, archive)];
   const storeFirstBase = (signal: AbortSignal): Promise<void> => attempts.run(() => attempt(signal));
@@ -69,6 +72,7 @@ function keepLocalBase(
     if (!keeper.needsBase) return everyMs;
     if (archive.state.problem !== undefined || backup.isRunning || clock.now() < retry.afterMs)
       return 'skipped';
+    if (await isLearnerWithoutSnapshots(parts, signal)) return 'skipped';
     // A retry skips an unchanged revision, because a second snapshot of it would be no base either.
     await takeBase(parts, archive, retry.afterMs > 0, signal);
     countAttempt();
@@ -140,7 +144,8 @@ function renewDoubtedBase(parts: Parts, archive: Archive): RepeatedJob {
       return;
     }
     const waitedMs = Math.abs(clock.now() - last.atMs);
-    if (backup.isRunning || waitedMs < last.waitMs) return;
+    if (backup.isRunning || waitedMs < last.waitMs || (await isLearnerWithoutSnapshots(parts, signal)))
+      return;
     const waitMs = waitedMs > 2 * last.waitMs ? FIRST_DOUBT_WAIT_MS : Math.min(MAX_RETRY_MS, 2 * last.waitMs);
     last = { atMs: clock.now(), waitMs };
     await saveBase(parts, false, signal);

@@ -1,11 +1,12 @@
 import { join } from 'node:path';
 import { startSchedule, type Schedule } from '../../backup/schedule/start-schedule.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
+import { isLearnerWithoutSnapshots } from '../parts/learner.ts';
 import { trackSnapshot } from '../parts/track-snapshot.ts';
 
 type Parts = Pick<
   AgentParts,
-  'config' | 'backup' | 'operations' | 'underWay' | 'activity' | 'tally' | 'clock' | 'log'
+  'config' | 'backup' | 'etcd' | 'operations' | 'underWay' | 'activity' | 'tally' | 'clock' | 'log'
 >;
 
 /** Starts the snapshot schedule. Returns `undefined` if none is configured. */
@@ -27,6 +28,10 @@ export async function scheduleSnapshots(parts: Parts): Promise<Schedule | undefi
       // The restore needs the disk and the member. A snapshot taken now would be of no use.
       if (active !== undefined) {
         log.info({ operation: active.id }, 'scheduled snapshot skipped: a restore is running');
+        return 'skipped';
+      }
+      if (await isLearnerWithoutSnapshots(parts, signal)) {
+        log.info({}, 'scheduled snapshot skipped: the member is a learner, and refuses it');
         return 'skipped';
       }
       const taken = await trackSnapshot(parts, undefined, (report) =>

@@ -8,6 +8,7 @@ import { decideClean, type CleanChoice } from '../../recovery/restore/decide-cle
 import { findSetAside, removeSetAside } from '../../recovery/restore/set-aside.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
+import { voterOf } from '../parts/learner.ts';
 import { agentStatus } from '../status/status.ts';
 
 type Input = ControlParams<'restore.clean'>;
@@ -64,6 +65,7 @@ function requireNoOperation({ operations, joins, config }: AgentParts): void {
 async function requireQuorum(parts: AgentParts, signal: AbortSignal): Promise<void> {
   const { agent, etcd } = await agentStatus(parts, signal);
   if (quorumOfMember(etcd) === 'yes') return;
+  if (etcd.isLearner === true && (await voterOf(parts, signal)) !== undefined) return;
   const message = `${agent} cannot confirm that the cluster works, and this data can be its last copy`;
   throw new AgentError('MEMBER_NO_QUORUM', message);
 }

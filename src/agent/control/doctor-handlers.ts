@@ -82,11 +82,11 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       settingsProblem: (signal) => settingsProblem(parts, signal),
       emptyStart: () => parts.emptyStart.assess(),
       audit: () => parts.audit.state,
-      vitals: async (reading, signal) => {
+      vitals: async (own, signal) => {
         // `readOwnVitals` waits only a moment for this, and then takes the last known state.
         await parts.audit.refresh().catch(() => undefined);
         await parts.backupCheck.lookNow(signal);
-        return await readOwnVitals(parts, reading, signal);
+        return await readOwnVitals(parts, own, signal);
       },
       listenerProblem: parts.listener?.problem,
     },

@@ -1,3 +1,4 @@
+import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import { PROBLEM_IDS } from '../../formats/problem.ts';
 import { operationPhase } from '../../formats/restore-journal.ts';
@@ -42,7 +43,7 @@ function problemSamples({ etcd, problems = [] }: AgentStatus): Sample[] {
   return known.map((problem) => sample('etcd_lifeboat_problem', found.has(problem), { problem }));
 }
 
-function snapshotSamples({ snapshots }: AgentStatus, facts: MonitorFacts): Sample[] {
+function snapshotSamples({ etcd, snapshots }: AgentStatus, facts: MonitorFacts): Sample[] {
   const { futureDated, grades = {}, newestVerified, newestVerifiedAt, running, totalBytes } = snapshots;
   const { failedVerifications, staleAfterSeconds } = facts;
   return [
@@ -56,7 +57,7 @@ function snapshotSamples({ snapshots }: AgentStatus, facts: MonitorFacts): Sampl
     sample('etcd_lifeboat_snapshot_running', running !== undefined),
     sample('etcd_lifeboat_failed_verifications_total', failedVerifications.new, { snapshot: 'new' }),
     sample('etcd_lifeboat_failed_verifications_total', failedVerifications.stored, { snapshot: 'stored' }),
-    ...(staleAfterSeconds === undefined
+    ...(staleAfterSeconds === undefined || refusesSnapshots(etcd)
       ? []
       : [sample('etcd_lifeboat_snapshot_stale_after_seconds', staleAfterSeconds)]),
     ...(newestVerifiedAt === undefined
@@ -157,12 +158,14 @@ function etcdSamples(etcd: AgentStatus['etcd'], isDataLost: boolean): Sample[] {
       ? undefined
       : { version, cluster_id: clusterId, member_id: memberId };
   return [
-    sample('etcd_lifeboat_etcd_up', info !== undefined),
+    sample('etcd_lifeboat_etcd_up', info !== undefined || isLearner),
     sample('etcd_lifeboat_etcd_process_running', state === 'running'),
     ...(quorum === 'unknown' ? [] : [sample('etcd_lifeboat_etcd_has_quorum', quorum === 'yes')]),
     sample('etcd_lifeboat_etcd_is_learner', isLearner),
     ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_data_lost', isDataLost)]),
-    sample('etcd_lifeboat_etcd_has_leader', leaderId !== undefined),
+    ...(isLearner && info === undefined
+      ? []
+      : [sample('etcd_lifeboat_etcd_has_leader', leaderId !== undefined)]),
     sample('etcd_lifeboat_etcd_is_leader', leaderId !== undefined && leaderId === memberId),
     ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_info', 1, info)]),
     ...(revision === undefined ? [] : [sample('etcd_lifeboat_etcd_revision', revision)]),

@@ -67,7 +67,7 @@ export function openMonitor(parts: MonitoredParts): Monitor {
       }),
     earlyProblems,
     quotaBytes: openQuota(parts, closing.signal),
-    protection: (reading) => protection.read(reading),
+    protection: (own) => protection.read(own),
     close: () => {
       closing.abort();
     },

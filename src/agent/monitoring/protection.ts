@@ -6,8 +6,9 @@ import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import { checkedRisk, writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
-import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
+import { readMember, type MemberReading, type OwnMember } from '../../health/survey/read-member.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
+import { voterOf, type LearnerParts } from '../parts/learner.ts';
 import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
 
 export type ProtectionParts = Pick<
@@ -23,10 +24,12 @@ export type ProtectionParts = Pick<
   | 'operations'
   | 'schedule'
 > &
+  LearnerParts &
   LoopTools;
 
 /** How long the status waits for a look at the log, because a disk can hang. */
 const DISK_TIMEOUT_MS = 1000;
+const VOTER_TIMEOUT_MS = 3000;
 const WATCH_INTERVAL_MS = 15_000;
 /** The time within which another host takes over the uploads. */
 const TAKE_OVER_SECONDS = 60;
@@ -52,19 +55,37 @@ export class Protection {
     if (parts.offsite !== undefined) repeat({ ...job, step: () => this.#watch() }, parts, signal);
   }
 
-  /** Returns the writes at risk and the log's status. A silent member gives no `reading`. */
-  async read(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>> {
-    const [stored] = await Promise.all([this.#readStored(), this.#catchUp(reading)]);
+  /** Returns the writes at risk and the log's status. */
+  async read({ reading, isLearner }: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>> {
+    const [stored, ofVoter] = await Promise.all([
+      this.#readStored(),
+      isLearner ? this.#askVoter() : undefined,
+      this.#catchUp(reading),
+    ]);
     const { found } = this.#parts.backupCheck;
     const { loss: _, ...backups } = found;
     const { clock, logUploads, offsite } = this.#parts;
     const areUploadsFailing = (logUploads?.state.problem ?? offsite?.state.waiting) !== undefined;
-    const atRisk = checkedRisk(this.#measure(reading), { ...found, areUploadsFailing }, clock.now());
+    const atRisk = checkedRisk(
+      ofVoter ?? this.#measure(reading),
+      { ...found, areUploadsFailing },
+      clock.now(),
+    );
     return {
       backups,
       atRisk: { ...atRisk, limitSeconds: this.#limitSeconds() },
-      log: this.#describe(reading, stored),
+      log: this.#describe(reading, stored, ofVoter !== undefined),
     };
+  }
+
+  /** A learner cannot prove that it has all writes. The host of a voting member measures the same loss. */
+  async #askVoter(): Promise<AtRisk | undefined> {
+    const { call, offsite } = this.#parts;
+    if (offsite === undefined) return undefined;
+    const limits = { timeoutMs: VOTER_TIMEOUT_MS, signal: AbortSignal.timeout(VOTER_TIMEOUT_MS) };
+    const voter = await voterOf(this.#parts, limits.signal);
+    const told = voter && (await call(voter.agent, 'host.fingerprint', {}, limits).catch(() => undefined));
+    return told?.atRisk?.seconds === undefined ? undefined : told.atRisk;
   }
 
   /** Measures the risk if no log is stored. Else a write after idle hours would seem hours old. */
@@ -147,7 +168,11 @@ export class Protection {
     );
   }
 
-  #describe(reading: MemberReading | undefined, stored: LogFacts['stored']): LogStatus | undefined {
+  #describe(
+    reading: MemberReading | undefined,
+    stored: LogFacts['stored'],
+    hasVoter: boolean,
+  ): LogStatus | undefined {
     const { archive, clock, logUploads, operations } = this.#parts;
     if (archive === undefined) return undefined;
     const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
@@ -155,10 +180,12 @@ export class Protection {
       archive: archive.state,
       startedAtMs: this.#startedAtMs,
       stored,
-      canFollow: serves(reading) && operations.active === undefined,
+      canFollow: (serves(reading) || (hasVoter && reading !== undefined)) && operations.active === undefined,
     };
     return {
       ...describeLog(facts, clock.now()),
+      // Some learners cannot take a base. The voting members have one for the same entries.
+      ...(reading?.status.isLearner === true ? { lacksBase: undefined } : {}),
       uploader,
       storeLacksBase: hasBase === false,
       uploadProblem: problem?.message.slice(0, 2048),

@@ -2,6 +2,7 @@ import { freshnessOf } from '../../backup/catalog/dates.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatDuration } from '../../base/units.ts';
 import { isUnanswered } from '../../base/within-time.ts';
+import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
 import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
 import { fenceText } from '../../health/advice/describe-fence.ts';
 import type { CertificateExpiry } from '../parts/certificate-expiry.ts';
@@ -77,6 +78,7 @@ function snapshotFreshness({ status, nowMs, staleAfterSeconds }: ReadinessFacts)
   const { newestVerified, newestVerifiedAt } = status.snapshots;
   if (status.snapshots.problem !== undefined) throw new Error(status.snapshots.problem);
   if (staleAfterSeconds === undefined) return 'no snapshots are scheduled';
+  if (refusesSnapshots(status.etcd)) return 'the member is a learner that refuses snapshots';
   if (newestVerified === undefined) throw new Error('this host has no verified snapshot');
   if (newestVerifiedAt === undefined)
     throw new Error(

@@ -3,7 +3,7 @@ import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
 import type { DoctorCheck } from '../../formats/doctor-report.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { OperationView } from '../../formats/operation-view.ts';
-import type { MemberReading } from '../../health/survey/read-member.ts';
+import type { OwnMember } from '../../health/survey/read-member.ts';
 import type { AuditState } from '../../host/audit/audit-log.ts';
 import type { AuditCounts } from '../../host/audit/audit-tally.ts';
 import type { CertificateExpiry } from './certificate-expiry.ts';
@@ -29,7 +29,7 @@ export interface Monitor {
   /** As `EtcdClient.quotaBytes`. */
   quotaBytes(): Promise<number | undefined>;
   /** What the store lacks, and what the log covers. `reading` is `undefined` if the member does not respond. */
-  protection(reading: MemberReading | undefined): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>>;
+  protection(own: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>>;
   /** Stops the programs that a check has started. */
   close(): void;
 }

@@ -5,7 +5,7 @@ import type { AgentStatus } from '../../formats/control.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import { findOwnProblems } from '../../health/advice/find-problems.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import { readMember } from '../../health/survey/read-member.ts';
+import { findOwnMember } from '../../health/survey/read-member.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { readHost } from './status.ts';
 import { readOwnVitals } from './vitals.ts';
@@ -53,12 +53,13 @@ function undatedOf(
 /** Returns a text that changes with the state of this host. Reads much less than `summarizeHost`. */
 export async function fingerprintHost(parts: AgentParts, signal: AbortSignal): Promise<HostFingerprint> {
   const { config, etcd, activity, fence, offsite, operations } = parts;
-  const reading = await readMember(etcd, signal).catch(() => undefined);
+  const own = await findOwnMember(etcd, signal);
+  const { reading, isLearner } = own;
   const status = reading?.status;
-  const vitals = await readOwnVitals(parts, reading, signal);
+  const vitals = await readOwnVitals(parts, own, signal);
   const problems = findOwnProblems(config, vitals);
   const state = [
-    [status?.memberId, status?.leaderId, status?.isLearner, quorumOfMember(reading?.member)],
+    [status?.memberId, status?.leaderId, isLearner, quorumOfMember(reading?.member)],
     // The repair of an alarm goes on step by step. The other texts contain sizes and revisions, which always change.
     problems.map(({ id, found }) => (id.startsWith('alarm-') ? found : id)),
     [activity.periods, offsite?.state.dataAt ?? offsite?.state.newestAt],

@@ -15,7 +15,7 @@ import type { KnownProblem } from '../../health/advice/problem-facts.ts';
 import { stopCauseText } from '../../health/doctor/find-stop-cause.ts';
 import { quotaWarnings } from '../../health/doctor/problem-checks.ts';
 import { readSnapshotAhead } from '../../health/doctor/read-snapshot-ahead.ts';
-import { readMember, type MemberReading } from '../../health/survey/read-member.ts';
+import { findOwnMember, type OwnMember } from '../../health/survey/read-member.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { EtcdState } from '../../host/supervisor/supervisor.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -148,7 +148,7 @@ async function etcdStatus(
   const { supervisor, config } = parts;
   const heldBy = await supervisor.heldBy();
   // At the same time, so that a slow supervisor does not use up the time limit for etcd.
-  const asking = memberStatus(parts, signal);
+  const asking = findOwnMember(parts.etcd, signal);
   const [state, reason] = await processState(parts, asking, signal);
   const common = {
     process: state.state,
@@ -159,16 +159,16 @@ async function etcdStatus(
     dataDir: config.etcd.dataDir,
     ...(heldBy === undefined ? {} : { heldBy }),
   };
-  const { member, reading } = await asking;
+  const own = await asking;
   // The reason why etcd is stopped is more useful than the failed status request.
-  const etcd = { ...common, ...member, ...(reason === undefined ? {} : { problem: reason }) };
-  return { etcd, vitals: await readOwnVitals(parts, reading, signal) };
+  const etcd = { ...common, ...memberStatus(own), ...(reason === undefined ? {} : { problem: reason }) };
+  return { etcd, vitals: await readOwnVitals(parts, own, signal) };
 }
 
 /** Returns the state of the process and, if it is not running, the reason. */
 async function processState(
   { supervisor, config, emptyStart }: AgentParts,
-  asking: ReturnType<typeof memberStatus>,
+  asking: Promise<OwnMember>,
   signal: AbortSignal,
 ): Promise<readonly [EtcdState, string?]> {
   try {
@@ -182,24 +182,15 @@ async function processState(
   }
 }
 
-async function memberStatus(
-  { etcd }: AgentParts,
-  signal: AbortSignal,
-): Promise<{ readonly member: Partial<AgentStatus['etcd']>; readonly reading?: MemberReading }> {
-  try {
-    const reading = await readMember(etcd, signal);
-    const { status, problem } = reading;
-    const { leaderId, dbSizeBytes } = status;
-    const member = {
-      ...reading.member,
-      ...(leaderId === undefined ? {} : { leaderId }),
-      dbSizeBytes,
-      ...(problem === undefined ? {} : { problem }),
-    };
-    return { member, reading };
-  } catch (error) {
-    return { member: { problem: asAgentError(error).message } };
-  }
+function memberStatus({ reading, isLearner, problem }: OwnMember): Partial<AgentStatus['etcd']> {
+  if (reading === undefined) return isLearner ? { isLearner } : { problem };
+  const { leaderId, dbSizeBytes } = reading.status;
+  return {
+    ...reading.member,
+    ...(leaderId === undefined ? {} : { leaderId }),
+    dbSizeBytes,
+    ...(reading.problem === undefined ? {} : { problem: reading.problem }),
+  };
 }
 
 function scheduleState(

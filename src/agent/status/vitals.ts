@@ -1,7 +1,7 @@
 import { withinTime } from '../../base/within-time.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import { fenceStatusOf } from '../../health/advice/describe-fence.ts';
-import type { MemberReading } from '../../health/survey/read-member.ts';
+import type { OwnMember } from '../../health/survey/read-member.ts';
 import { readVitals } from '../../health/survey/read-vitals.ts';
 import { offsiteHashes } from '../../host/config/compare-offsite.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -9,14 +9,10 @@ import type { AgentParts } from '../parts/agent-parts.ts';
 /** A disk that hangs must not delay the status. The check `state` reports it. */
 const AUDIT_TIMEOUT_MS = 1000;
 
-/**
- * Collects the facts for `findProblems` from the parts of the agent.
- *
- * @param reading - `undefined` if the member does not respond.
- */
+/** Collects the facts for `findProblems` from the parts of the agent. */
 export async function readOwnVitals(
   { config, etcd, monitor, audit, agreement, fence, joins, offsite, history, clock }: AgentParts,
-  reading: MemberReading | undefined,
+  own: OwnMember,
   signal: AbortSignal,
 ): Promise<HostVitals> {
   const limit = { clock, timeoutMs: AUDIT_TIMEOUT_MS, what: 'the check of the audit log' };
@@ -36,8 +32,8 @@ export async function readOwnVitals(
   };
   const settings = config.snapshots.offsite;
   const [vitals, protection] = await Promise.all([
-    readVitals(sources, reading, signal),
-    monitor.protection(reading),
+    readVitals(sources, own.reading, signal),
+    monitor.protection(own),
   ]);
   return {
     ...vitals,

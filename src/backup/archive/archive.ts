@@ -6,7 +6,7 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { repeat } from '../../base/repeat.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import { linkIn, type LogBlock } from '../pieces/log-block.ts';
-import { AskedMember, type MemberAccess } from './ask-member.ts';
+import { AskedMember, type AskVoter, type MemberAccess } from './ask-member.ts';
 import { ClockSteps } from './clock-steps.ts';
 import type { ArchiveState, LogArchive } from './log-archive.ts';
 import { MemberFollower } from './member-follower.ts';
@@ -84,7 +84,8 @@ export class Archive implements LogArchive {
   }
 
   /** @param whyPaused - Names the work during which the agent must leave the files of etcd alone. */
-  start(whyPaused: () => string | undefined): void {
+  start(whyPaused: () => string | undefined, askVoter?: AskVoter): void {
+    this.#member.askVoter = askVoter;
     this.#whyPaused = whyPaused;
     const step = async (): Promise<number> => {
       await this.#look(false);

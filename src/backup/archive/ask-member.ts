@@ -1,14 +1,16 @@
 import { systemClock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
-import { isNotAllowed } from '../../etcd/client/grpc-failure.ts';
+import { isLearnerRefusal, isNotAllowed } from '../../etcd/client/grpc-failure.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import type { Checkpoint } from '../../formats/log-piece.ts';
+import type { MemberFacts } from '../../formats/membership.ts';
 
 /**
  * Whether a member has all entries that its cluster had committed when it was asked. `unknown`: it
- * cannot be asked, as a learner or after a refused login. Its log must still be followed.
+ * cannot be asked, after a refused login, or as a learner for which no voting member answers. Its log
+ * must still be followed.
  */
 export type Standing = 'current' | 'behind' | 'unknown';
 
@@ -18,11 +20,16 @@ export interface MemberAccess {
   readonly readDatabase: (signal: AbortSignal) => Promise<Checkpoint | undefined>;
 }
 
+/** Returns where the log of a voting member stands after a linearizable read. */
+export type AskVoter = (signal: AbortSignal) => Promise<MemberFacts['position']>;
+
 const TIMEOUT_MS = 2000;
 /** The first read that hangs ends sooner, because the last entries of a lost quorum wait for it. */
 const FIRST_TIMEOUT_MS = 1000;
 /** The waits until a member has applied the entries in its log, which takes a moment. */
 const APPLY_WAITS_MS = [0, 0, 5, 20, 75];
+/** The waits until a learner has the entries of a voting member. No write waits for a learner. */
+const LEARNER_WAITS_MS = [0, 5, 20, 75, 200, 700];
 /** etcd writes its database every 100 ms. */
 const COMMIT_WAITS_MS = [0, 120, 120];
 
@@ -30,6 +37,7 @@ const COMMIT_WAITS_MS = [0, 120, 120];
 export class AskedMember {
   /** The release in the last answer. */
   version: string | undefined;
+  askVoter: AskVoter | undefined;
   readonly #access: MemberAccess;
 
   constructor(access: MemberAccess) {
@@ -48,14 +56,27 @@ export class AskedMember {
     const read = (timeoutMs: number): Promise<Standing> =>
       readLinearizably(this.#access.etcd, AbortSignal.timeout(timeoutMs)).then(
         () => 'current',
-        (error: unknown) => (isNotAllowed(error) ? 'unknown' : 'behind'),
+        (error: unknown) => (isNotAllowed(error) || isLearnerRefusal(error) ? 'unknown' : 'behind'),
       );
     const first = wasCurrent ? await read(FIRST_TIMEOUT_MS) : 'unknown';
     if (first !== 'unknown') return first;
     const status = await this.status(signal);
     if (status?.leaderId === undefined) return 'behind';
-    const standing = status.isLearner ? 'unknown' : await read(TIMEOUT_MS);
+    const standing = await (status.isLearner ? this.#standingOfLearner(signal) : read(TIMEOUT_MS));
     return standing === 'unknown' && status.leaderId === status.memberId ? 'current' : standing;
+  }
+
+  /** A learner refuses the read. It is current once it has applied as much as a voter with its leader. */
+  async #standingOfLearner(signal: AbortSignal): Promise<Standing> {
+    const voter = await this.askVoter?.(signal);
+    if (voter === undefined) return 'unknown';
+    for (const waitMs of LEARNER_WAITS_MS) {
+      if (waitMs > 0) await systemClock.sleep(waitMs, signal);
+      const own = await this.status(signal);
+      if (own === undefined || own.leaderId !== voter.leaderId || own.raftTerm !== voter.term) break;
+      if (own.raftAppliedIndex >= voter.index) return 'current';
+    }
+    return 'behind';
   }
 
   /**

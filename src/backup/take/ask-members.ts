@@ -47,7 +47,7 @@ export async function askMembers(context: HashContext, question: Question): Prom
 }
 
 async function askOnce(
-  { settings, clock }: HashContext,
+  { settings, clock, etcd }: HashContext,
   { own: { memberId, hash, ...scope }, peers, sizeBytes, signal }: Question,
 ): Promise<{ comparison?: Comparison; behindAt?: number }> {
   const limits = { timeoutMs: answerTimeoutMs(sizeBytes), signal };
@@ -57,10 +57,12 @@ async function askOnce(
       ...(await peers.call(agent, 'member.hash', scope, limits).catch((): HashAnswer => ({}))),
     })),
   );
-  const all = [
-    { agent: settings.agent, memberId, hash },
-    ...answers.flatMap(({ agent, hashed }) => (hashed === undefined ? [] : [{ agent, ...hashed }])),
-  ];
+  const others = answers.flatMap(({ agent, hashed }) => (hashed === undefined ? [] : [{ agent, ...hashed }]));
+  // A learner does not decide between voting members.
+  const abstains =
+    new Set(others.map((each) => each.hash)).size > 1 &&
+    (await etcd.status(signal).catch(() => undefined))?.isLearner === true;
+  const all = abstains ? others : [{ agent: settings.agent, memberId, hash }, ...others];
   // Two agents can be configured for the same member.
   const hashes = all
     .filter((each, index) => all.findIndex((other) => other.memberId === each.memberId) === index)

@@ -27,7 +27,8 @@ export async function answerHash(
   signal: AbortSignal,
 ): Promise<HashAnswer> {
   let status = await context.etcd.status(signal);
-  if (status.clusterId !== scope.clusterId) return {};
+  // A learner has a copy of the leader's data, so its hash would count that one twice.
+  if (status.clusterId !== scope.clusterId || status.isLearner) return {};
   for (const pauseMs of CATCH_UP_PAUSES_MS) {
     if (status.revision >= scope.revision) break;
     await context.clock.sleep(pauseMs, signal);
@@ -42,7 +43,7 @@ export async function answerHash(
 
 /**
  * Computes the hash of the local member at a revision. etcd computes it only for a small database,
- * because it blocks writes meanwhile. For a larger one, the agent reads etcd's file.
+ * because it blocks writes meanwhile. For a larger one and for a learner, the agent reads etcd's file.
  *
  * @param wanted - With `compactRevision`, does not read a file that has another one.
  * @returns `undefined` if neither is possible.
@@ -55,7 +56,7 @@ export async function hashMember(
   signal: AbortSignal,
 ): Promise<ScopedHash | undefined> {
   const hashed =
-    status.dbSizeInUseBytes <= context.settings.compareHashUpToBytes
+    !status.isLearner && status.dbSizeInUseBytes <= context.settings.compareHashUpToBytes
       ? await askEtcd(context, status, wanted.revision, signal)
       : await readFile(context, status, wanted, signal);
   return hashed && { ...hashed, clusterId: status.clusterId, memberId: status.memberId };

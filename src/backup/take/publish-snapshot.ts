@@ -211,8 +211,8 @@ async function requireRevision(
 
 /**
  * Compares the HashKV of the file with the HashKV that the member computes for the same revision.
- * Skips the comparison if the member does not respond, has compacted in the meantime, or is larger
- * than `compareHashUpToBytes`.
+ * Skips the comparison if the member does not respond, has compacted in the meantime, is a learner,
+ * or is larger than `compareHashUpToBytes`.
  *
  * The limit exists because etcd blocks writes while it computes HashKV (etcd-io/etcd:
  * mvcc/kvstore.go, hashByRev, holds the read transaction that a commit waits for).
@@ -223,12 +223,12 @@ async function requireRevision(
 async function compareHash(
   { etcd, settings, log }: Pick<BackupContext, 'etcd' | 'settings' | 'log'>,
   { hashKv, keyCount }: Pick<VerifiedFacts, 'hashKv' | 'keyCount'>,
-  { dbSizeInUseBytes }: Pick<MemberStatus, 'dbSizeInUseBytes'>,
+  { dbSizeInUseBytes, isLearner }: Pick<MemberStatus, 'dbSizeInUseBytes' | 'isLearner'>,
   signal: AbortSignal,
 ): Promise<boolean> {
   // Without live keys, etcd also hashes entries that a compaction has yet to remove. The member may
   // have removed them by now.
-  if (keyCount === 0 || dbSizeInUseBytes > settings.compareHashUpToBytes) return false;
+  if (keyCount === 0 || isLearner || dbSizeInUseBytes > settings.compareHashUpToBytes) return false;
   const { revision } = hashKv;
   let memberHash: KeyValueHash;
   try {

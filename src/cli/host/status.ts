@@ -110,7 +110,7 @@ function unknownAdviceText(why: string, paint: Paint): string[] {
 function isProvenWritable({ etcd, problems = [] }: AgentStatus, cluster: ClusterStatus): boolean {
   const all = [...problems, ...(cluster.problems ?? [])];
   return (
-    quorumOfMember(etcd) === 'yes' &&
+    (etcd.isLearner === true ? cluster.quorum : quorumOfMember(etcd)) === 'yes' &&
     all.every(({ id, severity }) => severity !== 'critical' && id !== 'quota-unknown')
   );
 }

@@ -2,6 +2,7 @@ import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
 import type { EtcdClient } from './client.ts';
 import type { EtcdMember } from './cluster.ts';
+import { isLearnerRefusal } from './grpc-failure.ts';
 import type { KeyValueHash } from './maintenance.ts';
 
 /** The range of all keys. A range end of one zero byte means no end. */
@@ -74,7 +75,7 @@ export async function readMembers(
     const { clusterId, members } = await etcd.members(signal);
     return { clusterId, members: members.map(toMemberSeen) };
   } catch (error) {
-    if (!(error instanceof AgentError) || error.code !== 'ETCD_LEARNER') throw error;
+    if (!isLearnerRefusal(error)) throw error;
     return { clusterId: (await etcd.status(signal)).clusterId, members: [] };
   }
 }

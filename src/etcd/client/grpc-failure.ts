@@ -114,6 +114,14 @@ export function isNotAllowed(error: unknown): boolean {
   return error instanceof AgentError && error.code === 'ETCD_AUTH_FAILED';
 }
 
+/**
+ * Reports whether the member refused the call as a learner. It also refuses a login, and so each
+ * call that needs one.
+ */
+export function isLearnerRefusal(error: unknown): boolean {
+  return error instanceof AgentError && error.code === 'ETCD_LEARNER';
+}
+
 /** Reports whether etcd did not respond in time. */
 export function isTimeout(error: unknown): boolean {
   return error instanceof AgentError && error.code === 'ETCD_TIMEOUT';

@@ -24,6 +24,17 @@ export interface SnapshotStream {
   cancel(): void;
 }
 
+/** A learner of 3.4 has no stream. One that tells no version refuses the login, which the stream needs too. */
+export function refusesSnapshots({
+  isLearner,
+  version,
+}: {
+  readonly isLearner?: boolean | undefined;
+  readonly version?: string | undefined;
+}): boolean {
+  return isLearner === true && (version?.startsWith('3.4.') ?? true);
+}
+
 /** @param signal - Ends the stream as `cancel` does. */
 export function openSnapshotStream(connection: EtcdConnection, signal: AbortSignal): SnapshotStream {
   const cancelled = new AbortController();

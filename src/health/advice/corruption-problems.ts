@@ -109,8 +109,11 @@ function replaceMember(
   serving: HostWithMember,
   hosts: readonly HostWithMember[],
 ): RepairStep[] | undefined {
-  const voters = (serving.member.members ?? []).filter(({ isLearner }) => isLearner !== true);
-  if (id === undefined || others.length > 0 || voters.length < VOTERS_TO_OUTVOTE) return undefined;
+  const { members = [] } = serving.member;
+  const voters = members.filter(({ isLearner }) => isLearner !== true);
+  const isLearner = members.some((member) => member.id === id && member.isLearner === true);
+  const canOutvote = voters.length >= VOTERS_TO_OUTVOTE - (isLearner ? 1 : 0);
+  if (id === undefined || others.length > 0 || !canOutvote) return undefined;
   const name = memberText(id, hosts);
   const home = hosts.find(({ member }) => member.memberId === id)?.agent;
   const rejoin = 'and gets the data of the others. Its old data is set aside';
@@ -125,7 +128,8 @@ function replaceMember(
 }
 
 function compareHashes(serving: HostWithMember, condition: string): RepairStep {
-  const what = `Compare the hashes of the members. ${condition}`;
+  const hasLearner = serving.member.members?.some(({ isLearner }) => isLearner === true) === true;
+  const what = `Compare the hashes of the members${hasLearner ? '. A learner refuses, and does not count' : ''}. ${condition}`;
   return etcdctlStep(serving, what, PATIENTLY, 'endpoint', 'hashkv', '--cluster');
 }
 

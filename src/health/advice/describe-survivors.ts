@@ -1,9 +1,16 @@
 import { formatCount, formatList } from '../../base/units.ts';
+import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import type { EtcdAccess } from '../../formats/host-vitals.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { ClusterAssessment } from '../assessment/assess-cluster.ts';
-import { hasDataOf, isWipedHost, type ClusterEvidence, type HostEvidence } from '../assessment/evidence.ts';
+import {
+  hasDataOf,
+  isWipedHost,
+  runsLearner,
+  type ClusterEvidence,
+  type HostEvidence,
+} from '../assessment/evidence.ts';
 import { strayText } from '../assessment/find-strays.ts';
 import { quorumOfMember } from '../assessment/member-quorum.ts';
 import type { Advice } from './advice.ts';
@@ -22,7 +29,8 @@ export function describeSurvivors(
   const names = formatList(silent.map(({ agent }) => agent));
   const absent = silent.filter(({ mismatch }) => mismatch === undefined).map(({ agent }) => agent);
   const reinstalled = [...new Set(silent.flatMap(({ mismatch }) => mismatch?.reinstalled ?? []))];
-  const saysNoMore = openUrls.length === 0 && hosts.every(({ etcd }) => quorumOfMember(etcd) === 'no');
+  const saysNoMore =
+    openUrls.length === 0 && hosts.every((host) => quorumOfMember(host.etcd) === 'no' || runsLearner(host));
   return {
     headline: [
       ...hosts.map(stateText),
@@ -45,6 +53,7 @@ function stateText(host: HostEvidence): string {
   if (isWipedHost(host)) return `${agent} is wiped.`;
   const revision = etcd?.revision ?? host.data?.revision;
   const at = revision === undefined ? '' : ` at revision ${formatCount(revision)}`;
+  if (runsLearner(host)) return `${agent} runs as a learner${at}.`;
   if (quorumOfMember(etcd) === 'no') return `${agent} runs without quorum${at}.`;
   if (etcd !== undefined) return `${agent} runs${at}, and shows no quorum.`;
   if (found === 'running') return `${agent} runs${at}, but its agent cannot ask it.`;
@@ -89,6 +98,7 @@ export function saveSurvivor(
 
 /** Without quorum, etcd cannot check a password. A stream also lacks the writes that are only in the log. */
 function canStream({ etcd, data }: HostEvidence, access: EtcdAccess | undefined): boolean {
-  if (etcd === undefined || access === undefined || access.auth !== undefined) return false;
+  if (etcd === undefined || access === undefined || access.auth !== undefined || refusesSnapshots(etcd))
+    return false;
   return (data?.revisionAtMost ?? 0) <= etcd.revision;
 }

@@ -49,7 +49,9 @@ function saveOn(host: string, what: string): RepairStep {
 }
 
 function noBase(hosts: readonly Host[]): KnownProblem[] {
-  const following = hosts.filter(({ log }) => log?.notFollowed === undefined && log?.covered !== undefined);
+  const following = hosts.filter(
+    ({ log }) => log?.notFollowed === undefined && log?.covered !== undefined && log.lacksBase !== undefined,
+  );
   // A snapshot on any host is a base for the pieces of all hosts.
   const here = following.every(({ log }) => log?.lacksBase === true) ? following : [];
   const offsite = lateHosts(hosts).filter(({ log }) => log?.storeLacksBase === true);

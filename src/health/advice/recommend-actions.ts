@@ -7,6 +7,7 @@ import {
   hasNothing,
   isWipedHost,
   memberIdOf,
+  runsLearner,
   servingHosts,
   type ClusterEvidence,
   type HostEvidence,
@@ -103,7 +104,7 @@ function repairMembers(evidence: ClusterEvidence, assessment: ClusterAssessment)
   const cluster = serving[0]?.etcd;
   const replacements = cluster === undefined ? [] : findReplacements(evidence, cluster);
   const repairs = hosts
-    .filter((host) => !serving.includes(host) && host.etcd?.isLearner !== true)
+    .filter((host) => !serving.includes(host) && !runsLearner(host))
     .map((host) => {
       const replacement = replacements.find((one) => one.host === host && host.problems.length === 0);
       return replacement === undefined ? repairMember(host, assessment) : replace(replacement);
@@ -271,10 +272,10 @@ function servesEmpty(host: HostEvidence): boolean {
 }
 
 /** Whether the agent cannot tell the state of its etcd, for example because its configuration is wrong. */
-function hasDoubt({ etcd, found, problems }: HostEvidence): boolean {
-  const isAsked =
-    etcd === undefined ? found !== 'running' : quorumOfMember(etcd) !== 'unknown' || etcd.isLearner === true;
-  return problems.length > 0 || !isAsked;
+function hasDoubt(host: HostEvidence): boolean {
+  const { etcd, found, problems } = host;
+  const isAsked = etcd === undefined ? found !== 'running' : quorumOfMember(etcd) !== 'unknown';
+  return problems.length > 0 || !(isAsked || runsLearner(host));
 }
 
 function checkHost({ agent, etcdProblem, problems }: HostEvidence): Advice {
@@ -321,7 +322,7 @@ function findVoters(
   const seen = new Set<string>();
   const holders = hosts.filter((host) => {
     const id = memberIdOf(host);
-    if (!holdsData(host, assessment)) return false;
+    if (!holdsData(host, assessment) || runsLearner(host)) return false;
     if (id === undefined) return true;
     // A removed member, a learner, or a copy of another host's data does not count.
     if (seen.has(id) || (lists.length > 0 && !voters.includes(id))) return false;

@@ -104,21 +104,30 @@ function repair(facts: ProblemFacts, isAlarmed: boolean): RepairStep[] {
   // The advertised URLs are the last choice, because another host cannot always reach them.
   const defragment = isEachKnown
     ? leaderLast(crowded, ({ member }) => member.memberId === serving.member.leaderId).map((host) =>
-        etcdctlStep(
-          host,
-          'Shrink the database file. The member does not answer meanwhile',
-          PATIENTLY,
-          'defrag',
-        ),
+        defragmentOne(host, serving),
       )
     : [defragmentAll(serving)];
   return [compact, ...defragment, ...disarm, MORE_ROOM];
 }
 
+function defragmentOne(host: HostWithMember, serving: HostWithMember): RepairStep {
+  if (host.member.isLearner !== true)
+    return etcdctlStep(
+      host,
+      'Shrink the database file. The member does not answer meanwhile',
+      PATIENTLY,
+      'defrag',
+    );
+  const what = `The learner on ${host.agent} refuses to shrink its file. Remove it, and add it again later`;
+  return etcdctlStep(serving, what, 'member', 'remove', host.member.memberId);
+}
+
 function defragmentAll(host: HostWithMember): RepairStep {
   const what = 'Shrink the database file of each member, one after the other';
   const { members = [], leaderId } = host.member;
-  const urls = leaderLast(members, ({ id }) => id === leaderId).flatMap(
+  // A learner refuses the call.
+  const voters = members.filter(({ isLearner }) => isLearner !== true);
+  const urls = leaderLast(voters, ({ id }) => id === leaderId).flatMap(
     ({ clientUrls }) => clientUrls?.[0] ?? [],
   );
   return urls.length === 0

@@ -131,9 +131,15 @@ function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessmen
   // A fenced host still knows the members of an older cluster.
   const lists = hosts
     .filter((host) => clusterOfHost(host) === clusterId)
-    .map(({ etcd, knownMembers }) => (etcd?.members ?? knownMembers).length);
-  const members = Math.max(serving, ...lists) || hosts.length;
-  return `${serving} of ${members === 1 ? '1 member serves' : `${members} members serve`}`;
+    .map(({ etcd, knownMembers }) => etcd?.members ?? knownMembers);
+  // The list of a serving member is the present one. Any other can be from before a promotion.
+  const present = servingHosts(hosts).find((host) => clusterOfHost(host) === clusterId)?.etcd?.members;
+  const voters = lists.map((list) => list.filter(({ isLearner }) => isLearner !== true).length);
+  const members = Math.max(serving, ...voters) || hosts.length;
+  const kind = (present ?? lists.flat()).some(({ isLearner }) => isLearner === true)
+    ? 'voting member'
+    : 'member';
+  return `${serving} of ${members === 1 ? `1 ${kind} serves` : `${members} ${kind}s serve`}`;
 }
 
 /** Returns what the store and the log protect, from the parts that the hosts tell. */

@@ -13,6 +13,7 @@ export type HostEvidence = Pick<
   | 'etcd'
   | 'etcdProblem'
   | 'isEtcdSilent'
+  | 'refusesAsLearner'
   | 'skipsFsync'
   | 'clusterId'
   | 'memberId'
@@ -73,6 +74,14 @@ export function hasNothing({ found, isWiped, data }: HostEvidence): boolean {
 /** Whether the host has no data, or only a log that never had a leader. */
 export function isWipedHost({ found, isWiped, data }: HostEvidence): boolean {
   return found === 'absent' || isWiped === true || (data !== undefined && isBlank(data));
+}
+
+/** Whether a learner runs on the host. */
+export function runsLearner({
+  etcd,
+  refusesAsLearner,
+}: Pick<HostEvidence, 'etcd' | 'refusesAsLearner'>): boolean {
+  return etcd?.isLearner === true || refusesAsLearner === true;
 }
 
 /** Returns the hosts whose members take part in a working quorum. */

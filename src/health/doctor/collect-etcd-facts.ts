@@ -1,5 +1,6 @@
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import type { EtcdMember } from '../../etcd/client/cluster.ts';
+import { isLearnerRefusal } from '../../etcd/client/grpc-failure.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { etcdVersion } from '../../host/discovery/etcd-version.ts';
 import { runningEtcd, type FoundEtcd } from '../../host/discovery/find-etcd.ts';
@@ -83,6 +84,7 @@ async function askMember(
     };
     return { member: examined, reading };
   } catch (thrown) {
+    if (isLearnerRefusal(thrown)) return { member: { isLearner: true, errors: [] } };
     const { message, hint } = asAgentError(thrown);
     const { endpoint } = config.etcd;
     const problem = message.includes(endpoint) ? message : `${endpoint}: ${message}`;

@@ -13,7 +13,7 @@ import type { Config } from '../../host/config/config-schema.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { LinkState } from '../../mesh/link-table.ts';
 import type { EmptyStart } from '../assessment/assess-empty-start.ts';
-import type { MemberReading } from '../survey/read-member.ts';
+import type { OwnMember } from '../survey/read-member.ts';
 import type { Check, CheckId } from './checks/check.ts';
 
 /** The host to check, and the ports that the checks use. All of them only read. */
@@ -73,7 +73,7 @@ export interface RunningAgent {
   /** The audit log and its last line. */
   readonly audit: () => { readonly path: string; readonly head?: { readonly seq: number } };
   /** The facts for `findProblems`. */
-  readonly vitals: (reading: MemberReading | undefined, signal: AbortSignal) => Promise<HostVitals>;
+  readonly vitals: (own: OwnMember, signal: AbortSignal) => Promise<HostVitals>;
   /** Why the agent does not serve metrics. `undefined` if it does, or if monitoring is disabled. */
   readonly listenerProblem: string | undefined;
 }

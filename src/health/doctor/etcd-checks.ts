@@ -3,6 +3,7 @@ import { chooseSaveMethod } from '../../backup/take/save-method.ts';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { sizeOf } from '../../base/files/if-present.ts';
 import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
+import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
 import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
@@ -44,13 +45,15 @@ export function etcdSteps(context: DoctorContext, facts: EtcdFacts): CheckGroup[
     step('supervisor.rejoin', (signal) => rejoinCheck(context, signal)),
     step('restore.space', async () => checkSpace(await spaceFacts(context, facts), WAL_BYTES)),
     step('snapshots.fresh', async (signal) =>
-      checkFreshness({
-        snapshots: await context.snapshots(),
-        elsewhere: (await context.agent?.snapshotsUntilFirstRun(signal)) ?? [],
-        staleAfterMs: context.staleAfterMs,
-        memberRevision: facts.member.revision,
-        nowMs: context.clock.now(),
-      }),
+      refusesSnapshots(facts.member)
+        ? skipped('snapshots.fresh', 'the member is a learner that refuses snapshots')
+        : checkFreshness({
+            snapshots: await context.snapshots(),
+            elsewhere: (await context.agent?.snapshotsUntilFirstRun(signal)) ?? [],
+            staleAfterMs: context.staleAfterMs,
+            memberRevision: facts.member.revision,
+            nowMs: context.clock.now(),
+          }),
     ),
     step('snapshots.method', () => methodCheck(context, facts)),
     step('snapshots.files', async () => checkFiles(await context.unusableSnapshots())),

@@ -8,14 +8,15 @@ import type { EtcdFacts } from './collect-etcd-facts.ts';
 import type { CheckGroup, DoctorContext } from './context.ts';
 
 /** The problems that `lifeboat status` shows, as checks. */
-export function problemSteps(context: DoctorContext, { reading }: EtcdFacts): CheckGroup[] {
+export function problemSteps(context: DoctorContext, { reading, member }: EtcdFacts): CheckGroup[] {
   const { config, agent } = context;
   return [
     {
       ids: PROBLEM_CHECKS,
       ...(config.snapshots.offsite && { timeoutMs: OFFSITE_TIMEOUT_MS }),
       run: async (signal) => {
-        const vitals = await (agent?.vitals(reading, signal) ?? readVitals(context, reading, signal));
+        const own = { reading, isLearner: member.isLearner === true };
+        const vitals = await (agent?.vitals(own, signal) ?? readVitals(context, reading, signal));
         return checkProblems(findOwnProblems(config, vitals), vitals, agent?.audit());
       },
     },

@@ -1,6 +1,7 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { isAnswer, readMembers } from '../../etcd/client/cluster-reads.ts';
+import { isLearnerRefusal } from '../../etcd/client/grpc-failure.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { readQuorum } from '../../etcd/client/read-quorum.ts';
 import type { MemberSeen } from '../../formats/host-facts.ts';
@@ -20,6 +21,8 @@ export interface ListedMemberReading extends Partial<MemberReading> {
   readonly answers: boolean;
   /** Whether etcd let the call time out. */
   readonly isSilent?: boolean;
+  /** Whether a learner refused the login that its status needs. */
+  readonly refusesAsLearner?: boolean;
   readonly member?: RunningMember & { readonly members: MemberSeen[] };
 }
 
@@ -42,6 +45,27 @@ export async function readMember(
   };
 }
 
+/** The local member as the agent finds it. A learner that refuses the login gives no `reading`. */
+export interface OwnMember {
+  readonly reading?: MemberReading | undefined;
+  readonly isLearner: boolean;
+  /** Why `reading` is missing. */
+  readonly problem?: string;
+}
+
+/** Like `readMember`, but never throws. */
+export async function findOwnMember(
+  etcd: Pick<EtcdClient, 'status' | 'range'>,
+  signal: AbortSignal,
+): Promise<OwnMember> {
+  try {
+    const reading = await readMember(etcd, signal);
+    return { reading, isLearner: reading.status.isLearner };
+  } catch (error) {
+    return { isLearner: isLearnerRefusal(error), problem: asAgentError(error).message };
+  }
+}
+
 /**
  * Like `readMember`, with the member list. Returns a failure as `problem`.
  *
@@ -60,6 +84,11 @@ export async function readListedMember(
   } catch (error) {
     signal.throwIfAborted();
     const isSilent = error instanceof AgentError && error.code === 'ETCD_TIMEOUT';
-    return { answers: reading !== undefined || isAnswer(error), isSilent, problem: messageOf(error) };
+    return {
+      answers: reading !== undefined || isAnswer(error),
+      isSilent,
+      refusesAsLearner: isLearnerRefusal(error),
+      problem: messageOf(error),
+    };
   }
 }

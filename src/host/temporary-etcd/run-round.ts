@@ -75,8 +75,11 @@ async function runEtcd(
     stops: positions.map((position) => members.length + position),
   };
   try {
-    return (await whileEtcdWorks({ etcd, stallMs, clock }, signal, (watched) =>
-      runInThread(threadProgram, { job: 'drive-etcd', params, isUrgent: true }, { signal: watched }),
+    return (await whileEtcdWorks(
+      { etcd, stallMs, stallKey: 'snapshots.stallSeconds', clock },
+      signal,
+      (watched) =>
+        runInThread(threadProgram, { job: 'drive-etcd', params, isUrgent: true }, { signal: watched }),
     )) as Driven;
   } catch (cause) {
     if (!(cause instanceof EtcdEnded)) throw cause;

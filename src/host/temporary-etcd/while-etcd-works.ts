@@ -10,6 +10,8 @@ interface Watch {
   readonly etcd: TemporaryEtcd;
   /** The work fails after this time without CPU or disk activity of etcd. */
   readonly stallMs: number;
+  /** The configuration key that sets `stallMs`. */
+  readonly stallKey: string;
   readonly clock: Clock;
 }
 
@@ -46,7 +48,7 @@ export async function whileEtcdWorks<T>(
   }
 }
 
-async function untilIdle({ etcd, stallMs, clock }: Watch, signal: AbortSignal): Promise<never> {
+async function untilIdle({ etcd, stallMs, stallKey, clock }: Watch, signal: AbortSignal): Promise<never> {
   const pauseMs = Math.max(1, Math.min(CHECK_INTERVAL_MS, stallMs / 4));
   let last = await readActivity(etcd.pid);
   for (let idleMs = 0; idleMs < stallMs;) {
@@ -57,6 +59,6 @@ async function untilIdle({ etcd, stallMs, clock }: Watch, signal: AbortSignal): 
   }
   throw new AgentError(
     'TEST_RESTORE_UNAVAILABLE',
-    `the temporary etcd did not respond and was idle for ${formatDuration(stallMs)}. Its log: ${await etcd.errorLines()}`,
+    `the temporary etcd did not respond and was idle for ${formatDuration(stallMs)}. If the host is only slow, raise \`${stallKey}\`. Its log: ${await etcd.errorLines()}`,
   );
 }

@@ -16,7 +16,7 @@ interface RunningEtcd {
 /**
  * Reports whether the running etcd of this host takes part in a working quorum. An etcd that starts without quorum does
  * not respond, but neither does one that refuses the certificate of the agent. Then the other hosts must prove that too
- * few of its members are left.
+ * few of its members are left. The same holds for a learner, which cannot tell.
  */
 export async function quorumOfRunningEtcd(
   { etcd, planner }: RunningEtcd,
@@ -24,7 +24,7 @@ export async function quorumOfRunningEtcd(
 ): Promise<MemberQuorum> {
   const reading = await readMember(etcd, signal).catch(() => undefined);
   signal.throwIfAborted();
-  if (reading !== undefined) return quorumOfMember(reading.member);
+  if (reading !== undefined && !reading.status.isLearner) return quorumOfMember(reading.member);
   const { facts: hosts, silent, openUrls } = await collectFacts(planner, planner.agents, signal);
   const own = hosts.find(({ agent }) => agent === planner.coordinator);
   // With a wrong configuration, the agent may read the data of another member.

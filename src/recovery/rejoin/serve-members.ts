@@ -9,13 +9,13 @@ import type { OwnStray } from '../start-guard/own-stray.ts';
 
 interface ServedMember {
   readonly agent: string;
-  readonly etcd: Pick<
-    EtcdClient,
-    'status' | 'members' | 'range' | 'addMember' | 'removeMember' | 'promoteMember'
-  >;
+  readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'range' | 'withTimeout'>;
   readonly identity: (signal: AbortSignal) => Promise<MemberIdentity | undefined>;
   readonly stray: Pick<OwnStray, 'isStray'>;
 }
+
+/** On a slow disk, a change needs several seconds. The peer waits for 20 s. */
+const CHANGE_TIMEOUT_MS = 15_000;
 
 /** The mesh methods that a peer calls on this host to join the cluster. */
 export function memberMethods(
@@ -24,25 +24,30 @@ export function memberMethods(
 ): Pick<PeerHandlers, 'member.facts' | 'member.add' | 'member.remove' | 'member.promote'> {
   const { etcd } = served;
   return {
-    'member.facts': async (_peer, _params, signal) => ({
-      ...(await factsOfMember(served, signal)),
-      peerMembers: peerMembers(),
-    }),
+    'member.facts': async (_peer, _params, signal) => {
+      const facts = await factsOfMember(served, signal);
+      const serves = quorumOfMember(facts.etcd) === 'yes';
+      const after = serves ? await etcd.status(signal).catch(() => undefined) : undefined;
+      const position = after && { leaderId: after.leaderId, term: after.raftTerm, index: after.raftIndex };
+      return { ...facts, position, peerMembers: peerMembers() };
+    },
     'member.add': async (_peer, { clusterId, peerUrls, isLearner }, signal) => {
       await requireQuorum(served, clusterId, signal);
-      const { id, members } = await etcd.addMember({ peerUrls, isLearner }, signal);
+      const { id, members } = await etcd.withTimeout(CHANGE_TIMEOUT_MS, (patient) =>
+        patient.addMember({ peerUrls, isLearner }, signal),
+      );
       return { memberId: id, members };
     },
     'member.remove': async (_peer, { clusterId, memberId }, signal) => {
       const { etcd: own } = await requireQuorum(served, clusterId, signal);
       if (own.memberId === memberId)
         throw new AgentError('MEMBER_ALIVE', `member ${memberId} is running on ${served.agent}`);
-      await etcd.removeMember(memberId, signal);
+      await etcd.withTimeout(CHANGE_TIMEOUT_MS, (patient) => patient.removeMember(memberId, signal));
       return {};
     },
     'member.promote': async (_peer, { clusterId, memberId }, signal) => {
       await requireQuorum(served, clusterId, signal);
-      await etcd.promoteMember(memberId, signal);
+      await etcd.withTimeout(CHANGE_TIMEOUT_MS, (patient) => patient.promoteMember(memberId, signal));
       return {};
     },
   };

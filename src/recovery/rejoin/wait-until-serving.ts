@@ -1,6 +1,7 @@
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
+import { isTimeout } from '../../etcd/client/grpc-failure.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
 
 interface Waiting {
@@ -13,27 +14,27 @@ interface Waiting {
 }
 
 const RETRY_MS = 250;
-/** Time without any change of the member's state. A growing log counts as a change. */
+/** Time without a new state of the member. A growing log counts as one. */
 const STALL_MS = 180_000;
 
 /**
  * Waits until the etcd of this host serves as the expected member and has a leader.
  *
  * @throws {AgentError} `JOIN_FAILED` at once if another member responds, or after three minutes
- *   without any change.
+ *   without a new state.
  */
 export async function waitUntilServing(waiting: Waiting, signal: AbortSignal): Promise<void> {
   const { clock, report: say } = waiting;
   let last = '';
+  // A member can change between two states for ever, for example between no leader and a timeout.
+  const seen = new Set<string>();
   let changedAtMs = clock.now();
   for (;;) {
     const missing = await whatIsMissing(waiting, signal);
     if (missing === undefined) return;
-    if (missing !== last) {
-      last = missing;
-      changedAtMs = clock.now();
-      say(missing);
-    }
+    if (missing !== last) say(missing);
+    if (!seen.has(missing)) changedAtMs = clock.now();
+    seen.add((last = missing));
     if (clock.now() - changedAtMs >= STALL_MS)
       throw new AgentError('JOIN_FAILED', `no progress for ${STALL_MS / 1000} s: ${missing}`);
     await clock.sleep(RETRY_MS, signal);
@@ -72,5 +73,7 @@ function missingAfter(error: AgentError, asVoter: boolean): string | undefined {
   // etcd checks a password or a permission only after a linearizable read. `lifeboat doctor` reports the login.
   const isDenied =
     error.details['grpcStatus'] === 'PERMISSION_DENIED' || error.message.includes('authentication failed');
-  return isDenied ? undefined : `the member is not reachable yet: ${messageOf(error)}`;
+  if (isDenied) return undefined;
+  const limit = isTimeout(error) ? ' (the limit is `etcd.requestTimeoutSeconds`)' : '';
+  return `the member is not reachable yet: ${messageOf(error)}${limit}`;
 }

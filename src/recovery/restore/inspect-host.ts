@@ -76,13 +76,14 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     inspectSnapshots(catalog, host.dataDir),
   ]);
   const { answers, status, member } = reading;
+  const listed = member && withKnownMembers(member, history.record);
   const willRun = await etcdToRun(host, member?.version, signal);
   const { remark, ...identity } = await clusterOf(inspection, member, signal);
   const [found, skipsFsync, remarks, data, tooNew, problems] = await Promise.all([
     foundState({ supervisor, dataDir: host.dataDir, answers, clock }, signal),
     inspection.skipsFsync(signal),
     findRemarks({ ...host, etcd: inspection.etcd, version: member?.version }, signal),
-    readData(inspection, { status, members: member?.members }, signal),
+    readData(inspection, { status, members: listed?.members }, signal),
     findTooNew(catalog),
     problemsOf(inspection, { answers, ...member, quorum: quorumOfMember(member) }, signal),
   ]);
@@ -96,7 +97,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     ...(host.walDir === undefined ? {} : { walDir: host.walDir }),
     found,
     ...(skipsFsync ? { skipsFsync } : {}),
-    ...runningFacts(reading),
+    ...runningFacts(reading, listed),
     ...etcdFacts(willRun),
     ...space,
     ...snapshots,
@@ -123,12 +124,26 @@ function withDeletedData(facts: DataFacts, found: HostFacts['found']): DataFacts
   return found === 'running' && isMissing ? { isLogMissing: true, isWiped: true } : facts;
 }
 
-function runningFacts({
-  member,
-  problem,
-  isSilent,
-}: ListedMemberReading): Pick<HostFacts, 'etcd' | 'etcdProblem' | 'isEtcdSilent'> {
+type ListedMember = NonNullable<ListedMemberReading['member']>;
+
+/** A learner refuses the member list. The record has the one that a voting member told last. */
+function withKnownMembers(
+  member: ListedMember,
+  { clusterId, members = [] }: HistoryStore['record'],
+): ListedMember {
+  if (member.isLearner !== true || clusterId !== member.clusterId) return member;
   return {
+    ...member,
+    members: members.flatMap(({ id, ...known }) => (id === undefined ? [] : [{ ...known, id }])),
+  };
+}
+
+function runningFacts(
+  { problem, isSilent, refusesAsLearner }: ListedMemberReading,
+  member: ListedMember | undefined,
+): Pick<HostFacts, 'etcd' | 'etcdProblem' | 'isEtcdSilent' | 'refusesAsLearner'> {
+  return {
+    ...(refusesAsLearner === true ? { refusesAsLearner } : {}),
     ...(isSilent === true ? { isEtcdSilent: true } : {}),
     ...(member === undefined ? {} : { etcd: member }),
     ...(problem === undefined ? {} : { etcdProblem: problem }),

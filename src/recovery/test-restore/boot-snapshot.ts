@@ -23,6 +23,8 @@ import { whileEtcdWorks } from '../../host/temporary-etcd/while-etcd-works.ts';
 import { rehearseGate } from '../restore/rehearse-gate.ts';
 import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 
+const STALL_KEY = 'restore.prepareStallSeconds';
+
 export interface BootedSnapshot {
   readonly served: Served;
   /** `file` if etcd denied access. Then the database file was read after stopping etcd. */
@@ -104,12 +106,16 @@ async function serve(
   const directory = join(scratch, 'run');
   await using etcd = await bootEtcd({ program: program.path, launcher, directory, dataDir, limits, clock });
   const access = { endpoint: etcd.endpoint, auth: context.login.auth, clock };
-  const served = await whileEtcdWorks({ etcd, stallMs, clock }, signal, async (watched) => {
-    const read = await readServed(access, manifest.revision, watched);
-    if (read !== ACCESS_DENIED)
-      await connected(access, (client) => rehearseGate({ etcd: client, alarms, clock }, watched));
-    return read;
-  });
+  const served = await whileEtcdWorks(
+    { etcd, stallMs, stallKey: STALL_KEY, clock },
+    signal,
+    async (watched) => {
+      const read = await readServed(access, manifest.revision, watched);
+      if (read !== ACCESS_DENIED)
+        await connected(access, (client) => rehearseGate({ etcd: client, alarms, clock }, watched));
+      return read;
+    },
+  );
   if (served !== ACCESS_DENIED) return { served, readFrom: 'etcd' };
   return await readDatabaseFile(boot, { etcd, dataDir }, signal);
 }
@@ -200,7 +206,7 @@ async function testEmptyStart(
     clock,
   });
   try {
-    await whileEtcdWorks({ etcd, stallMs, clock }, signal, (watched) =>
+    await whileEtcdWorks({ etcd, stallMs, stallKey: STALL_KEY, clock }, signal, (watched) =>
       untilServing({ endpoint: etcd.endpoint, clock }, watched),
     );
     return undefined;

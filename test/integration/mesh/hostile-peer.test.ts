@@ -124,7 +124,7 @@ describe('before the end of the greeting', () => {
 
     expect(await peer.next()).toMatchObject({
       code: 'PROTOCOL_MISMATCH',
-      message: 'a supports protocol 1 to 3, but b (release 9) supports 7 to 9',
+      message: 'a supports protocol 1 to 4, but b (release 9) supports 7 to 9',
     });
   });
 

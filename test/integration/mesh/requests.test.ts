@@ -19,8 +19,8 @@ test('three agents connect and call each other', async () => {
   expect(await b.request('c', 'greet', [], { signal: NEVER })).toMatchObject({ peer: 'b' });
   expect(await c.request('a', 'greet', null, { signal: NEVER })).toMatchObject({ peer: 'c', params: null });
   expect(a.links()).toMatchObject([
-    { peer: 'b', release: '1.2.3', protocol: 3, journalId: 'journal-of-b' },
-    { peer: 'c', release: '1.2.3', protocol: 3, journalId: 'journal-of-c' },
+    { peer: 'b', release: '1.2.3', protocol: 4, journalId: 'journal-of-b' },
+    { peer: 'c', release: '1.2.3', protocol: 4, journalId: 'journal-of-c' },
   ]);
 });
 

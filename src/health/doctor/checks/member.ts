@@ -93,7 +93,7 @@ function checkWorkingMember(facts: ExaminedMember, found: string): Check {
     return warn(
       id,
       `the member is a learner (${found})`,
-      'Promote it with `etcdctl member promote`, or take snapshots on a voting member.',
+      'Unless it is a standby, promote it: run `etcdctl member promote` on a voting member.',
     );
   }
   return ok(id, found);

@@ -130,7 +130,8 @@ function logCheck(log: HostVitals['log'], member: HostVitals['member'], hasAgent
       hint: 'To go back to any second, add `log: {}` to `snapshots` on each host, and reload the agents: see docs/point-in-time.md.',
     };
   }
-  if (quorumOfMember(member) !== 'yes') return skipped(id, 'the member is not known to serve');
+  if (quorumOfMember(member) !== 'yes' && member?.isLearner !== true)
+    return skipped(id, 'the member is not known to serve');
   if (!hasAgent) return skipped(id, 'the agent is not running');
   if (log.sizeBytes === undefined) return skipped(id, 'the agent cannot list the snapshot directory');
   if (log.covered === undefined) return skipped(id, 'the agent has not read the log yet');

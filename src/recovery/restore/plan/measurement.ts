@@ -4,6 +4,7 @@ import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-pla
 import { addAgentsText, membersWithoutAgent } from '../../../health/advice/missing-agents.ts';
 import { lossOf, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import type { Loss } from '../../../health/assessment/assess-loss.ts';
+import { runsLearner } from '../../../health/assessment/evidence.ts';
 import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
 import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
 import { homeOf } from '../../../health/assessment/member-homes.ts';
@@ -171,7 +172,5 @@ export function hostWarnings(facts: readonly HostFacts[], { without }: PlanDecis
 function learnersAmong(facts: readonly HostFacts[]): string[] {
   const members = facts.flatMap((host) => host.etcd?.members ?? host.knownMembers);
   const homes = members.filter(({ isLearner }) => isLearner === true).map((member) => homeOf(member, facts));
-  return facts
-    .filter((host) => host.etcd?.isLearner === true || homes.includes(host))
-    .map(({ agent }) => agent);
+  return facts.filter((host) => runsLearner(host) || homes.includes(host)).map(({ agent }) => agent);
 }

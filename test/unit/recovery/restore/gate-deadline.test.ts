@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { GateFacts } from '../../../../src/formats/restore-messages.ts';
 import { GateDeadline, LoadingWatch } from '../../../../src/recovery/restore/gate/gate-deadline.ts';
 
 const facts = (work: { cpuMs?: number; majorFaults?: number; pid?: number }, agent = 'h1') => ({
@@ -28,4 +29,25 @@ test('a response ends the wait for its host', () => {
   const watch = new LoadingWatch();
   watch.hasProgress([facts({})], 0);
   expect(watch.hasProgress([{ agent: 'h1', process: 'running' }], 6000)).toBe(false);
+});
+
+test('an etcd that is busy and never responds ends the gate after ten timeouts', () => {
+  const deadline = new GateDeadline(10_000, 0);
+  const leftAt = (nowMs: number): number => {
+    deadline.note([facts({ cpuMs: nowMs })], nowMs);
+    return deadline.leftMs(nowMs);
+  };
+  expect([0, 6000, 60_000, 96_000, 102_000].map(leftAt)).toEqual([10_000, 10_000, 10_000, 4000, -2000]);
+  expect(deadline.failure(['h1: no leader yet'], [], 102_000).message).toBe(
+    'etcd was busy for 100 s, but did not pass the acceptance gate: h1: no leader yet. If the hosts are only slow, raise `restore.gateTimeoutSeconds` on each of them',
+  );
+});
+
+test('the failure also names the timeout of a request if the status was late', () => {
+  const late = { ...facts({}), problem: { code: 'ETCD_TIMEOUT', message: 'late' } };
+  const messageFor = (seen: GateFacts) => new GateDeadline(10_000, 0).failure([], [seen], 10_001).message;
+  expect(messageFor(late)).toMatch(
+    /no progress for 10 s.*gateTimeoutSeconds` and `etcd.requestTimeoutSeconds`/,
+  );
+  expect(messageFor({ ...late, clusterId: '1' })).not.toContain('requestTimeoutSeconds');
 });
