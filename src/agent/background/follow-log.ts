@@ -127,6 +127,10 @@ function firstBaseKeeper(
   };
 }
 
+async function canSave(parts: Parts, signal: AbortSignal): Promise<boolean> {
+  return !(await isLearnerWithoutSnapshots(parts, signal)) && !parts.backup.isRunning;
+}
+
 const FIRST_DOUBT_WAIT_MS = 5000;
 
 /**
@@ -134,7 +138,7 @@ const FIRST_DOUBT_WAIT_MS = 5000;
  * while such entries keep coming, so that a client cannot keep the agent taking snapshots.
  */
 function renewDoubtedBase(parts: Parts, archive: Archive): RepeatedJob {
-  const { backup, clock, points } = parts;
+  const { clock, points } = parts;
   let last = { atMs: -Infinity, waitMs: 0 };
   const step = async (signal: AbortSignal): Promise<void> => {
     const { chain, doubtedIndex: index = 0, renewedIndex = 0, isCurrent } = archive.state;
@@ -144,8 +148,7 @@ function renewDoubtedBase(parts: Parts, archive: Archive): RepeatedJob {
       return;
     }
     const waitedMs = Math.abs(clock.now() - last.atMs);
-    if (backup.isRunning || waitedMs < last.waitMs || (await isLearnerWithoutSnapshots(parts, signal)))
-      return;
+    if (waitedMs < last.waitMs || !(await canSave(parts, signal))) return;
     const waitMs = waitedMs > 2 * last.waitMs ? FIRST_DOUBT_WAIT_MS : Math.min(MAX_RETRY_MS, 2 * last.waitMs);
     last = { atMs: clock.now(), waitMs };
     await saveBase(parts, false, signal);

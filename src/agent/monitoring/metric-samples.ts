@@ -149,8 +149,22 @@ function hasLostData({ etcd, problems = [] }: AgentStatus): boolean {
   return etcd.snapshotAhead !== undefined || problems.some(({ id }) => id === 'history-ended');
 }
 
+/** The refusal of a learner is a response, too. */
+function responds({ memberId, isLearner }: AgentStatus['etcd']): boolean {
+  return memberId !== undefined || isLearner === true;
+}
+
+/** A learner that refuses the status does not tell whether it has a leader. */
+function leaderSamples({ isLearner, leaderId, memberId }: AgentStatus['etcd']): Sample[] {
+  const isUnknown = isLearner === true && memberId === undefined;
+  return [
+    ...(isUnknown ? [] : [sample('etcd_lifeboat_etcd_has_leader', leaderId !== undefined)]),
+    sample('etcd_lifeboat_etcd_is_leader', leaderId !== undefined && leaderId === memberId),
+  ];
+}
+
 function etcdSamples(etcd: AgentStatus['etcd'], isDataLost: boolean): Sample[] {
-  const { clusterId, dbSizeBytes, leaderId, memberId, process: state, revision, version } = etcd;
+  const { clusterId, dbSizeBytes, memberId, process: state, revision, version } = etcd;
   const isLearner = etcd.isLearner === true;
   const quorum = quorumOfMember(etcd);
   const info =
@@ -158,15 +172,12 @@ function etcdSamples(etcd: AgentStatus['etcd'], isDataLost: boolean): Sample[] {
       ? undefined
       : { version, cluster_id: clusterId, member_id: memberId };
   return [
-    sample('etcd_lifeboat_etcd_up', info !== undefined || isLearner),
+    sample('etcd_lifeboat_etcd_up', responds(etcd)),
     sample('etcd_lifeboat_etcd_process_running', state === 'running'),
     ...(quorum === 'unknown' ? [] : [sample('etcd_lifeboat_etcd_has_quorum', quorum === 'yes')]),
     sample('etcd_lifeboat_etcd_is_learner', isLearner),
     ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_data_lost', isDataLost)]),
-    ...(isLearner && info === undefined
-      ? []
-      : [sample('etcd_lifeboat_etcd_has_leader', leaderId !== undefined)]),
-    sample('etcd_lifeboat_etcd_is_leader', leaderId !== undefined && leaderId === memberId),
+    ...leaderSamples(etcd),
     ...(info === undefined ? [] : [sample('etcd_lifeboat_etcd_info', 1, info)]),
     ...(revision === undefined ? [] : [sample('etcd_lifeboat_etcd_revision', revision)]),
     ...(dbSizeBytes === undefined ? [] : [sample('etcd_lifeboat_etcd_database_size_bytes', dbSizeBytes)]),

@@ -71,10 +71,12 @@ export class Protection {
       { ...found, areUploadsFailing },
       clock.now(),
     );
+    const log = this.#describe(stored, isServed(reading, ofVoter));
     return {
       backups,
       atRisk: { ...atRisk, limitSeconds: this.#limitSeconds() },
-      log: this.#describe(reading, stored, ofVoter !== undefined),
+      // Some learners cannot take a base. The voting members have one for the same entries.
+      log: isLearner && log !== undefined ? { ...log, lacksBase: undefined } : log,
     };
   }
 
@@ -168,11 +170,7 @@ export class Protection {
     );
   }
 
-  #describe(
-    reading: MemberReading | undefined,
-    stored: LogFacts['stored'],
-    hasVoter: boolean,
-  ): LogStatus | undefined {
+  #describe(stored: LogFacts['stored'], hasQuorum: boolean): LogStatus | undefined {
     const { archive, clock, logUploads, operations } = this.#parts;
     if (archive === undefined) return undefined;
     const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
@@ -180,12 +178,10 @@ export class Protection {
       archive: archive.state,
       startedAtMs: this.#startedAtMs,
       stored,
-      canFollow: (serves(reading) || (hasVoter && reading !== undefined)) && operations.active === undefined,
+      canFollow: hasQuorum && operations.active === undefined,
     };
     return {
       ...describeLog(facts, clock.now()),
-      // Some learners cannot take a base. The voting members have one for the same entries.
-      ...(reading?.status.isLearner === true ? { lacksBase: undefined } : {}),
       uploader,
       storeLacksBase: hasBase === false,
       uploadProblem: problem?.message.slice(0, 2048),
@@ -206,6 +202,11 @@ export class Protection {
 
 function serves(reading: MemberReading | undefined): boolean {
   return quorumOfMember(reading?.member) === 'yes';
+}
+
+/** Whether the member responds, and its cluster is proven to have quorum. */
+function isServed(reading: MemberReading | undefined, ofVoter: AtRisk | undefined): boolean {
+  return serves(reading) || (reading !== undefined && ofVoter !== undefined);
 }
 
 function memberOf(reading: MemberReading | undefined): RiskFacts['member'] {

@@ -47,12 +47,16 @@ function sentenceAbout(names: readonly string[], ofOne: string, ofSeveral: strin
   return names.length === 0 ? [] : [`${formatList(names)} ${names.length === 1 ? ofOne : ofSeveral}.`];
 }
 
+function revisionText({ etcd, data }: HostEvidence): string {
+  const revision = etcd?.revision ?? data?.revision;
+  return revision === undefined ? '' : ` at revision ${formatCount(revision)}`;
+}
+
 function stateText(host: HostEvidence): string {
   const { agent, etcd, found } = host;
   if (host.stray !== undefined) return `${strayText(agent)}.`;
   if (isWipedHost(host)) return `${agent} is wiped.`;
-  const revision = etcd?.revision ?? host.data?.revision;
-  const at = revision === undefined ? '' : ` at revision ${formatCount(revision)}`;
+  const at = revisionText(host);
   if (runsLearner(host)) return `${agent} runs as a learner${at}.`;
   if (quorumOfMember(etcd) === 'no') return `${agent} runs without quorum${at}.`;
   if (etcd !== undefined) return `${agent} runs${at}, and shows no quorum.`;

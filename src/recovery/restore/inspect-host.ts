@@ -76,7 +76,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     inspectSnapshots(catalog, host.dataDir),
   ]);
   const { answers, status, member } = reading;
-  const listed = member && withKnownMembers(member, history.record);
+  const listed = withKnownMembers(member, history.record);
   const willRun = await etcdToRun(host, member?.version, signal);
   const { remark, ...identity } = await clusterOf(inspection, member, signal);
   const [found, skipsFsync, remarks, data, tooNew, problems] = await Promise.all([
@@ -128,10 +128,10 @@ type ListedMember = NonNullable<ListedMemberReading['member']>;
 
 /** A learner refuses the member list. The record has the one that a voting member told last. */
 function withKnownMembers(
-  member: ListedMember,
+  member: ListedMember | undefined,
   { clusterId, members = [] }: HistoryStore['record'],
-): ListedMember {
-  if (member.isLearner !== true || clusterId !== member.clusterId) return member;
+): ListedMember | undefined {
+  if (member?.isLearner !== true || clusterId !== member.clusterId) return member;
   return {
     ...member,
     members: members.flatMap(({ id, ...known }) => (id === undefined ? [] : [{ ...known, id }])),

@@ -55,7 +55,7 @@ variant(
     const { view } = await runInBackground(scene, host, made);
 
     expect(view).toMatchObject({ phase: 'rolled-back' });
-    expect(view?.failure?.message).toContain('raise `restore.gateTimeoutSeconds`');
+    expect(view.failure?.message).toContain('raise `restore.gateTimeoutSeconds`');
   },
   300_000,
 );
