@@ -82,6 +82,7 @@ export class AskedMember {
   /**
    * Returns an upper bound of the revision after an entry, and a checkpoint if the member was at
    * rest. Both need two answers, because etcd reads the revision of a status before its indices.
+   * They rest on the applied index, because `positionOf` can be ahead of the data.
    *
    * @param first - An earlier answer of the member.
    */

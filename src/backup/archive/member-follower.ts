@@ -1,5 +1,6 @@
 import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { positionOf } from '../../etcd/wal/member-position.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import { isOfLog, type AskedMember, type Standing } from './ask-member.ts';
 import { beginFollowing, type BeginParts, type Following } from './begin-following.ts';
@@ -40,6 +41,8 @@ export class MemberFollower {
   #asked: (Question & { readonly problem: string | undefined }) | undefined;
   /** The term in which the member was the leader at its last answer. */
   #leadingTerm: number | undefined;
+  /** The committed index in the last answer, which is from before the next linearizable read. */
+  #committedIndex = 0;
   /** Whether the member was too busy for a checkpoint at the last mark. */
   #isBusy = false;
 
@@ -76,13 +79,14 @@ export class MemberFollower {
   /** Drops the last answer of the member, because its files can be replaced meanwhile. */
   pause(): void {
     this.following?.cursor.release();
-    this.#asked = undefined;
+    [this.#asked, this.#committedIndex] = [undefined, 0];
   }
 
   /** Drops the position in the log, so that the next look finds it again from the files. */
   forget(): void {
     this.following?.cursor.release();
     [this.following, this.#asked, this.#leadingTerm] = [undefined, undefined, undefined];
+    this.#committedIndex = 0;
   }
 
   /** Copies the new entries, and records the problem of the member, if any. */
@@ -177,16 +181,21 @@ export class MemberFollower {
     // An open file would keep the operator from unmounting the disk of a stopped etcd.
     if (status !== undefined && this.#parts.isOnlyMember()) await cursor.hold();
     else cursor.release();
+    const position = Math.max(
+      status === undefined ? 0 : positionOf(status, cursor.entries.snapshotIndex),
+      standing === 'current' ? this.#committedIndex : 0,
+    );
+    this.#committedIndex = status?.raftIndex ?? 0;
     const index = appender.unmarkedIndex;
     if (index !== undefined) {
       const atMs = this.#parts.clock.now();
       const revisionAtMost = status && (await this.#measure(appender, { index, status }, signal));
       // A member can apply entries before it has written them to its log.
-      const hasAll = status !== undefined && status.raftAppliedIndex <= index;
+      const hasAll = status !== undefined && position <= index;
       await appender.mark({ startedMs, standing: hasAll ? standing : 'behind', atMs, revisionAtMost });
       this.#ended = undefined;
     }
-    return problemOf(status, appender);
+    return problemOf(status, position, appender);
   }
 
   /** Records checkpoints for the entries up to `index`, and returns a bound of their revision. */
@@ -217,29 +226,32 @@ function committedEntryOf(
   if (removal !== undefined) return entries.last;
   // The applied index tells which entries are committed. The commit index is not safe: etcd
   // reports it before it has written the entries, and with the term of the applied ones.
-  return status && { index: status.raftAppliedIndex, term: status.raftTerm };
+  return status && { index: positionOf(status, entries.snapshotIndex), term: status.raftTerm };
 }
 
 /** Whether the log of a member that has all committed entries ends before the pieces do. */
 function endsTooEarly({ cursor, appender }: Following, status: MemberStatus | undefined): boolean {
   if (appender.isCompared || status?.leaderId === undefined) return false;
   const lastIndex = cursor.entries.last?.index ?? Infinity;
-  return lastIndex < (appender.end?.index ?? 0) && status.raftAppliedIndex <= lastIndex;
+  return lastIndex < (appender.end?.index ?? 0) && positionOf(status, cursor.entries.snapshotIndex) <= lastIndex;
 }
 
-/** Whether the cursor has read exactly what the member has applied. */
+/** Whether the cursor has read exactly what the member has. A snapshot raises only the committed index. */
 function isLevel({ cursor }: Following, status: MemberStatus | undefined): boolean {
-  return status !== undefined && status.raftAppliedIndex === cursor.entries.last?.index;
+  const { last, snapshotIndex } = cursor.entries;
+  if (status === undefined || status.raftIndex !== last?.index) return false;
+  return positionOf(status, snapshotIndex) === last.index;
 }
 
 function problemOf(
   status: MemberStatus | undefined,
+  position: number,
   { end, isCompared }: Following['appender'],
 ): string | undefined {
   if (status === undefined) return 'the member does not answer';
   if (status.leaderId === undefined) return 'the member has no leader';
   const lastIndex = end?.index ?? 0;
-  if (status.raftAppliedIndex > lastIndex)
-    return `the member is at entry ${status.raftAppliedIndex}, but its log has no readable entry after ${lastIndex}`;
+  if (position > lastIndex)
+    return `the member is at entry ${position}, but its log has no readable entry after ${lastIndex}`;
   return isCompared ? undefined : `the member has not reached entry ${lastIndex}, with which the pieces end`;
 }

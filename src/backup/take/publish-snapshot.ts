@@ -1,6 +1,8 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { changedText } from '../../base/messages/hash-mismatch.ts';
 import type { KeyValueHash, MemberStatus } from '../../etcd/client/maintenance.ts';
+import { walDirOf } from '../../etcd/data-directory/paths.ts';
+import { readPositionOfData } from '../../etcd/wal/member-position.ts';
 import type { IncludedFiles } from '../../formats/included-files.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -60,7 +62,7 @@ export async function publishSnapshot(
   return await orDiscard(
     draft,
     async () => {
-      const applied = status && (await appliedAround(context, status, signal));
+      const after = status && (await statusAfter(context, status, signal));
       const file = {
         ...origin,
         hasTrailer: true,
@@ -73,6 +75,7 @@ export async function publishSnapshot(
       onProgress({ phase: 'publishing', bytes: file.sizeBytes });
       const checked = { grade: 'hashed', by: verifiedBy(origin, isCompared) } as const;
       const manifest = composeManifest(context, { ...written, file, verification: checked, keyspace: sound });
+      const applied = status && (await appliedAround(context, { before: status, after, consistentIndex: facts.consistentIndex }, signal));
       return await publishJudged(context, draft, manifest, applied);
     },
     isKept,
@@ -80,14 +83,24 @@ export async function publishSnapshot(
 }
 
 /** The database of etcd 3.4 has the index of its last write, and effects of later entries. */
-async function appliedAround(
+async function statusAfter(
   { etcd, histories }: BackupContext,
   before: MemberStatus,
   signal: AbortSignal,
-): Promise<AppliedEntries> {
+): Promise<MemberStatus | undefined> {
   const asks = histories !== undefined && before.version.startsWith('3.4.');
-  const after = asks ? await etcd.status(signal).catch(() => undefined) : undefined;
-  return { first: before.raftAppliedIndex, last: after?.raftIndex };
+  return asks ? await etcd.status(signal).catch(() => undefined) : undefined;
+}
+
+async function appliedAround(
+  { settings }: BackupContext,
+  around: Parameters<typeof readPositionOfData>[1],
+  signal: AbortSignal,
+): Promise<AppliedEntries> {
+  const { before, after } = around;
+  // A log that cannot be read must not prevent a snapshot.
+  const first = await readPositionOfData(walDirOf(settings), around, signal).catch(() => before.raftAppliedIndex);
+  return { first, last: after?.raftIndex };
 }
 
 /** Publishes a draft with the included files, and with the contradiction of the other members if there is one. */

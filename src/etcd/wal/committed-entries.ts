@@ -11,6 +11,8 @@ export interface CommittedEntry extends LogPosition {
 export class CommittedEntries {
   /** The newest entry that was read, committed or not. */
   last: LogPosition | undefined;
+  /** The index of the last snapshot record that was read. */
+  snapshotIndex = 0;
   /** True if the log replaced an entry that its member had applied. `--force-new-cluster` does that. */
   isRewritten = false;
   readonly #fromIndex: number;
@@ -47,6 +49,7 @@ export class CommittedEntries {
 
   /** A snapshot from the leader replaces the entries that wait. A snapshot of the member itself is at one of them. */
   snapshot({ index, term }: LogPosition): void {
+    this.snapshotIndex = index;
     const position = index - (this.#waiting[0]?.index ?? Infinity);
     if (position < 0) return;
     if (this.#waiting[position]?.term === term) this.#release(index);

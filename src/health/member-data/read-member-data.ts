@@ -8,6 +8,7 @@ import { isWiped, wipedText } from '../../etcd/data-directory/wiped.ts';
 import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
 import type { Membership } from '../../etcd/mvcc/membership.ts';
 import { LogTail, type TailStart } from '../../etcd/wal/log-tail.ts';
+import { readPositionOfData } from '../../etcd/wal/member-position.ts';
 import { readLogBeginning, type LogBeginning } from '../../etcd/wal/read-beginning.ts';
 import { followWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
 import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
@@ -65,8 +66,16 @@ async function readRunning(
   signal: AbortSignal,
 ): Promise<MemberData> {
   // etcd reads revision and applied index one after the other. The index from before cannot skip a write.
-  const { revision } = await etcd.status(signal);
-  const { raftAppliedIndex: appliedIndex, memberId, clusterId } = status;
+  const after = await etcd.status(signal);
+  // etcd's API does not show passwords. The revision counts even if a write disturbs this read.
+  const stored = await readLiveFacts(databaseIn(member), verifier, signal).catch(() => undefined);
+  signal.throwIfAborted();
+  const around = { before: status, after, consistentIndex: stored?.consistentIndex };
+  const appliedIndex = await readPositionOfData(wal, around, signal);
+  // The file has a snapshot from the leader a moment before the status has its revision.
+  const isInstalled = stored !== undefined && appliedIndex > status.raftAppliedIndex;
+  const revision = isInstalled ? Math.max(after.revision, stored.revision) : after.revision;
+  const { memberId, clusterId } = status;
   const configuration = {
     index: appliedIndex,
     members: members.map(({ id, isLearner = false }) => ({ id, isLearner })),
@@ -76,9 +85,6 @@ async function readRunning(
     const found = `member ${log.memberId} of cluster ${log.clusterId}`;
     throw new Error(`${wal} belongs to ${found}, but etcd runs member ${memberId} of cluster ${clusterId}`);
   }
-  // etcd's API does not show passwords. The revision counts even if a write disturbs this read.
-  const stored = await readLiveFacts(databaseIn(member), verifier, signal).catch(() => undefined);
-  signal.throwIfAborted();
   return dataOf({ log, tail, revision, database: stored, members });
 }
 

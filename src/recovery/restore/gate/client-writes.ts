@@ -1,7 +1,7 @@
 import type { MemberStatus } from '../../../etcd/client/maintenance.ts';
 import type { LogFollower } from '../../../etcd/wal/log-summary.ts';
 import { followWal } from '../../../etcd/wal/read-wal.ts';
-import type { RaftEntry } from '../../../etcd/wal/record-data.ts';
+import type { RaftEntry, SnapshotMark } from '../../../etcd/wal/record-data.ts';
 import { changesAuth, requestTypeOf } from '../../../etcd/wal/write-kind.ts';
 
 /** Put, deletion and transaction (etcd: api/etcdserverpb/raft_internal.proto, InternalRaftRequest). */
@@ -64,7 +64,8 @@ class ClientChanges implements LogFollower {
     // The cluster can have committed an entry before this member learns of it.
   }
 
-  snapshot(): void {
-    // The next entry shows whether a snapshot took the place of entries.
+  snapshot({ index }: SnapshotMark): void {
+    // A snapshot from the leader takes the place of entries, and no further entry has to follow it.
+    if (index > (this.#lastIndex ?? this.#afterIndex)) this.changesAccess = true;
   }
 }
