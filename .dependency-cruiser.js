@@ -22,7 +22,7 @@ export const LAYERS = {
     ['peers', 'offsite', 'points'],
     ['changes'],
   ],
-  health: [['history', 'member-data'], ['assessment'], ['advice'], ['survey'], ['doctor']],
+  health: [['history', 'member-data'], ['assessment', 'revisions'], ['advice'], ['survey'], ['doctor']],
   recovery: [
     ['restore', 'keys', 'start-guard', 'fence'],
     ['rejoin', 'test-restore', 'namespace'],
@@ -86,6 +86,7 @@ const owns = (name, packages, path) => ({
 const PURE = {
   'health/assessment': ['[a-z-]+'],
   'health/advice': ['[a-z-]+'],
+  'health/revisions': ['compare-revisions'],
   'health/member-data': ['last-members'],
   'backup/catalog': ['base-index', 'dates', 'keep-rules', 'ranking', 'retention'],
   'etcd/wal': [
@@ -132,9 +133,9 @@ const PURE = {
     'upload-time',
     'log/(expire-pieces|piece-names|stored-facts)',
   ],
-  'backup/archive': ['find-hole', 'choose-start', 'piece-retention'],
+  'backup/archive': ['find-hole', 'choose-start', 'piece-retention', 'revision-trail'],
   'backup/changes': ['choose-cluster'],
-  'backup/pieces': ['coverage'],
+  'backup/pieces': ['coverage', 'disputed-pieces'],
   'backup/points': [
     'choose-point',
     'compare-replayed',

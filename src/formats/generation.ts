@@ -12,6 +12,7 @@ import {
   sha256Hex,
   snapshotId,
 } from './identifiers.ts';
+import { memberDisputes } from './member-agreement.ts';
 
 /**
  * One finished restore: the new cluster and its parent. The chain of generations is the restore
@@ -105,6 +106,8 @@ export const lineageRecord = z.object({
   peers: z.record(agentName, memberIdentity).optional(),
   generations: z.array(generation),
   histories: knownHistories.optional(),
+  /** The members that had another revision than the others, also in former clusters. */
+  disputes: memberDisputes.optional(),
   /** Operations that did not take place, according to the operator. Reports about them are ignored. */
   rejected: z.array(operationId).optional(),
 });

@@ -18,6 +18,7 @@ import {
   unitName,
   versionText,
 } from './identifiers.ts';
+import { memberDisputes } from './member-agreement.ts';
 import { foundState } from './restore-plan.ts';
 import { runningMember } from './running-member.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
@@ -134,6 +135,8 @@ export const hostFacts = z.object({
     .optional(),
   generations: z.array(generation).max(1024),
   histories: knownHistories.optional(),
+  /** The members that had another revision than the others, also in former clusters. */
+  disputes: memberDisputes.optional(),
   /** The highest revision with which an operation started etcd here. One that was rolled back has no generation. */
   startedRevision: revision.optional(),
   snapshots: z.array(snapshotManifest).max(2048),

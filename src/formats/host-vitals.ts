@@ -3,7 +3,7 @@ import { endedHistories } from './history.ts';
 import { alarm, etcdId, memberName, revision, sizeBytes } from './identifiers.ts';
 import { limitedRecord } from './limited-record.ts';
 import { atRisk, backupFindings, logStatus } from './log-status.ts';
-import { disagreement } from './member-agreement.ts';
+import { disagreement, memberDisputes } from './member-agreement.ts';
 import { storeFindings } from './offsite/store-claim.ts';
 
 const path = z.string().max(4096);
@@ -63,6 +63,10 @@ export const hostVitals = z.object({
   /** Missing if the member does not respond. */
   member: memberVitals.optional(),
   disagreement: disagreement.optional(),
+  /** The open disputes about the revisions of the members. */
+  disputes: memberDisputes.optional(),
+  /** The other voting members whose revision is not known to be that of this one. */
+  uncompared: z.array(memberName).max(64).optional(),
   audit: z.object({ path, problem: text.optional(), damage: text.optional() }).optional(),
   /** Set while the operator must choose between two clusters. `state` is that of the fence. */
   conflict: z

@@ -17,7 +17,7 @@ import {
 import { includedPartAnswer, includedPartRequest } from './included-files.ts';
 import { piecePartAnswer, piecePartRequest, piecesAnswer, piecesRequest } from './log-transfer.ts';
 import { changesRequest, lostKeys } from './lost-keys.ts';
-import { hashAnswer, hashScope } from './member-agreement.ts';
+import { hashAnswer, hashScope, revisionAnswer, revisionQuestion } from './member-agreement.ts';
 import {
   knownMemberAnswer,
   knownMemberRequest,
@@ -98,6 +98,8 @@ export const PEER_METHODS = {
   'member.links': { since: 2, params: nothing, result: memberLinks },
   'member.promote': { since: 0, params: memberChangeRequest, result: nothing },
   'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
+  /** The revision of the member after an entry. */
+  'member.revision': { since: 4, params: revisionQuestion, result: revisionAnswer },
   /** Which off-site store the cluster of each side owns. */
   'offsite.exchange': { since: 2, params: claimExchange, result: claimExchange },
   /** How far the off-site store has the log. */

@@ -1,6 +1,7 @@
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { isUnanswered } from '../../base/within-time.ts';
+import { unlessLate } from '../../base/within-time.ts';
 import { reportOf, type HostReport } from '../../formats/doctor-report.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
@@ -11,6 +12,7 @@ import type { AgentParts } from '../parts/agent-parts.ts';
 import { configReaders } from '../parts/config-readers.ts';
 import { requireConfiguredEtcd } from '../parts/require-configured-etcd.ts';
 import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
+import { unlessRestoring } from '../parts/unless-restoring.ts';
 import { readOwnVitals } from '../status/vitals.ts';
 import { examineSettings } from './examine-settings.ts';
 import { examineStore } from './examine-store.ts';
@@ -19,6 +21,8 @@ type PeerMethod = (peer: string, params: unknown, signal: AbortSignal) => Promis
 
 /** Longer than the time limit of the checks on the peer. */
 const PEER_CHECK_TIMEOUT_MS = 90_000;
+/** After this time, the check shows the result of the comparison before. */
+const COMPARISON_WAIT_MS = 3000;
 const CLOCK_TIMEOUT_MS = 5000;
 
 /** Handles `lifeboat doctor`. */
@@ -85,7 +89,15 @@ function contextOf(parts: AgentParts, environment: Environment): DoctorContext {
       vitals: async (own, signal) => {
         // `readOwnVitals` waits only a moment for this, and then takes the last known state.
         await parts.audit.refresh().catch(() => undefined);
-        await parts.backupCheck.lookNow(signal);
+        const comparing = unlessRestoring(
+          operations,
+          (allowed) => parts.revisions.compare(allowed),
+          signal,
+        ).catch(() => undefined);
+        await Promise.all([
+          parts.backupCheck.lookNow(signal),
+          unlessLate(comparing, clock, COMPARISON_WAIT_MS),
+        ]);
         return await readOwnVitals(parts, own, signal);
       },
       listenerProblem: parts.listener?.problem,

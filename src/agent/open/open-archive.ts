@@ -4,6 +4,7 @@ import { StoredPieces } from '../../backup/archive/stored-pieces.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import { crashPoints } from '../../base/crash-point.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
+import { disputeOfMember } from '../../formats/member-dispute.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readCheckpoint, recoveryBytesOf } from '../../host/temporary-etcd/replay-entries.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
@@ -46,6 +47,7 @@ function openPieces(
     readDatabase: (signal) => readCheckpoint(threadProgram, config.etcd.dataDir, signal),
     isStray: (signal) => stray.isStray(signal),
     isOnlyMember: () => startsUnasked && history.record.members?.length === 1,
+    isDisputed: (member) => disputeOfMember([history.record], member) !== undefined,
     pass: crashPoints(environment.crash),
     log,
   });

@@ -17,6 +17,7 @@ import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { reportsDefragmentation } from '../../etcd/client/defragmentation.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
 import { HistoryStore } from '../../health/history/history-store.ts';
+import { RevisionWatch } from '../../health/revisions/revision-watch.ts';
 import { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
@@ -26,6 +27,7 @@ import { stopLeftoverEtcd } from '../../recovery/rejoin/join-etcd.ts';
 import { JoinStore } from '../../recovery/rejoin/join-store.ts';
 import { repeatWrite } from '../background/repeat-write.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
+import type { AgentParts } from '../parts/agent-parts.ts';
 import { etcdOptions, hookCommand, replaySettings, retentionSettings } from '../parts/settings.ts';
 import type { Ending, ShutdownStack } from '../parts/shutdown-stack.ts';
 import { openArchive } from './open-archive.ts';
@@ -86,7 +88,17 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     clock,
   });
   const ofLog = openArchive(options, { stray: start.stray, catalog, history, etcd, clock, reservedBytes });
-  const taking = backupOf(config, { ...ofLog, catalog, etcd, verifier, applyLog, threadProgram, clock, log });
+  const taking = backupOf(config, {
+    ...ofLog,
+    catalog,
+    history,
+    etcd,
+    verifier,
+    applyLog,
+    threadProgram,
+    clock,
+    log,
+  });
   return {
     ...start,
     audit,
@@ -145,8 +157,9 @@ function backupOf(
   parts: Omit<
     BackupOptions,
     'settings' | 'reportsDefragmentation' | 'isMemberRunning' | 'postSnapshot' | 'judge'
-  >,
-): { readonly backup: Backup; readonly agreement: MemberAgreement } {
+  > &
+    Pick<AgentParts, 'archive' | 'history'>,
+): { readonly backup: Backup; readonly agreement: MemberAgreement; readonly revisions: RevisionWatch } {
   const { agent, etcd, snapshots } = config;
   const options: BackupOptions = {
     ...parts,
@@ -165,8 +178,9 @@ function backupOf(
       ? {}
       : { postSnapshot: { ...hookCommand(snapshots.postSnapshot), outputExtendsTimeout: true } }),
   };
-  const agreement = new MemberAgreement(options);
-  return { backup: createBackup({ ...options, judge: agreement }), agreement };
+  const revisions = new RevisionWatch({ ...parts, agent: agent.name });
+  const agreement = new MemberAgreement({ ...options, revisions });
+  return { backup: createBackup({ ...options, judge: agreement }), agreement, revisions };
 }
 
 function etcdOnDisk({ etcd: { dataDir, walDir } }: Config, etcd: Pick<EtcdClient, 'quotaBytes'>): EtcdOnDisk {

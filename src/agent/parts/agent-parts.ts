@@ -17,6 +17,7 @@ import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Progress } from '../../formats/control.ts';
 import type { BackupFindings } from '../../formats/log-status.ts';
 import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { RevisionWatch } from '../../health/revisions/revision-watch.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
@@ -82,6 +83,7 @@ export interface AgentParts {
   readonly backup: Backup;
   /** Whether the members have the same keys. */
   readonly agreement: { readonly state: Readonly<AgreementState> };
+  readonly revisions: RevisionWatch;
   readonly testRestores: TestRestores;
   readonly operations: Operations;
   readonly mesh: Mesh;

@@ -1,4 +1,5 @@
 import { withinTime } from '../../base/within-time.ts';
+import type { LineageRecord } from '../../formats/generation.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import { fenceStatusOf } from '../../health/advice/describe-fence.ts';
 import type { OwnMember } from '../../health/survey/read-member.ts';
@@ -11,7 +12,7 @@ const AUDIT_TIMEOUT_MS = 1000;
 
 /** Collects the facts for `findProblems` from the parts of the agent. */
 export async function readOwnVitals(
-  { config, etcd, monitor, audit, agreement, fence, joins, offsite, history, clock }: AgentParts,
+  { config, etcd, monitor, audit, agreement, revisions, fence, joins, offsite, history, clock }: AgentParts,
   own: OwnMember,
   signal: AbortSignal,
 ): Promise<HostVitals> {
@@ -23,6 +24,7 @@ export async function readOwnVitals(
     etcd: { ...etcd, quotaBytes: () => monitor.quotaBytes() },
     audit: audit.state,
     disagreement: agreement.state.disagreement,
+    disputes: openDisputes(history.record, own),
     offsite: found && {
       isReadOnly: found.isReadOnly,
       isReader: found.isReader,
@@ -38,7 +40,29 @@ export async function readOwnVitals(
   return {
     ...vitals,
     ...protection,
+    uncompared: uncomparedOf(history.record, revisions.equalIds, own),
     openHistories: history.openHistories,
     offsiteHashes: settings && offsiteHashes(settings),
   };
+}
+
+/** A restore ends the disputes, and an undo brings them back. */
+function openDisputes(
+  { clusterId, disputes }: LineageRecord,
+  { reading }: OwnMember,
+): HostVitals['disputes'] {
+  const present = reading?.member.clusterId ?? clusterId;
+  return disputes?.filter((each) => each.clusterId === present && each.endedAt === undefined);
+}
+
+/** Returns `undefined` while the members are unknown. */
+function uncomparedOf(
+  { clusterId, members }: LineageRecord,
+  equalIds: readonly string[],
+  { reading }: OwnMember,
+): HostVitals['uncompared'] {
+  if (reading === undefined || reading.member.clusterId !== clusterId) return undefined;
+  return members
+    ?.filter(({ id = '', isLearner }) => !isLearner && ![reading.member.memberId, ...equalIds].includes(id))
+    .map(({ name }) => name);
 }

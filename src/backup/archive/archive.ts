@@ -4,12 +4,13 @@ import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { repeat } from '../../base/repeat.ts';
+import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import { linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { AskedMember, type AskVoter, type MemberAccess } from './ask-member.ts';
 import { ClockSteps } from './clock-steps.ts';
 import type { ArchiveState, LogArchive } from './log-archive.ts';
-import { MemberFollower } from './member-follower.ts';
+import { AFTER_SNAPSHOT, MemberFollower } from './member-follower.ts';
 import { PieceKeeper, type KeeperOptions } from './piece-keeper.ts';
 import { chainName } from './piece-names.ts';
 import { PieceWriter } from './piece-writer.ts';
@@ -19,6 +20,7 @@ export interface ArchiveOptions extends KeeperOptions, MemberAccess {
   readonly walDir: string;
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   readonly isOnlyMember?: () => boolean;
+  readonly isDisputed?: (member: LogIdentity) => boolean;
   readonly pass: PassPoint;
   readonly clock: Clock;
   readonly log: Log;
@@ -68,6 +70,7 @@ export class Archive implements LogArchive {
       bases,
       isStray,
       isOnlyMember: () => options.isOnlyMember?.() ?? false,
+      isDisputed: (member) => options.isDisputed?.(member) ?? false,
       pieceBytes: Math.min(MAX_PIECE_BYTES, maxSizeBytes / 16),
       etcdVersion: () => this.#member.version,
       lineage,
@@ -196,6 +199,7 @@ export class Archive implements LogArchive {
       lastIndex: appender.end?.index,
       lastTerm: appender.end?.term,
       doubtedIndex: appender.record.doubtedIndex,
+      trail: appender.record.trail,
       renewedIndex: this.#renewed.name === chainName(appender.chain) ? this.#renewed.index : 0,
     };
     if (appender !== undefined) this.keeper.newest = appender.end?.pieceName;
@@ -203,6 +207,7 @@ export class Archive implements LogArchive {
       ...this.state,
       ...position,
       problem,
+      awaitsEntry: problem === AFTER_SNAPSHOT,
       etcdVersion: this.#member.version,
       isContinued: this.#follower.isContinued,
       isCurrent: this.#follower.isCurrent,

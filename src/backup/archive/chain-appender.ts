@@ -122,7 +122,10 @@ export class ChainAppender {
   /** Writes the remaining entries of a look, with its time. */
   async mark({ startedMs, standing, atMs, revisionAtMost }: FinishedLook): Promise<void> {
     const completeMs = standing === 'current' ? startedMs : this.#completeMs;
-    await this.#write({ atMs, revisionAtMost }, completeMs);
+    await this.#write(
+      { atMs, revisionAtMost: this.record.isDisputed ? undefined : revisionAtMost },
+      completeMs,
+    );
     // The time after the mark is not covered if the member may have had only a part of the entries.
     const isLate = standing === 'behind' && atMs - (completeMs ?? -Infinity) > MAX_LOOK_DISTANCE_MS;
     this.#confirmed = [isLate ? undefined : atMs, completeMs];
@@ -151,6 +154,7 @@ export class ChainAppender {
 
   /** Takes back the idle time since the member's last good answer: it can have been cut off. */
   noteUnwell(): void {
+    this.record.trail.forgetCheckpoints();
     const { end } = this;
     if (end?.isMarked !== true) return;
     [this.#knownMs, this.#completeMs] = this.#confirmed;

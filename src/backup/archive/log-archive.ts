@@ -3,6 +3,7 @@ import type { WindowCut } from '../../formats/log-status.ts';
 import type { TimeRange } from '../pieces/coverage.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { LogSource } from '../pieces/log-source.ts';
+import type { RevisionTrail } from './revision-trail.ts';
 
 /** How far this host has followed the log. Times are milliseconds since 1970. */
 export interface ArchiveState {
@@ -15,6 +16,8 @@ export interface ArchiveState {
   readonly lookedAtMs?: number | undefined;
   /** Why the last look failed. Missing after a good look. */
   readonly problem?: string | undefined;
+  /** Whether that is a snapshot from the leader. Nothing is broken: the next entry ends it. */
+  readonly awaitsEntry?: boolean | undefined;
   readonly etcdVersion?: string | undefined;
   /** Whether the last look found that the member's log continues `chain`. */
   readonly isContinued?: boolean | undefined;
@@ -24,6 +27,8 @@ export interface ArchiveState {
   readonly doubtedIndex?: number | undefined;
   /** The last doubted entry after which this host has a base. The store then needs one too. */
   readonly renewedIndex?: number | undefined;
+  /** Valid while the member is current. */
+  readonly trail?: RevisionTrail | undefined;
   readonly cut?: WindowCut | undefined;
   readonly repeated?: readonly TimeRange[] | undefined;
 }

@@ -1,6 +1,7 @@
 import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { positionOf } from '../../etcd/wal/member-position.ts';
+import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import { isOfLog, type AskedMember, type Standing } from './ask-member.ts';
 import { beginFollowing, type BeginParts, type Following } from './begin-following.ts';
@@ -11,6 +12,7 @@ export interface FollowerParts extends BeginParts {
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
   /** Whether no other member has the log. It is then also followed after a removal of its files. */
   readonly isOnlyMember: () => boolean;
+  readonly isDisputed: (member: LogIdentity) => boolean;
   readonly onOtherHistory: (ended: ChainId) => void;
 }
 
@@ -21,6 +23,7 @@ const ASK_OTHERS_MS = 1000;
 /** The attempts of a look: the first, one for a swapped directory, and one for a new history. */
 const MAX_BEGINNINGS = 3;
 const STRAY = 'this host lost its data, and its etcd then founded a new cluster of one member';
+export const AFTER_SNAPSHOT = 'the member got a snapshot from its leader, and no entry since';
 
 /** A look that asks the member. */
 interface Question {
@@ -134,6 +137,7 @@ export class MemberFollower {
       const following = (this.following ??= await this.#begin(answer, signal));
       if (following === undefined) return 'the log of the member has no committed request yet';
       const status = isOfLog(answer, following.identity) ? answer : undefined;
+      following.appender.record.isDisputed = this.#parts.isDisputed(following.identity);
 
       const outcome = await this.#copy(following, { ...question, status }, signal);
       if (outcome === 'copied') return await this.#finish(following, { ...question, status }, signal);
@@ -195,7 +199,7 @@ export class MemberFollower {
       await appender.mark({ startedMs, standing: hasAll ? standing : 'behind', atMs, revisionAtMost });
       this.#ended = undefined;
     }
-    return problemOf(status, position, appender);
+    return problemOf(status, position, { cursor, appender });
   }
 
   /** Records checkpoints for the entries up to `index`, and returns a bound of their revision. */
@@ -233,7 +237,9 @@ function committedEntryOf(
 function endsTooEarly({ cursor, appender }: Following, status: MemberStatus | undefined): boolean {
   if (appender.isCompared || status?.leaderId === undefined) return false;
   const lastIndex = cursor.entries.last?.index ?? Infinity;
-  return lastIndex < (appender.end?.index ?? 0) && positionOf(status, cursor.entries.snapshotIndex) <= lastIndex;
+  return (
+    lastIndex < (appender.end?.index ?? 0) && positionOf(status, cursor.entries.snapshotIndex) <= lastIndex
+  );
 }
 
 /** Whether the cursor has read exactly what the member has. A snapshot raises only the committed index. */
@@ -246,11 +252,12 @@ function isLevel({ cursor }: Following, status: MemberStatus | undefined): boole
 function problemOf(
   status: MemberStatus | undefined,
   position: number,
-  { end, isCompared }: Following['appender'],
+  { cursor, appender: { end, isCompared } }: Pick<Following, 'cursor' | 'appender'>,
 ): string | undefined {
   if (status === undefined) return 'the member does not answer';
   if (status.leaderId === undefined) return 'the member has no leader';
   const lastIndex = end?.index ?? 0;
+  if (position > lastIndex && status.raftIndex === cursor.entries.snapshotIndex) return AFTER_SNAPSHOT;
   if (position > lastIndex)
     return `the member is at entry ${position}, but its log has no readable entry after ${lastIndex}`;
   return isCompared ? undefined : `the member has not reached entry ${lastIndex}, with which the pieces end`;

@@ -6,6 +6,7 @@ import {
 } from '../../etcd/wal/replay-risks.ts';
 import type { Checkpoint, BlockNote } from '../../formats/log-piece.ts';
 import type { LogEntry } from '../pieces/log-block.ts';
+import { RevisionTrail } from './revision-trail.ts';
 
 const MAX_WAITING = 32;
 
@@ -15,6 +16,9 @@ export class ReplayRecord {
   doubtedIndex: number | undefined;
   /** The last entry that can have changed users or roles, until a checkpoint covers it. */
   authIndex: number | undefined;
+  /** Whether the member is disputed. A right replay would not meet its checkpoints. */
+  isDisputed = false;
+  readonly trail = new RevisionTrail();
   #etcdVersion: string | undefined;
   /** The checkpoints whose block is not written yet. */
   #waiting: Checkpoint[] = [];
@@ -25,14 +29,17 @@ export class ReplayRecord {
     this.#etcdVersion = last?.etcdVersion;
   }
 
-  addEntry({ index, request }: LogEntry): void {
-    if (canChangeAuth(request)) this.authIndex = index;
+  addEntry(entry: LogEntry): void {
+    if (canChangeAuth(entry.request)) this.authIndex = entry.index;
+    this.trail.addEntry(entry);
   }
 
   addCheckpoint(checkpoint: Checkpoint | undefined): void {
     if (checkpoint === undefined) return;
     const { index, authRevision } = checkpoint;
     if (authRevision !== undefined && index >= (this.authIndex ?? 0)) this.authIndex = undefined;
+    this.trail.addCheckpoint(checkpoint);
+    if (this.isDisputed) return;
     const known = this.#waiting.find((each) => each.index === index);
     this.#waiting = [...this.#waiting.filter((each) => each !== known), { ...known, ...checkpoint }]
       .sort((a, b) => a.index - b.index)

@@ -1,4 +1,5 @@
 import type { PieceSummary } from '../../formats/log-piece.ts';
+import type { MemberDispute } from '../../formats/member-agreement.ts';
 
 /** A place that has pieces of the log: this host, a peer, or the off-site store. */
 export interface LogSource {
@@ -25,4 +26,6 @@ export interface LogSource {
 /** A piece, and where to read it. Where several pieces have an entry, the earlier one in a list is preferred. */
 export interface Piece extends PieceSummary {
   readonly source: LogSource;
+  /** The disputes that can apply to the revisions in it. Only its header tells whose they are. */
+  readonly disputes?: readonly MemberDispute[];
 }

@@ -1,5 +1,6 @@
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { BlockNote } from '../../formats/log-piece.ts';
+import { withoutDisputedRevisions } from './disputed-pieces.ts';
 import {
   areInConflict,
   damagedLog,
@@ -120,7 +121,7 @@ async function* readFrom(
     const entries = all.slice(skipped, endIndex + 1 - block.firstIndex);
     const last = entries.at(-1);
     if (last === undefined) return;
-    const { afterMs, atMs, revisionAtMost, note } = block;
+    const { afterMs, atMs, revisionAtMost, note } = withoutDisputedRevisions(block, header.agent, piece);
     const link = linkAfter(linkBefore, entries);
     Object.assign(position, { index: last.index, digest: digestOf(last), link });
     const mark = last.index === block.lastIndex ? { atMs, revisionAtMost } : {};

@@ -27,16 +27,15 @@ export function answerTimeoutMs(sizeBytes: number): number {
 }
 
 /**
- * Compares a hash of this host with those of the other members. If nobody confirms it and members are
- * behind, compares at their revision: a member that applied a write twice is always ahead.
+ * Compares a hash of this host with those of the other members. If members are behind, also compares
+ * at their revision: a member that skipped a write is always behind.
  *
  * @returns `undefined` if no other member has a hash for the same scope.
  */
 export async function askMembers(context: HashContext, question: Question): Promise<Comparison | undefined> {
   const { own, signal } = question;
   const { comparison, behindAt } = await askOnce(context, question);
-  const isConfirmed = (comparison?.hashes.filter(({ hash }) => hash === own.hash).length ?? 0) > 1;
-  if (isConfirmed || behindAt === undefined) return comparison;
+  if (behindAt === undefined) return comparison;
   const earlier = await context.etcd
     .status(signal)
     .then((status) => hashMember(context, status, { revision: behindAt }, signal))

@@ -90,10 +90,15 @@ export function disagreementAmong(
   return { ...known, hashes, ...(minority === undefined ? {} : { minority }) };
 }
 
-/** Describes a comparison for a manifest. `isContradictedAmong` reads the IDs at the end: never change their form. */
+/** Describes a comparison for a manifest. */
 export function describeContradiction(comparison: Comparison, ownHash: number | undefined): string {
   const ids = comparison.hashes.filter(({ hash }) => hash !== ownHash).map(({ memberId }) => memberId);
-  return `${describeHashes(comparison)} (contradicting members: ${ids.join(', ')})`;
+  return contradictionText(describeHashes(comparison), ids);
+}
+
+/** `isContradictedAmong` reads the IDs at the end: never change their form. */
+export function contradictionText(found: string, memberIds: readonly string[]): string {
+  return `${found} (contradicting members: ${memberIds.join(', ')})`;
 }
 
 /** Whether one of the members that a contradiction names is still a member. True if it names none. */

@@ -39,11 +39,17 @@ interface Connection {
     work: (signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,
   ) => Promise<T | undefined>;
+  /** Compares the revisions of the members. Never rejects. */
+  readonly compareRevisions?: () => Promise<void>;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
 }
 
-type Context = HashContext & Pick<BackupContext, 'catalog'>;
+type Context = HashContext &
+  Pick<BackupContext, 'catalog'> & {
+    /** Tells whether the member of a snapshot had another revision. No equal hash ends that dispute. */
+    readonly revisions?: { contradictionOf(manifest: SnapshotManifest): Contradiction };
+  };
 type Contradiction = Parameters<typeof withContradiction>[1];
 
 /** How long a new snapshot waits for the other members. A later answer changes its stored manifest. */
@@ -118,14 +124,20 @@ export class MemberAgreement implements SnapshotJudge {
     // A copy without etcd's help is often from a host that is cut off, and somebody waits for it.
     const own = taken.hasTrailer ? hashOfSnapshot(taken) : undefined;
     this.#sizeBytes = taken.sizeBytes;
-    const comparing = this.#compare(() => Promise.resolve(own));
+    const comparing = Promise.all([
+      this.#compare(() => Promise.resolve(own)),
+      taken.hasTrailer ? this.#connection?.compareRevisions?.() : undefined,
+    ]).then(([ofHashes]) => ofHashes);
     const comparison = await unlessLate(comparing, this.#context.clock, SNAPSHOT_WAIT_MS);
     const stored = await this.#context.catalog.list();
     const contradiction =
       comparison === undefined || comparison === LATE
         ? await this.#inheritedContradiction(taken, stored)
         : this.#contradictionIn(comparison, taken);
-    const manifest = withContradiction(taken, contradiction);
+    const manifest = withContradiction(
+      taken,
+      contradiction ?? this.#context.revisions?.contradictionOf(taken),
+    );
     const storing = store(manifest);
     // In the same turn, so that nobody finds the snapshot before it is held back.
     if (comparison === LATE)
@@ -159,6 +171,7 @@ export class MemberAgreement implements SnapshotJudge {
       using _lock = sound === undefined ? undefined : catalog.use(sound.id);
       const comparison = await comparing;
       if (comparison !== undefined) await this.#mark(taken, this.#contradictionIn(comparison, taken));
+      else if (contradictionOf(taken) === undefined) await this.#mark(taken, undefined);
     };
     const recording = record().catch((error: unknown) => {
       log.warn({ id: taken.id, err: error }, 'cannot record the comparison with the other members');
@@ -267,7 +280,8 @@ export class MemberAgreement implements SnapshotJudge {
     }
   }
 
-  async #mark(manifest: SnapshotManifest, contradiction: Contradiction): Promise<void> {
+  async #mark(manifest: SnapshotManifest, ofHashes: Contradiction): Promise<void> {
+    const contradiction = ofHashes ?? this.#context.revisions?.contradictionOf(manifest);
     if ((contradiction === undefined) === (contradictionOf(manifest) === undefined)) return;
     await this.#context.catalog.recordContradiction(manifest.id, contradiction);
   }

@@ -75,7 +75,13 @@ export async function publishSnapshot(
       onProgress({ phase: 'publishing', bytes: file.sizeBytes });
       const checked = { grade: 'hashed', by: verifiedBy(origin, isCompared) } as const;
       const manifest = composeManifest(context, { ...written, file, verification: checked, keyspace: sound });
-      const applied = status && (await appliedAround(context, { before: status, after, consistentIndex: facts.consistentIndex }, signal));
+      const applied =
+        status &&
+        (await appliedAround(
+          context,
+          { before: status, after, consistentIndex: facts.consistentIndex },
+          signal,
+        ));
       return await publishJudged(context, draft, manifest, applied);
     },
     isKept,
@@ -99,7 +105,9 @@ async function appliedAround(
 ): Promise<AppliedEntries> {
   const { before, after } = around;
   // A log that cannot be read must not prevent a snapshot.
-  const first = await readPositionOfData(walDirOf(settings), around, signal).catch(() => before.raftAppliedIndex);
+  const first = await readPositionOfData(walDirOf(settings), around, signal).catch(
+    () => before.raftAppliedIndex,
+  );
   return { first, last: after?.raftIndex };
 }
 

@@ -1,5 +1,5 @@
 import { describeHashes } from '../../backup/take/compare-hashes.ts';
-import type { Disagreement } from '../../formats/member-agreement.ts';
+import { disputesOf } from '../../formats/member-dispute.ts';
 import { commandText, type NextOptions } from '../../formats/next-command.ts';
 import type { RepairStep } from '../../formats/problem.ts';
 import { planWith, REJOIN_COMMAND } from './commands.ts';
@@ -34,37 +34,62 @@ export function corruptAlarm(facts: ProblemFacts): KnownProblem[] {
       found: `etcd has raised the alarm CORRUPT for ${names}: the data of the members differ`,
       hosts: agentsOf(hosts.filter((host) => namedBy(host).length > 0)),
       // The agents have compared all members, and etcd compares only with the leader.
-      steps: endAlarm(outvotedIn(newestDisagreement(facts)) ?? named, hosts),
+      steps: endAlarm(differenceOf(facts)?.outvoted ?? named, hosts),
     },
   ];
 }
 
 /** The agents have found that the data of the members differ. */
 export function disagreeingMembers(facts: ProblemFacts): KnownProblem[] {
-  const disagreement = newestDisagreement(facts);
-  if (disagreement === undefined) return [];
-  const { minority, hashes } = disagreement;
+  const difference = differenceOf(facts);
+  if (difference === undefined) return [];
+  const { found, hosts, outvoted = [] } = difference;
   return [
     {
       id: 'members-disagree',
       severity: 'critical',
       title: 'The members have different data',
-      found: `${describeHashes(disagreement)}. What a client reads depends on the member that it asks`,
-      hosts: minority ?? agentsOf(hashes),
-      steps: endDisagreement(outvotedIn(disagreement) ?? [], withMembers(facts.hosts)),
+      found: `${found}. What a client reads depends on the member that it asks`,
+      hosts,
+      steps: endDisagreement(outvoted, withMembers(facts.hosts)),
     },
   ];
 }
 
-function newestDisagreement({ hosts }: ProblemFacts): Disagreement | undefined {
-  return hosts.flatMap(({ disagreement }) => disagreement ?? []).sort((a, b) => b.revision - a.revision)[0];
+interface Difference {
+  readonly found: string;
+  readonly hosts: string[];
+  /** The IDs of the members that differ from the majority. `undefined` if there is no majority. */
+  readonly outvoted: string[] | undefined;
 }
 
-/** Returns the IDs of the members that differ from the majority. `undefined` if there is no majority. */
-function outvotedIn(disagreement: Disagreement | undefined): string[] | undefined {
-  const minority = disagreement?.minority;
-  if (disagreement === undefined || minority === undefined) return undefined;
-  return disagreement.hashes.filter(({ agent }) => minority.includes(agent)).map(({ memberId }) => memberId);
+/** Prefers a comparison with a majority. */
+function differenceOf(facts: ProblemFacts): Difference | undefined {
+  const found = [otherRevisions(facts), otherHashes(facts)].filter((each) => each !== undefined);
+  return found.find(({ outvoted }) => outvoted !== undefined) ?? found[0];
+}
+
+function otherRevisions({ hosts }: ProblemFacts): Difference | undefined {
+  const disputes = disputesOf(hosts);
+  const [first] = disputes;
+  if (first === undefined) return undefined;
+  const isDecided = disputes.every(({ isOutvoted }) => isOutvoted);
+  return {
+    found: first.found.charAt(0).toUpperCase() + first.found.slice(1),
+    hosts: [...new Set(agentsOf(disputes))].sort(),
+    outvoted: isDecided ? [...new Set(disputes.map(({ memberId }) => memberId))] : undefined,
+  };
+}
+
+function otherHashes({ hosts }: ProblemFacts): Difference | undefined {
+  const [newest] = hosts
+    .flatMap(({ disagreement }) => disagreement ?? [])
+    .sort((a, b) => b.revision - a.revision);
+  if (newest === undefined) return undefined;
+  const { minority, hashes } = newest;
+  const outvoted =
+    minority && hashes.filter(({ agent }) => minority.includes(agent)).map(({ memberId }) => memberId);
+  return { found: describeHashes(newest), hosts: minority ?? agentsOf(hashes), outvoted };
 }
 
 function endDisagreement(outvoted: readonly string[], hosts: readonly HostWithMember[]): RepairStep[] {

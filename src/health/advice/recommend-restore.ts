@@ -1,5 +1,6 @@
 import { baseOf } from '../../backup/points/point-bases.ts';
 import { shownHash } from '../../base/shown-hash.ts';
+import { disputeOfMember, disputeOfSnapshot } from '../../formats/member-dispute.ts';
 import { commandText, type NextOptions } from '../../formats/next-command.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
@@ -67,6 +68,7 @@ export function saveFirst(
   const { newest } = assessment;
   const host = hosts.find(({ agent }) => agent === newest?.agent);
   if (newest === undefined || host === undefined) return [];
+  if (disputeOfMember(hosts, host) !== undefined) return [];
   const snapshots = plan === undefined ? usableSnapshots(assessment) : [plan.decided.snapshot];
   if (snapshots.some((snapshot) => hasNewestData(snapshot, assessment))) return [];
   const { agent } = host;
@@ -110,6 +112,7 @@ function usableSnapshots({ hosts, clusterId }: ClusterAssessment): SnapshotManif
         snapshot.clusterId === clusterId &&
         ['hashed', 'booted'].includes(snapshot.grade) &&
         !isDisputed(snapshot) &&
+        disputeOfSnapshot(hosts, snapshot) === undefined &&
         !isPointSnapshot(snapshot) &&
         !isNamedCorrupt(hosts, snapshot.memberId),
     );

@@ -50,6 +50,7 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
 
 function whyNotFollowed({ archive, startedAtMs }: LogFacts, nowMs: number): string | undefined {
   const { problem, lookedAtMs = startedAtMs } = archive;
+  if (archive.awaitsEntry === true) return undefined;
   const ageMs = nowMs - lookedAtMs;
   if (problem !== undefined) return ageMs > PROBLEM_GRACE_MS ? problem.slice(0, 2048) : undefined;
   return ageMs > WORK_GRACE_MS

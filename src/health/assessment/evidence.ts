@@ -29,6 +29,7 @@ export type HostEvidence = Pick<
   | 'problems'
   | 'generations'
   | 'histories'
+  | 'disputes'
   | 'snapshots'
   | 'snapshotAuth'
 > & {

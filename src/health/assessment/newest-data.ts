@@ -1,6 +1,7 @@
 import { majorityOf } from '../../base/majority.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { Generation } from '../../formats/generation.ts';
+import { disputeOfMember } from '../../formats/member-dispute.ts';
 import type { Answer, HostEvidence } from './evidence.ts';
 import { homeOf, type Home } from './member-homes.ts';
 import {
@@ -13,7 +14,10 @@ import {
 } from './member-logs.ts';
 
 type Evidence = Home &
-  Pick<HostEvidence, 'agent' | 'data' | 'dataProblem' | 'isWiped' | 'skipsFsync' | 'knownMembers'> & {
+  Pick<
+    HostEvidence,
+    'agent' | 'data' | 'dataProblem' | 'isWiped' | 'skipsFsync' | 'knownMembers' | 'disputes'
+  > & {
     readonly snapshots: readonly SnapshotSeen[];
   };
 
@@ -55,7 +59,12 @@ export function findNewestData(known: Knowledge): NewestData | undefined {
     data?.clusterId === clusterId ? [{ ...data, agent }] : [],
   );
   const wiped = findWiped(found, snapshotsOf(known)).map(({ agent }) => agent);
-  const all = rankLogs(found.filter(({ agent }) => !wiped.includes(agent)));
+  // Of equal logs, that of a disputed member is last.
+  const all = rankLogs(
+    found
+      .filter(({ agent }) => !wiped.includes(agent))
+      .sort((a, b) => Number(isDisputed(hosts, a)) - Number(isDisputed(hosts, b))),
+  );
   const [last] = all;
   const committed = committedFindings(known, all, wiped);
   const logs = last === undefined ? [] : [findingOf(last.agent, last.revision)];
@@ -105,6 +114,10 @@ function snapshotsOf({ clusterId, hosts }: Knowledge): SnapshotSeen[] {
   return hosts
     .flatMap((host) => host.snapshots)
     .filter((snapshot) => snapshot.clusterId === clusterId && snapshot.grade !== 'failed');
+}
+
+function isDisputed(hosts: readonly Evidence[], log: MemberLog): boolean {
+  return disputeOfMember(hosts, log) !== undefined;
 }
 
 function findingOf(agent: string, revision: number): Finding {
@@ -189,6 +202,7 @@ function findDoubts(logs: readonly MemberLog[], { wiped, last, hosts }: Doubted)
     const { agent } = log;
     if (hosts.some((host) => host.agent === agent && host.skipsFsync === true))
       doubts.set(agent, 'with --unsafe-no-fsync, its log can lack acknowledged writes');
+    if (isDisputed(hosts, log)) doubts.set(agent, 'its revision is disputed');
     if (last !== undefined && isUnconnected(log, last))
       doubts.set(agent, 'its log is far behind, or began again on an empty disk');
     if (wiped.includes(agent))

@@ -67,6 +67,10 @@ export class HistoryStore {
     );
   }
 
+  async recordDisputes(disputes: LineageRecord['disputes']): Promise<void> {
+    await this.#change((record) => ({ ...record, disputes }));
+  }
+
   /** Stores the cluster of the running member, for use when etcd is stopped. */
   async recordCluster(clusterId: string, members: readonly KnownMember[]): Promise<void> {
     const seen = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({

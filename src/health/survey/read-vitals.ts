@@ -18,6 +18,7 @@ export interface VitalsSources {
   readonly etcd: Pick<EtcdClient, 'status' | 'members' | 'quotaBytes'>;
   readonly audit?: HostVitals['audit'];
   readonly disagreement?: HostVitals['disagreement'];
+  readonly disputes?: HostVitals['disputes'];
   readonly offsite?: HostVitals['offsite'];
   readonly fence?: FenceStatus | undefined;
 }
@@ -28,17 +29,19 @@ export interface VitalsSources {
  * @param reading - `undefined` if the member does not respond.
  */
 export async function readVitals(
-  { config, etcd, audit, disagreement: compared, fence, offsite }: VitalsSources,
+  { config, etcd, audit, disagreement: compared, disputes, fence, offsite }: VitalsSources,
   reading: MemberReading | undefined,
   signal: AbortSignal,
 ): Promise<HostVitals> {
   // A restore since the comparison has ended it.
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
+  const isDisputed = disagreement !== undefined || (disputes?.length ?? 0) > 0;
   return {
     access: { ...(await accessOf(config)), etcdctl: await findKeptEtcdctl(config.agent.stateDir) },
-    member: reading && (await readMemberVitals(etcd, reading, disagreement !== undefined, signal)),
+    member: reading && (await readMemberVitals(etcd, reading, isDisputed, signal)),
     disagreement,
+    disputes,
     audit: audit && { path: audit.path, problem: audit.problem, damage: audit.damage },
     conflict: conflictOf(fence),
     hasOffsiteStore: config.snapshots.offsite !== undefined,

@@ -112,6 +112,7 @@ export async function inspectHost(inspection: Inspection, signal: AbortSignal): 
     peerMembers: Object.entries(history.record.peers ?? {}).map(([agent, member]) => ({ agent, ...member })),
     generations: [...history.record.generations],
     histories: history.record.histories,
+    disputes: history.record.disputes,
     ...(startedRevision === undefined ? {} : { startedRevision }),
   };
 }

@@ -1,7 +1,9 @@
 import { peerLog } from '../../backup/peers/peer-log.ts';
+import { markDisputed } from '../../backup/pieces/disputed-pieces.ts';
 import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
 import { chainsOf, type Chain } from '../../backup/points/log-chains.ts';
 import { asAgentError } from '../../base/agent-error.ts';
+import { disputesOf, type KnowsDisputes } from '../../formats/member-dispute.ts';
 import type { Sources } from './source-task.ts';
 
 /** A history, and how it relates to the cluster of this host. */
@@ -27,12 +29,14 @@ export interface GatherOptions {
   /** The off-site store. Its pieces come last, so a read prefers those of the hosts. */
   readonly store?: LogSource | undefined;
   readonly without?: readonly string[];
+  /** The facts of other hosts, which can know more disputes than this one. */
+  readonly hosts?: readonly KnowsDisputes[];
 }
 
 /** Lists the pieces of this host, of its peers and of the store. A source that fails is named, and left out. */
 export async function gatherLog(
   { archive, localLog, planner: { call, agents, coordinator }, history }: Sources,
-  { store, without = [] }: GatherOptions,
+  { store, without = [], hosts = [] }: GatherOptions,
   signal: AbortSignal,
 ): Promise<GatheredLog> {
   const peers = agents.filter((name) => name !== coordinator && !without.includes(name));
@@ -50,7 +54,8 @@ export async function gatherLog(
       }
     }),
   );
-  const chains = chainsOf(lists.flat()).map((chain): GatheredChain => {
+  const pieces = markDisputed(lists.flat(), disputesOf([history.record, ...hosts]), agents);
+  const chains = chainsOf(pieces).map((chain): GatheredChain => {
     const { clusterId = chain.clusterId } = history.record;
     return { ...chain, relation: chain.clusterId === clusterId ? 'current' : 'other' };
   });

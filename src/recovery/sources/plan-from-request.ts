@@ -2,6 +2,7 @@ import { openGiven } from '../../backup/catalog/open-given.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
 import type { ControlResult } from '../../formats/control.ts';
+import { disputeOfMember } from '../../formats/member-dispute.ts';
 import { commandText } from '../../formats/next-command.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { RestorePlan } from '../../formats/restore-plan.ts';
@@ -97,8 +98,10 @@ async function reachForPlan(
 
 /** After a difference, only the database of a member has what etcd really did. */
 function memberAdvice(error: unknown, input: PlanInput, { assessment }: HostsBeforePlan): string[] {
-  const agent = assessment.newest?.logEnd?.agent;
-  if (agent === undefined || differenceIn(error) === undefined) return [];
+  const log = assessment.newest?.logEnd;
+  if (log === undefined || differenceIn(error) === undefined) return [];
+  if (disputeOfMember(assessment.hosts, log) !== undefined) return [];
+  const { agent } = log;
   const { options } = planCommandFor(input, 'latest');
   const command = planWith({
     ...options,

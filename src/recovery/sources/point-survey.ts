@@ -53,7 +53,11 @@ export async function surveyPoints(
     );
   const copies = store.copies.filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy));
   const surveyWith = async (part: 'near' | 'all'): Promise<PointSurvey> => ({
-    ...(await gatherLog(task, { store: storedPart(store, part), without }, signal)),
+    ...(await gatherLog(
+      task,
+      { store: storedPart(store, part), without, hosts: hosts.assessment.hosts },
+      signal,
+    )),
     failedReads: [],
     self: task.planner.coordinator,
     hosts,

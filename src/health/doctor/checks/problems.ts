@@ -68,7 +68,7 @@ export function checkProblems(
   const loss = lossCheck(vitals);
   const others = [
     ...memberChecks(member, problems),
-    ...agentChecks(audit),
+    ...agentChecks(audit, vitals),
     logCheck(log, member, audit !== undefined),
     loss,
   ];
@@ -138,7 +138,18 @@ function logCheck(log: HostVitals['log'], member: HostVitals['member'], hasAgent
   return ok(id, `a restore can go back ${coveredText(log.covered)}`);
 }
 
-function agentChecks(audit: AuditEnd | undefined): Check[] {
+function agreementCheck({ uncompared }: HostVitals): Check {
+  const id = 'etcd.agreement';
+  if (uncompared === undefined) return skipped(id, 'the members were not compared');
+  if (uncompared.length === 0)
+    return ok(id, 'no other voting member has another revision, and no hash is known to differ');
+  return {
+    ...skipped(id, `could not compare this member with ${uncompared.join(', ')}`),
+    hint: 'A comparison needs voting members with quorum, and agents of release 0.4.0 or later. Under load, it can also need `snapshots.log`.',
+  };
+}
+
+function agentChecks(audit: AuditEnd | undefined, vitals: HostVitals): Check[] {
   if (audit === undefined) {
     const why = 'the agent is not running';
     return [
@@ -150,7 +161,7 @@ function agentChecks(audit: AuditEnd | undefined): Check[] {
   const { path, head } = audit;
   return [
     ok('agent.audit', `${path}: ${head === undefined ? 'empty' : `${head.seq} lines, intact`}`),
-    ok('etcd.agreement', 'no difference between the data of the members is known'),
+    agreementCheck(vitals),
     ok('restore.history', 'the known restores lead to one cluster'),
   ];
 }

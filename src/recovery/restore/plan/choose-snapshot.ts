@@ -4,6 +4,7 @@ import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts
 import { AgentError } from '../../../base/agent-error.ts';
 import { claimOfSnapshot, historyIdOf, isOfEnded, awaitsDecision } from '../../../formats/history.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
+import { disputeOfSnapshot } from '../../../formats/member-dispute.ts';
 import { commandText } from '../../../formats/next-command.ts';
 import { isPointSnapshot } from '../../../formats/point-snapshot.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
@@ -137,7 +138,9 @@ export function historyWarnings(
 /** Returns why a snapshot can have wrong keys, as a clause. */
 function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
   const named = `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`;
-  return disputeOf(manifest) ?? (isNamedCorrupt(facts, manifest.memberId) ? named : undefined);
+  const dispute = disputeOfSnapshot(facts, manifest);
+  const ofMember = dispute && `its member is disputed: ${dispute.found}`;
+  return disputeOf(manifest) ?? ofMember ?? (isNamedCorrupt(facts, manifest.memberId) ? named : undefined);
 }
 
 /** Returns a sentence for each host whose snapshots are unknown. A newer one may be among them. */

@@ -11,6 +11,7 @@ import { homeOf } from '../../../health/assessment/member-homes.ts';
 import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
 import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
+import { disputedMemberWarnings } from './disputed-members.ts';
 import type { HostNeed } from './guards.ts';
 import { importedFileWarnings, isOfOtherMembers, LOSS_OF_OTHER_FILE } from './imported-file.ts';
 import { loneClaimWarnings } from './lone-claim.ts';
@@ -50,6 +51,7 @@ export function measure({ seen, facts, chosen, needs, assessment, decided }: Mea
       ...warningsOf(facts, decided),
       ...testRestoreWarnings(decided, facts, chosen),
       ...rejectedSnapshotWarnings(facts, chosen, assessment),
+      ...disputedMemberWarnings(facts, manifest, decided),
       ...(decided.allowForeign || isOther ? [] : loneClaimWarnings(facts, manifest)),
     ],
     hosts: needs.map(({ host, needed }) => ({
