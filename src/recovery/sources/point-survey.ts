@@ -15,6 +15,7 @@ import {
   namesOtherHistory,
   replacedHistoriesIn,
 } from '../../formats/history.ts';
+import { disputeOfSnapshot } from '../../formats/member-dispute.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { snapshotRelation } from '../../health/history/ancestry.ts';
@@ -51,7 +52,9 @@ export async function surveyPoints(
     hosts.sound.some(
       ({ manifest }) => manifest.id === copy.id && manifest.history?.origin !== copy.history?.origin,
     );
-  const copies = store.copies.filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy));
+  const copies = store.copies
+    .filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy))
+    .filter((copy) => disputeOfSnapshot(hosts.assessment.hosts, copy) === undefined);
   const surveyWith = async (part: 'near' | 'all'): Promise<PointSurvey> => ({
     ...(await gatherLog(
       task,
