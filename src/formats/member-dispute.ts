@@ -18,10 +18,11 @@ interface Member {
 export function disputesOf(hosts: readonly KnowsDisputes[]): MemberDispute[] {
   const all = hosts.flatMap(({ disputes = [] }) => disputes);
   const outvoted = all.filter(({ isOutvoted }) => isOutvoted);
-  const isSettled = ({ clusterId, against, at }: MemberDispute): boolean =>
-    against.every((memberId) =>
-      outvoted.some((each) => isAbout(each, { clusterId, memberId }) && wasOpenAt(each, Date.parse(at))),
-    );
+  const isSettled = ({ clusterId, memberId: own, against, at }: MemberDispute): boolean => {
+    const hasLost = (memberId: string): boolean =>
+      outvoted.some((each) => isAbout(each, { clusterId, memberId }) && wasOpenAt(each, Date.parse(at)));
+    return hasLost(own) || against.every(hasLost);
+  };
   return [...outvoted, ...all.filter((each) => !each.isOutvoted && !isSettled(each))];
 }
 

@@ -1,12 +1,16 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { connectEtcd } from '../../../src/etcd/client/client.ts';
+import { memberPathsOf } from '../../../src/etcd/data-directory/paths.ts';
 import { isDisputed } from '../../../src/formats/snapshot-dispute.ts';
+import { readMemberData } from '../../../src/health/member-data/read-member-data.ts';
 import { variant } from '../../support/all-cases.ts';
 import { putMany } from '../../support/etcd/put-many.ts';
 import { skipWrites } from '../../support/etcd/skip-writes.ts';
 import { EARLY_SNAPSHOT_FLAGS, sendSnapshotTo } from '../../support/etcd/snapshot-from-leader.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
+import { testVerifier } from '../../support/thread-programs.ts';
 import { expectProblem, follow, problemIds } from '../health/shown-problems.ts';
 import {
   contentsOf,
@@ -36,6 +40,17 @@ async function revisionOn({ lab }: Scene, host: LabHost): Promise<number | undef
   return (await lab.ask(host, 'status', {})).etcd.revision;
 }
 
+async function readData(host: LabHost): ReturnType<typeof readMemberData> {
+  const { signal } = new AbortController();
+  const etcd = connectEtcd({ endpoint: host.clientUrl, requestTimeoutMs: 10_000 });
+  const running = { etcd, status: await etcd.status(signal), members: [] };
+  const own = { memberName: host.name, peerUrls: [] };
+  const source = { files: memberPathsOf(host), own, verifier: testVerifier, running };
+  return await readMemberData(source, signal).finally(() => {
+    etcd.close();
+  });
+}
+
 /** Lets a member skip 20 writes. The compaction leaves no revision at which hashes can be compared. */
 async function skipOn(scene: Scene, host: LabHost, other: LabHost): Promise<void> {
   const { lab } = scene;
@@ -60,9 +75,11 @@ test('after a snapshot from the leader, no history ends, and a point on that hos
   await putKeys(leader, 1);
   await save(scene, leader);
 
-  await sendSnapshotTo({ ...follower, pid: await lab.etcdPid(follower) }, leader.clientUrl);
+  const index = await sendSnapshotTo({ ...follower, pid: await lab.etcdPid(follower) }, leader.clientUrl);
   const revision = await revisionOn(scene, leader);
   await expect.poll(() => revisionOn(scene, follower), PATIENT).toBe(revision);
+  expect(await readData(follower)).toMatchObject({ data: { revision, lastIndex: index } });
+  expect((await save(scene, follower)).history?.index).toBe(index);
   // A new connection makes the follower's agent compare its log with that of the peer.
   const third = lab.host(hosts.findLastIndex((host) => host !== leader));
   await lab.stopAgent(third, 'SIGKILL');

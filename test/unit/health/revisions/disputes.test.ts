@@ -4,7 +4,7 @@ import { readChain } from '../../../../src/backup/pieces/read-chain.ts';
 import { collect } from '../../../../src/base/batches.ts';
 import type { HostVitals } from '../../../../src/formats/host-vitals.ts';
 import type { MemberDispute } from '../../../../src/formats/member-agreement.ts';
-import { disputeOfMember, disputeOfSnapshot } from '../../../../src/formats/member-dispute.ts';
+import { disputeOfMember, disputeOfSnapshot, disputesOf } from '../../../../src/formats/member-dispute.ts';
 import { findProblems } from '../../../../src/health/advice/find-problems.ts';
 import { checkProblems } from '../../../../src/health/doctor/checks/problems.ts';
 import {
@@ -78,7 +78,7 @@ test('a third member settles a tie, also for a host that has not heard of it', (
   expect(settled).toMatchObject([{ agent: 'h3', isOutvoted: true }]);
   const h1 = { clusterId, memberId: 'h1' };
   expect(disputeOfMember([{ disputes: tie }], h1)).toBeDefined();
-  expect(disputeOfMember([{ disputes: tie }, { disputes: settled }], h1)).toBeUndefined();
+  expect(disputesOf([{ disputes: tie }, { disputes: settled }])).toEqual(settled);
 });
 
 test.each([
