@@ -31,7 +31,7 @@ export async function sendSnapshotTo(
   write?: () => Promise<unknown>,
 ): Promise<number> {
   const leader = connectEtcd({ endpoint: leaderEndpoint, requestTimeoutMs: 30_000 });
-  const writeOne = write ?? (() => leader.put({ key: 'filler', value: '' }, signal));
+  const writeOne = write ?? (() => leader.put({ key: 'filler', value: '' }, new AbortController().signal));
   await freeze(follower.pid);
   try {
     // A leader sends 512 messages without an answer, and the follower finds them when it goes on.
