@@ -90,62 +90,73 @@ export const ACCEPT_HISTORY_METHOD = {
   }),
 } as const;
 
-/** What a snapshot or a piece says about its history. */
+/** What a snapshot, a piece or a record says about its history. */
 export interface HistoryClaim {
   readonly clusterId?: string | undefined;
   readonly origin?: string | undefined;
-  /** When the file was written, in milliseconds since 1970. */
-  readonly atMs?: number | undefined;
-}
-
-export interface SnapshotClaim {
-  readonly clusterId?: string | undefined;
   readonly history?: SnapshotHistory | undefined;
+  /** The time of a snapshot. A piece has one of the other two. */
   readonly takenAt?: string | undefined;
+  readonly firstMs?: number | undefined;
+  readonly afterMs?: number | undefined;
 }
 
-export function claimOfSnapshot({ clusterId, history, takenAt }: SnapshotClaim): HistoryClaim {
-  return {
-    clusterId,
-    origin: history?.origin,
-    atMs: takenAt === undefined ? undefined : Date.parse(takenAt),
-  };
+/** Begins the origin of a history that etcd's log does not tell apart from another one. */
+export const MADE_UP_ORIGIN = 'f'.repeat(16);
+/**
+ * Begins the origin in the directory name of a host's pieces, if their history had none and has
+ * ended. It only keeps them apart from the next history. No record and no snapshot has it.
+ */
+export const ENDED_WITHOUT_ORIGIN = MADE_UP_ORIGIN + '0'.repeat(16);
+
+export function originOf({ origin, history }: HistoryClaim): string | undefined {
+  return origin ?? history?.origin;
 }
 
-export function historyIdOf({ clusterId = '', origin }: HistoryClaim): string {
-  return origin?.slice(-12) ?? clusterId;
+export function hasMadeUpOrigin({ origin }: HistoryClaim): boolean {
+  return origin?.startsWith(MADE_UP_ORIGIN) === true;
 }
 
-/** Whether a file is from an ended history. A file without an origin has only its time to tell. */
-export function isOfEnded(
-  { clusterId, origin, atMs = Infinity }: HistoryClaim,
-  ended: EndedHistory,
+export function historyIdOf(claim: HistoryClaim): string {
+  return originOf(claim)?.slice(-12) ?? claim.clusterId ?? '';
+}
+
+/**
+ * Tells whether two files or records are of one history. Without an origin, only the record of an
+ * ended history can tell, by its times. Each caller decides what `unknown` means for it.
+ */
+export function compareHistories(
+  one: HistoryClaim,
+  other: HistoryClaim | EndedHistory,
+): 'same' | 'other' | 'unknown' {
+  if (one.clusterId === undefined || other.clusterId === undefined) return 'unknown';
+  if (one.clusterId !== other.clusterId) return 'other';
+  const [origin, otherOrigin] = [originOf(one), originOf(other)];
+  if (origin !== undefined && otherOrigin !== undefined) return origin === otherOrigin ? 'same' : 'other';
+  if (!('replacedAt' in other)) return 'unknown';
+  if (origin !== undefined) return origin.startsWith(ENDED_WITHOUT_ORIGIN) ? 'same' : 'other';
+  return isWithin(one, other) ? 'same' : 'other';
+}
+
+function isWithin(
+  { takenAt, firstMs, afterMs }: HistoryClaim,
+  { sinceAt, replacedAt }: EndedHistory,
 ): boolean {
-  if (clusterId !== ended.clusterId) return false;
-  if (origin !== undefined) return origin === ended.origin;
-  const sinceMs = ended.sinceAt === undefined ? -Infinity : Date.parse(ended.sinceAt);
-  return sinceMs <= atMs && atMs < Date.parse(ended.replacedAt);
+  const atMs = takenAt === undefined ? (firstMs ?? afterMs ?? Infinity) : Date.parse(takenAt);
+  return (sinceAt === undefined || Date.parse(sinceAt) <= atMs) && atMs < Date.parse(replacedAt);
 }
 
-/** Returns the snapshots that are from none of these histories. */
-export function withoutEnded<S extends SnapshotClaim>(
-  snapshots: readonly S[],
+/** Returns the record of the history of a file, if that has ended. */
+export function findEnd(file: HistoryClaim, ended: readonly EndedHistory[]): EndedHistory | undefined {
+  return ended.find((each) => compareHistories(file, each) === 'same');
+}
+
+/** Returns the files that are from none of these histories. */
+export function withoutEnded<F extends HistoryClaim>(
+  files: readonly F[],
   ended: readonly EndedHistory[],
-): S[] {
-  return snapshots.filter((each) => !ended.some((one) => isOfEnded(claimOfSnapshot(each), one)));
-}
-
-/** Whether two snapshots of one cluster ID name different histories. */
-export function namesOtherHistory(
-  { history: one }: SnapshotClaim,
-  { history: other }: SnapshotClaim,
-): boolean {
-  return one?.origin !== undefined && other?.origin !== undefined && one.origin !== other.origin;
-}
-
-/** Returns the IDs of the histories that operators gave up, as these snapshots tell. */
-export function replacedHistoriesIn(snapshots: readonly SnapshotClaim[]): Set<string> {
-  return new Set(snapshots.flatMap(({ history }) => history?.replaces ?? []));
+): F[] {
+  return files.filter((file) => findEnd(file, ended) === undefined);
 }
 
 /** Returns the ended histories with data, which the operator has neither restored nor given up. */

@@ -14,13 +14,14 @@ import type { RepeatedJob } from '../../base/repeat.ts';
 import { withTimeLimit } from '../../base/time-limit.ts';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { noAnswerText, withinTime } from '../../base/within-time.ts';
+import { withoutEnded } from '../../formats/history.ts';
 import type { BackupFindings } from '../../formats/log-status.ts';
 import { MAX_CHECK_AGE_MS } from '../../health/advice/why-no-heartbeat.ts';
 import { findPrograms } from '../../host/temporary-etcd/find-programs.ts';
 import type { AgentParts, BackupCheck } from '../parts/agent-parts.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
 
-type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'config' | 'logUploads' | 'offsite'> &
+type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'config' | 'histories' | 'logUploads' | 'offsite'> &
   Parameters<typeof saveBase>[0] & { readonly archive: Archive | undefined; readonly points: PointContext };
 
 const STEP_MS = 1000;
@@ -151,10 +152,10 @@ export class RegularBackupCheck implements BackupCheck {
   }
 
   async #lookAtHost(readsPieces: boolean, signal: AbortSignal): Promise<BackupFindings> {
-    const { archive, catalog } = this.#parts;
+    const { archive, catalog, histories } = this.#parts;
     const chain = archive?.state.chain;
     if (archive === undefined || chain === undefined) return {};
-    const base = lastBaseOf(await catalog.list(), chain);
+    const base = lastBaseOf(withoutEnded(await catalog.list(), histories.known?.ended ?? []), chain);
     return {
       holeOnHost: base && (await findDamagedPiece(archive.source, { chain, base, readsPieces }, signal)),
       noReplay: await this.#whyNoReplay(archive, signal),

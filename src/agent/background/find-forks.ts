@@ -1,11 +1,10 @@
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
+import { hasSameName } from '../../backup/archive/piece-names.ts';
 import { isReceived } from '../../backup/catalog/ranking.ts';
-import { isSameChain } from '../../backup/pieces/coverage.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { withOwnSignal } from '../../base/time-limit.ts';
-import type { CommittedEnd } from '../../formats/history.ts';
-import { isSameHistory } from '../../health/history/ended-histories.ts';
+import { compareHistories, type CommittedEnd } from '../../formats/history.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 
 type Parts = Pick<AgentParts, 'archive' | 'catalog' | 'histories' | 'mesh' | 'call'>;
@@ -53,7 +52,8 @@ async function compareWith(
   const ended = histories.known?.ended ?? [];
   const end = ends.find(
     (each) =>
-      isSameChain(each, chain) && !ended.some((one) => isSameChain(one, each) && !isSameHistory(each, chain)),
+      compareHistories(each, chain) !== 'other' &&
+      !ended.some((one) => compareHistories(one, each) !== 'other' && !hasSameName(each, chain)),
   );
   return end === undefined || (await histories.compare(end, signal)) !== 'unknown';
 }

@@ -6,6 +6,7 @@ import { storeRestoredBase } from '../../backup/points/restored-base.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
+import { withoutEnded } from '../../formats/history.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { isLearnerWithoutSnapshots, voterOf, type LearnerParts } from '../parts/learner.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
@@ -143,7 +144,8 @@ function renewDoubtedBase(parts: Parts, archive: Archive): RepeatedJob {
   const step = async (signal: AbortSignal): Promise<void> => {
     const { chain, doubtedIndex: index = 0, renewedIndex = 0, isCurrent } = archive.state;
     if (isCurrent !== true || chain === undefined || index <= renewedIndex) return;
-    if ((await points.catalog.list()).some((each) => isBaseFrom(each, chain, index))) {
+    const present = withoutEnded(await points.catalog.list(), parts.histories.known?.ended ?? []);
+    if (present.some((each) => isBaseFrom(each, chain, index))) {
       archive.noteRenewed(chain, index);
       return;
     }

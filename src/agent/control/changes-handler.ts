@@ -1,5 +1,7 @@
+import { hasSameName } from '../../backup/archive/piece-names.ts';
+import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { chooseCluster } from '../../backup/changes/choose-cluster.ts';
-import { chooseRevisions, snapshotsOfHistory } from '../../backup/changes/choose-revisions.ts';
+import { chooseRevisions } from '../../backup/changes/choose-revisions.ts';
 import { WriteTimes } from '../../backup/changes/log-marks.ts';
 import {
   HistoryWalk,
@@ -7,10 +9,10 @@ import {
   type HistoryFile,
   type RouteToReplay,
 } from '../../backup/changes/walk-history.ts';
-import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
-import type { Chain } from '../../backup/points/log-chains.ts';
-import { firstTimeOf, routesOf } from '../../backup/points/point-bases.ts';
+import { chainsOf, sinceLastEnd, type Chain } from '../../backup/histories/group-files.ts';
+import { findHistory, recordsOfHost } from '../../backup/histories/map-histories.ts';
+import { lastTimeOf, routesOf } from '../../backup/points/point-bases.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
@@ -19,6 +21,7 @@ import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { ChangeRecord, ChangesQuery, ChangesResult, KeyChange } from '../../formats/changes.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
+import { compareHistories, historyIdOf } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { endedText } from '../../health/advice/history-problems.ts';
 import { gatherLog } from '../../recovery/sources/gather-log.ts';
@@ -51,15 +54,13 @@ async function listChanges(
   const onProblem = (problem: string): void => void problems.push(problem);
   const { clusterId, member, runningRevision }: Member =
     formerId === undefined ? await findMember(parts, points, onProblem, signal) : { clusterId: formerId };
-  const chains = await findChains(parts, formerId, onProblem, signal);
-  const pieces = chains[0]?.pieces ?? [];
-  const origin = originOf(parts, clusterId, pieces);
+  const chain = await findListed(parts, { clusterId, isFormer: formerId !== undefined }, onProblem, signal);
+  const [pieces, snapshots] = [chain?.pieces ?? [], sinceLastEnd(chain?.snapshots ?? [])];
   for (const each of parts.history.openHistories)
     onProblem(`the list lacks the writes of ${endedText(each)}`);
-  const snapshots = snapshotsOfHistory(await parts.catalog.list(), { clusterId, origin });
   const stored = snapshots.map((manifest) => fileOf(parts, manifest));
   const files = member === undefined ? stored : [member, ...stored];
-  const replays = replaysOf(routesOf(chains, snapshots));
+  const replays = replaysOf(routesOf(chain ? [chain] : [], snapshots));
   const { afterRevision, lastRevision } = await chooseRevisions({ pieces, snapshots }, query, signal);
   const knownRevision = runningRevision ?? Math.max(0, ...files.map(({ revision }) => revision));
   const possibleRevision =
@@ -85,16 +86,6 @@ async function listChanges(
     signal,
   ).run();
   return { followsLog: parts.archive !== undefined, restorable: restorableOf(stored, replays), problems };
-}
-
-function originOf(
-  { histories }: AgentParts,
-  clusterId: string | undefined,
-  pieces: readonly Piece[],
-): string | undefined {
-  const present = histories.known?.present;
-  return [...pieces, present].find((each) => each?.clusterId === clusterId && each?.origin !== undefined)
-    ?.origin;
 }
 
 function restorableOf(
@@ -151,27 +142,34 @@ async function findMember(
   }
 }
 
-/** Returns the chain of the member or of a former cluster, if there is one. */
-async function findChains(
+/** Returns the history of the member, or that of a former cluster which the restore replaced. */
+async function findListed(
   parts: AgentParts,
-  formerId: string | undefined,
+  { clusterId, isFormer }: { readonly clusterId: string | undefined; readonly isFormer: boolean },
   onProblem: (problem: string) => void,
   signal: AbortSignal,
-): Promise<Chain<Piece>[]> {
-  const { archive } = parts;
+): Promise<Chain<Piece> | undefined> {
+  const { archive, catalog, history } = parts;
   await archive?.lookNow(signal);
-  const { chains, silent } = await gatherLog(sourcesOf(parts), {}, signal);
+  const { pieces, silent } = await gatherLog(sourcesOf(parts), {}, signal);
   if (archive !== undefined)
     for (const { name, problem } of silent) onProblem(`cannot read the log of ${name}: ${problem}`);
-  // The restore replaced the last history of the former cluster.
-  const former = chains
-    .filter(({ clusterId }) => clusterId === formerId)
-    .sort((a, b) => firstTimeOf(b) - firstTimeOf(a));
-  if (formerId !== undefined) return former.slice(0, 1);
-  const own = archive?.state.chain;
-  const current = chains.filter(({ relation }) => relation === 'current');
-  const chain = current.find(({ pieces }) => own === undefined || pieces.every((p) => isSameChain(p, own)));
-  return chain === undefined ? [] : [chain];
+  const snapshots = (await catalog.list()).filter(canBeLatest);
+  const own = chainsOf({ snapshots, pieces }, recordsOfHost(history.record)).filter(
+    (chain) => chain.clusterId === clusterId,
+  );
+  const present = archive?.state.chain ?? history.record.histories?.present;
+  if (isFormer || present === undefined || present.clusterId !== clusterId)
+    return own.toSorted((a, b) => (lastTimeOf(b) ?? 0) - (lastTimeOf(a) ?? 0)).at(0);
+  const ended = history.record.histories?.ended ?? [];
+  return (
+    findHistory(own, historyIdOf(present)) ??
+    own.find(
+      (chain) =>
+        compareHistories(chain, present) === 'unknown' &&
+        !ended.some((each) => hasSameName(each, { ...present, origin: chain.origin })),
+    )
+  );
 }
 
 function fileOf({ catalog }: AgentParts, manifest: SnapshotManifest): HistoryFile {

@@ -1,17 +1,18 @@
 import { readEnd } from '../../backup/archive/compare-end.ts';
+import { chainsOf, highestRevisionOf } from '../../backup/histories/group-files.ts';
+import { findHistory, recordsOfHost } from '../../backup/histories/map-histories.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
 import type { ControlResult } from '../../formats/control.ts';
 import {
   historyIdOf,
-  namesOtherHistory,
   openHistories,
   withoutEnded,
   type EndedHistory,
   type KnownHistories,
 } from '../../formats/history.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { mergeEnded, recordOfEnd } from '../../health/history/ended-histories.ts';
+import { recordOfEnd } from '../../health/history/ended-histories.ts';
 import { viewStore } from '../../recovery/sources/view-store.ts';
 import { announceHistory } from '../background/watch-histories.ts';
 import type { ControlHandlers, ControlContext } from '../http/control-handlers.ts';
@@ -70,20 +71,23 @@ async function requireQuorum({ histories, clock }: AgentParts, signal: AbortSign
 
 /** Returns the other histories of the cluster ID that new hosts know only from snapshots. */
 async function findUnrecorded(
-  { offsite, catalog, clock }: AgentParts,
+  { offsite, catalog, clock, history }: AgentParts,
   { present, ended }: KnownHistories,
   signal: AbortSignal,
 ): Promise<EndedHistory[]> {
   const { copies } = await viewStore({ store: offsite?.context, identities: [], signal }, { by: 'now' });
   const at = new Date(clock.now()).toISOString();
-  return mergeEnded(
-    withoutEnded([...(await catalog.list()), ...copies], ended)
-      .filter((each) => each.clusterId === present.clusterId && namesOtherHistory(each, { history: present }))
-      .map(({ history, revision }) => ({
-        ...recordOfEnd({ ...present, origin: history?.origin, revision }, present, at),
-        sinceAt: at,
-      })),
-  );
+  const snapshots = withoutEnded([...(await catalog.list()), ...copies], ended);
+  const chains = chainsOf({ snapshots, pieces: [] }, recordsOfHost(history.record));
+  const own = findHistory(chains, historyIdOf(present));
+  return chains
+    .filter((each) => each.clusterId === present.clusterId && own !== each)
+    .filter(({ origin }) => (origin === undefined ? own !== undefined : present.origin !== undefined))
+    .map((each) => ({
+      ...recordOfEnd({ ...present, origin: each.origin, revision: highestRevisionOf(each) }, present, at),
+      // Only a history without an origin needs its times to find its files.
+      ...(each.origin !== undefined && { sinceAt: at }),
+    }));
 }
 
 /** Stores a snapshot that names the choice, because new hosts have only the store to tell. */

@@ -1,6 +1,6 @@
 import { repeat, type LoopTools } from '../../base/repeat.ts';
 import { withinTime } from '../../base/within-time.ts';
-import { withoutEnded, type SnapshotClaim } from '../../formats/history.ts';
+import { withoutEnded, type HistoryClaim } from '../../formats/history.ts';
 import type { HostVitals } from '../../formats/host-vitals.ts';
 import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
@@ -127,7 +127,7 @@ export class Protection {
   }
 
   /** The index and the revision of a copy from an ended history say nothing about the member. */
-  #ofPresentHistory<S extends SnapshotClaim>(copy: S | undefined): S | undefined {
+  #ofPresentHistory<S extends HistoryClaim>(copy: S | undefined): S | undefined {
     return copy && withoutEnded([copy], this.#parts.histories.known?.ended ?? [])[0];
   }
 

@@ -2,9 +2,12 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { Catalog } from '../../backup/catalog/catalog.ts';
 import { etcdReserveBytes, type EtcdOnDisk } from '../../backup/catalog/etcd-reserve.ts';
+import type { Alarms } from '../../backup/catalog/find-latest.ts';
+import { readAlarms } from '../../backup/catalog/read-alarms.ts';
 import { SnapshotDirectory } from '../../backup/catalog/snapshot-directory.ts';
 import { VerificationQueue } from '../../backup/catalog/verification-queue.ts';
 import { openVerifier } from '../../backup/catalog/verifier.ts';
+import { latestOnHost } from '../../backup/histories/latest-on-host.ts';
 import { copiedLogAdder } from '../../backup/take/add-log-entries.ts';
 import { MemberAgreement } from '../../backup/take/member-agreement.ts';
 import { createBackup, type Backup, type BackupOptions } from '../../backup/take/take-snapshot.ts';
@@ -63,10 +66,13 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     etcd.close();
   });
   const reservedBytes = (): Promise<number> => etcdReserveBytes(etcdOnDisk(config, etcd), snapshots.path);
+  const alarmsOfMember = (): Promise<Alarms | undefined> => readAlarms(verifier, config.etcd.dataDir);
   const catalog = new Catalog(snapshots, {
     retention: retentionSettings(config),
     reservedBytes,
     lineage: (manifest) => history.relationOf(manifest),
+    latestOf: async (manifests, place) =>
+      latestOnHost(manifests, { record: history.record, alarms: await alarmsOfMember(), place }),
     agent: config.agent.name,
     clock,
     verifier,
@@ -107,6 +113,7 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     verifier,
     verifications,
     applyLog,
+    alarmsOfMember,
     catalog,
     history,
     supervisor,

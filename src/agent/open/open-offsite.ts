@@ -1,3 +1,4 @@
+import { recordsOfHost } from '../../backup/histories/map-histories.ts';
 import { keepAgentsEndorsed } from '../../backup/offsite/endorse-agents.ts';
 import { exchangeClaims } from '../../backup/offsite/exchange-claims.ts';
 import { keepCopyNew, type CopyState } from '../../backup/offsite/keep-copy-new.ts';
@@ -21,7 +22,19 @@ type Parts = LocalParts &
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export async function openOffsite(
-  { config, catalog, clock, etcd, history, operations, agentList, signerList, call, log }: Parts,
+  {
+    config,
+    catalog,
+    clock,
+    etcd,
+    history,
+    alarmsOfMember,
+    operations,
+    agentList,
+    signerList,
+    call,
+    log,
+  }: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Promise<Offsite | undefined> {
@@ -49,6 +62,8 @@ export async function openOffsite(
     findings: {},
     identity: { self: agent.name, ...mesh, signers: () => signerList.signers },
     lineage: (manifest) => history.relationOf(manifest),
+    records: () => recordsOfHost(history.record),
+    alarmsOfMember,
     recipients: offsite.encryptTo,
     ...(offsite.throttle
       ? { openThrottle: (isUrgent) => throttleDuringWrites({ etcd, clock, isUrgent }) }

@@ -1,12 +1,11 @@
 import { chainOfLog } from '../../backup/archive/choose-start.ts';
 import { compareEnd } from '../../backup/archive/compare-end.ts';
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
-import { chainOf, madeUpOrigin } from '../../backup/archive/piece-names.ts';
+import { chainOf, hasSameName, madeUpOrigin } from '../../backup/archive/piece-names.ts';
 import { isEtcd34, logStartOf } from '../../backup/catalog/base-index.ts';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { isReceived } from '../../backup/catalog/ranking.ts';
-import { isSameChain } from '../../backup/pieces/coverage.ts';
 import type { AppliedEntries } from '../../backup/take/backup-context.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -18,9 +17,8 @@ import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readOrigin } from '../../etcd/wal/read-beginning.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import {
-  claimOfSnapshot,
+  compareHistories,
   historyIdOf,
-  isOfEnded,
   withoutEnded,
   type CommittedEnd,
   type EndComparison,
@@ -35,7 +33,6 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
 import {
   historiesAfter,
-  isSameHistory,
   mergeEnded,
   originToAdopt,
   recordOfEnd,
@@ -146,7 +143,7 @@ export class HistoryWatch {
       if (origin === undefined) return { ...known, ended: mergeEnded(known.ended, peer.ended) };
       // Other hosts and the store can have files with the former name. They are no other history.
       const isAlias =
-        known.present.origin !== undefined && !peer.ended.some((each) => isSameHistory(each, known.present));
+        known.present.origin !== undefined && !peer.ended.some((each) => hasSameName(each, known.present));
       const former = isAlias
         ? [{ ...this.#endOf(known.present, 0), sinceAt: this.#now, isAccepted: true }]
         : [];
@@ -165,7 +162,7 @@ export class HistoryWatch {
     if (found !== 'unknown') return found;
     // Another comparison can have found the fork meanwhile.
     await this.observe(signal);
-    return this.known?.ended.some((each) => isSameHistory(each, end)) === true ? 'forked' : found;
+    return this.known?.ended.some((each) => hasSameName(each, end)) === true ? 'forked' : found;
   }
 
   /** Begins a new history, because the cluster lacks an entry that the store or a peer has. */
@@ -173,7 +170,7 @@ export class HistoryWatch {
     await this.observe(AbortSignal.timeout(LOOK_TIMEOUT_MS));
     await this.#change(async (known) => {
       const { present } = known;
-      if (!isSameChain(present, end)) return known;
+      if (compareHistories(present, end) === 'other') return known;
       const ended = mergeEnded(known.ended, [this.#endOf(end, end.revision)]);
       const hasOwnName = present.origin !== undefined && end.origin === undefined;
       return { present: hasOwnName ? present : await this.#rename(known, madeUpOrigin()), ended };
@@ -201,7 +198,7 @@ export class HistoryWatch {
   }
 
   #isRecorded(chain: ChainId): boolean {
-    return isSameHistory(chain, this.known?.present);
+    return hasSameName(chain, this.known?.present);
   }
 
   async #observe(signal: AbortSignal): Promise<boolean> {
@@ -288,11 +285,11 @@ export class HistoryWatch {
   /** Marks the last snapshots of each new ended history first, so that retention keeps them. */
   async #record({ present, ended: all }: KnownHistories): Promise<void> {
     const { catalog, history, log } = this.#parts;
-    const ended = all.filter((each) => !isSameHistory(each, present));
-    const isNew = (one: EndedHistory): boolean => !this.known?.ended.some((each) => isSameHistory(each, one));
+    const ended = all.filter((each) => !hasSameName(each, present));
+    const isNew = (one: EndedHistory): boolean => !this.known?.ended.some((each) => hasSameName(each, one));
     for (const one of ended.filter((each) => each.revision > 1 && isNew(each))) {
       const own = (await catalog.list()).filter(
-        (each) => !isPointSnapshot(each) && each.grade !== 'failed' && isOfEnded(claimOfSnapshot(each), one),
+        (each) => !isPointSnapshot(each) && each.grade !== 'failed' && compareHistories(each, one) === 'same',
       );
       for (const last of new Set([own[0], own.find(canBeLatest)]))
         if (last !== undefined) await catalog.recordHistory(last.id, { endsHistory: true });

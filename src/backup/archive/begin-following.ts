@@ -6,12 +6,13 @@ import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { listSegments } from '../../etcd/wal/segments.ts';
 import { WalCursor } from '../../etcd/wal/wal-cursor.ts';
 import type { LineageRecord, Generation } from '../../formats/generation.ts';
+import { ENDED_WITHOUT_ORIGIN } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 import { damagedLog, indexOfLink, linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { isOfLog } from './ask-member.ts';
 import { ChainAppender, type AppenderParts, type ChainStart } from './chain-appender.ts';
 import { chainToContinue, firstIndexOf, newChain, type LogExtent } from './choose-start.ts';
-import { chainName, chainOf, madeUpOrigin } from './piece-names.ts';
+import { chainOf, hasSameName, madeUpOrigin } from './piece-names.ts';
 import { endMsOf, type LocalBase } from './piece-retention.ts';
 
 /** A position in the member's log, and the chain of pieces that gets the entries from there. */
@@ -50,7 +51,7 @@ export async function beginFollowing(
   const stored = chainToContinue(await parts.pieces.list(), log);
   const last = stored?.at(-1);
   const start =
-    last === undefined || (ended !== undefined && chainName(last) === chainName(ended))
+    last === undefined || hasSameName(last, ended)
       ? await startChain(parts, { log, status, segments: segments.map(({ firstIndex }) => firstIndex) }, last)
       : await continueChain(parts, last, signal);
   const cursor = new WalCursor(walDir, segments, start.fromIndex);
@@ -69,7 +70,8 @@ async function startChain(
   const isOfCluster = ({ clusterId }: ChainId): boolean => clusterId === log.clusterId;
   // Only snapshots after the stored pieces count as bases. Older ones are of an earlier history.
   const knownMs = endMsOf((await pieces.list()).filter(isOfCluster)) || undefined;
-  if (ended !== undefined && ended.origin === undefined) await writer.label(chainOf(ended), madeUpOrigin());
+  if (ended !== undefined && ended.origin === undefined)
+    await writer.label(chainOf(ended), madeUpOrigin(ENDED_WITHOUT_ORIGIN));
   const { generations, histories } = lineage();
   const known = { pieces: await pieces.list(), histories, followsEnd: ended !== undefined };
   const chain = newChain(known, log, madeUpOrigin());

@@ -1,7 +1,7 @@
+import { compareHistories } from '../../formats/history.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { logStartOf } from '../catalog/base-index.ts';
-import { isSameChain } from '../pieces/coverage.ts';
 import { continuationOf, holeText, withinReadLimit } from './find-hole.ts';
 import type { StoredPieces } from './stored-pieces.ts';
 
@@ -22,7 +22,7 @@ export async function findDamagedPiece(
 ): Promise<string | undefined> {
   const { afterIndex } = logStartOf(base);
   const needed = (await stored.list())
-    .filter((piece) => isSameChain(piece, chain) && piece.lastIndex > afterIndex)
+    .filter((piece) => compareHistories(piece, chain) !== 'other' && piece.lastIndex > afterIndex)
     .sort((a, b) => a.firstIndex - b.firstIndex);
   const toRead = new Set(readsPieces ? withinReadLimit(needed) : []);
   for (const [place, piece] of needed.entries()) {

@@ -1,7 +1,6 @@
-import type { KnownHistories } from '../../formats/history.ts';
+import { compareHistories, hasMadeUpOrigin, type KnownHistories } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import { isSameChain } from '../pieces/coverage.ts';
-import { chainName, chainOf, hasMadeUpOrigin } from './piece-names.ts';
+import { chainName, chainOf } from './piece-names.ts';
 import { chainsIn, type LocalBase } from './piece-retention.ts';
 
 // Chooses the chain and the entry at which the agent begins to follow a log. Pure.
@@ -9,7 +8,7 @@ import { chainsIn, type LocalBase } from './piece-retention.ts';
 /** Returns the pieces that the member's log can continue. Only a comparison of their last entry proves that it does. */
 export function chainToContinue(pieces: readonly PieceSummary[], log: ChainId): PieceSummary[] | undefined {
   const mayFit = (piece: PieceSummary): boolean =>
-    piece.clusterId === log.clusterId && (isSameChain(piece, log) || hasMadeUpOrigin(piece));
+    piece.clusterId === log.clusterId && (compareHistories(piece, log) !== 'other' || hasMadeUpOrigin(piece));
   return chainsIn(pieces.filter(mayFit)).at(-1);
 }
 

@@ -1,7 +1,6 @@
 import { collect } from '../../base/batches.ts';
-import type { CommittedEnd, EndComparison } from '../../formats/history.ts';
+import { compareHistories, type CommittedEnd, type EndComparison } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
-import { isSameChain } from '../pieces/coverage.ts';
 import { areInConflict } from '../pieces/log-block.ts';
 import type { LogSource, Piece } from '../pieces/log-source.ts';
 import { readChain } from '../pieces/read-chain.ts';
@@ -45,5 +44,7 @@ export async function compareEnd(
   await archive.lookNow(signal);
   const { chain, isCurrent } = archive.state;
   if (await has()) return 'has';
-  return isCurrent === true && chain !== undefined && isSameChain(chain, end) ? 'forked' : 'unknown';
+  return isCurrent === true && chain !== undefined && compareHistories(chain, end) !== 'other'
+    ? 'forked'
+    : 'unknown';
 }

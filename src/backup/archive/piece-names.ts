@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { MADE_UP_ORIGIN } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 
 // A chain is a directory, and the name of a closed piece is its summary. So a list reads no piece.
@@ -6,15 +7,10 @@ import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 const CHAIN = /^([0-9a-f]{16})(?:-([0-9a-f]{64}))?$/;
 const CLOSED = /^(\d{16})-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})-(\d{1,16})\.piece$/;
 const OPEN = /^(\d{16})\.open$/;
-const MADE_UP = 'f'.repeat(16);
 
-/** Returns an origin for a history that etcd's log does not tell apart from another one. */
-export function madeUpOrigin(): string {
-  return MADE_UP + randomBytes(24).toString('hex');
-}
-
-export function hasMadeUpOrigin({ origin }: ChainId): boolean {
-  return origin?.startsWith(MADE_UP) === true;
+/** Returns a new origin. @param beginning - `MADE_UP_ORIGIN` or `ENDED_WITHOUT_ORIGIN`. */
+export function madeUpOrigin(beginning = MADE_UP_ORIGIN): string {
+  return beginning + randomBytes((64 - beginning.length) / 2).toString('hex');
 }
 
 export function chainOf({ clusterId, origin }: ChainId): ChainId {
@@ -23,6 +19,11 @@ export function chainOf({ clusterId, origin }: ChainId): ChainId {
 
 export function chainName({ clusterId, origin }: ChainId): string {
   return origin === undefined ? clusterId : `${clusterId}-${origin}`;
+}
+
+/** Whether two chains or records have one name. Unlike `compareHistories`, it reads no missing origin as unknown. */
+export function hasSameName(one: ChainId, other: ChainId | undefined): boolean {
+  return other !== undefined && chainName(one) === chainName(other);
 }
 
 export function parseChainName(name: string): ChainId | undefined {

@@ -1,8 +1,8 @@
-import { isOfEnded, type EndedHistory } from '../../formats/history.ts';
+import { compareHistories, type EndedHistory } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf } from '../catalog/base-index.ts';
-import { basesOf, claimOfPiece, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { chainName } from './piece-names.ts';
 
 // Which pieces and bases a host keeps. Pure.
@@ -102,7 +102,7 @@ function stretchesIn(pieces: readonly PieceSummary[]): Stretch[] {
 
 function heldEndOf(chain: readonly PieceSummary[], facts: RetentionFacts): PieceSummary[] {
   const isHeld = (piece: PieceSummary): boolean =>
-    (facts.held ?? []).some((ended) => isOfEnded(claimOfPiece(piece), ended));
+    (facts.held ?? []).some((ended) => compareHistories(piece, ended) === 'same');
   if (!chain.some(isHeld)) return [];
   const baseIndex = Math.max(
     0,

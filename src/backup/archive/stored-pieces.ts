@@ -4,8 +4,8 @@ import { AgentError } from '../../base/agent-error.ts';
 import { lookAt } from '../../base/directory-access.ts';
 import { namesIn } from '../../base/files/directories.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import { isSameChain } from '../pieces/coverage.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 import { encodeHeader, extendedBy, readPiece, type PieceExtent } from '../pieces/piece-file.ts';
@@ -104,9 +104,10 @@ export class StoredPieces implements LogSource {
   /** Yields the stored blocks of a chain that end after `index`. See `LogArchive`. */
   async *blocksAfter(chain: ChainId, index: number, signal: AbortSignal): AsyncGenerator<LogBlock> {
     const own = this.open?.summary;
-    const isOpenEnough = own !== undefined && isSameChain(own, chain) && own.firstIndex <= index + 1;
+    const isOpenEnough =
+      own !== undefined && compareHistories(own, chain) !== 'other' && own.firstIndex <= index + 1;
     const pieces = (isOpenEnough ? [own] : await this.list())
-      .filter((piece) => isSameChain(piece, chain))
+      .filter((piece) => compareHistories(piece, chain) !== 'other')
       .sort((a, b) => a.firstIndex - b.firstIndex);
     let reached = index;
     for (const piece of pieces) {

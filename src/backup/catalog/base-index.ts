@@ -1,4 +1,4 @@
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest } from './grade.ts';
@@ -29,14 +29,12 @@ export function hasExactIndex({ history }: SnapshotManifest): boolean {
   return history?.index !== undefined && history.lastIndex === undefined;
 }
 
-/** Whether a snapshot names the history of a chain, or none. */
-export function isInHistory(manifest: SnapshotManifest, chain: ChainId): boolean {
-  return manifest.clusterId === chain.clusterId && !namesOtherHistory(manifest, { history: chain });
-}
-
-/** Whether a snapshot can be a base of a chain, at this entry or later. */
+/**
+ * Whether a snapshot can be a base of a chain, at this entry or later. One without an origin can, so
+ * leave out those of ended histories first.
+ */
 export function isBaseFrom(manifest: SnapshotManifest, chain: ChainId, index: number): boolean {
-  return isInHistory(manifest, chain) && (baseIndexOf(manifest) ?? -Infinity) >= index;
+  return compareHistories(manifest, chain) !== 'other' && (baseIndexOf(manifest) ?? -Infinity) >= index;
 }
 
 /** Whether a snapshot is the first base of a restored cluster. No other copy has an index. */

@@ -51,6 +51,8 @@ export interface CatalogSettings {
   readonly addLog?: AddLog;
   /** The relation of a snapshot to the current cluster. Without it, only the revision orders snapshots. */
   readonly lineage?: (manifest: SnapshotManifest) => Lineage;
+  /** Returns what `latest` means. Default: `findLatest`, which knows of no histories. */
+  readonly latestOf?: (newestFirst: readonly SnapshotManifest[], place: string) => Promise<SnapshotManifest>;
   /** Which snapshots to keep. Default: the newest 24, and the newest from another host. */
   readonly retention?: Pick<RetentionRule, 'keep' | 'keepReceived'>;
   /** Returns the space that must stay free for etcd in the snapshot directory. Default: none. */
@@ -133,7 +135,7 @@ export class Catalog {
     });
   }
 
-  /** Returns the snapshot that `latest` means, which is never a disputed one. */
+  /** Returns the first snapshot that is verified, not disputed, and no point in time. */
   async newestVerified(): Promise<SnapshotManifest | undefined> {
     return (await this.list()).find(canBeLatest);
   }
@@ -143,7 +145,8 @@ export class Catalog {
    * @throws {AgentError} `SNAPSHOT_UNKNOWN`; `STATE_DAMAGED` or `FORMAT_TOO_NEW` if the manifest cannot be read.
    */
   async get(which: string): Promise<SnapshotManifest> {
-    if (which === 'latest') return findLatest(await this.list(), 'on this host');
+    const { latestOf = findLatest } = this.#settings;
+    if (which === 'latest') return await latestOf(await this.list(), 'on this host');
     const entry = await this.#snapshots.read(which);
     if (entry === undefined) throw unknownSnapshot(which);
     if ('manifest' in entry) return this.#withUnrecorded(entry.manifest);

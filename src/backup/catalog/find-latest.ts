@@ -4,14 +4,43 @@ import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { canBeLatest, isVerified } from './grade.ts';
 
+export type Alarms = readonly SnapshotManifest['alarms'][number][];
+
+/** Returns why a snapshot can have wrong keys, as a clause. */
+export type DoubtOf = (manifest: SnapshotManifest) => string | undefined;
+
 /**
- * Returns the snapshot that `latest` means.
+ * Doubts all snapshots of a member that the alarm CORRUPT names, because its damage is older than the
+ * alarm. Without the alarms of a member, the newest snapshot of each cluster tells.
+ */
+export function corruptionTest(
+  snapshots: readonly SnapshotManifest[],
+  ofMembers: Alarms | undefined,
+): DoubtOf {
+  const byTime = snapshots
+    .filter((each) => !isPointSnapshot(each))
+    .sort((a, b) => a.takenAt.localeCompare(b.takenAt));
+  const newest = new Map(byTime.map(({ clusterId, alarms }) => [clusterId, alarms]));
+  return ({ clusterId, memberId }) =>
+    (ofMembers ?? newest.get(clusterId) ?? []).some(
+      (each) => each.alarm === 'CORRUPT' && each.memberId === memberId,
+    )
+      ? `the alarm CORRUPT has named its member ${memberId ?? ''} since`
+      : undefined;
+}
+
+/**
+ * Returns the snapshot that `latest` means among those of one history.
  *
  * @param place - Where the snapshots are, for the error: `on this host`.
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`
  */
-export function findLatest(newestFirst: readonly SnapshotManifest[], place: string): SnapshotManifest {
-  const latest = newestFirst.find(canBeLatest);
+export function findLatest(
+  newestFirst: readonly SnapshotManifest[],
+  place: string,
+  doubtOf: DoubtOf = () => undefined,
+): SnapshotManifest {
+  const latest = newestFirst.find((each) => canBeLatest(each) && doubtOf(each) === undefined);
   if (latest !== undefined) return latest;
   const verified = newestFirst.filter(isVerified);
   const [point, disputed] = [verified[0], verified.find((manifest) => !isPointSnapshot(manifest))];
@@ -24,7 +53,7 @@ export function findLatest(newestFirst: readonly SnapshotManifest[], place: stri
     'SNAPSHOT_UNKNOWN',
     disputed === undefined
       ? `none of the ${newestFirst.length} snapshot(s) ${place} is verified`
-      : `${onlyDisputed(disputed, `verified snapshots ${place}`)}. To use it anyway, repeat the command with ${disputed.id} as the snapshot`,
+      : `${onlyDisputed(disputed, `verified snapshots ${place}`, disputeOf(disputed) ?? doubtOf(disputed))}. To use it anyway, repeat the command with ${disputed.id} as the snapshot`,
   );
 }
 

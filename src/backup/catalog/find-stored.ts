@@ -1,8 +1,8 @@
 import { AgentError } from '../../base/agent-error.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { findLatest } from './find-latest.ts';
-import { newestFirst, type SnapshotOrder } from './ranking.ts';
 import type { SnapshotDirectoryReader, SnapshotEntry } from './snapshot-directory.ts';
+
+type LatestOf = (manifests: readonly SnapshotManifest[], place: string) => Promise<SnapshotManifest>;
 
 export interface StoredSnapshot {
   readonly id: string;
@@ -16,17 +16,16 @@ export interface StoredSnapshot {
  * Finds a stored snapshot without asking the agent.
  *
  * @param which - An ID, or `latest` for the newest verified snapshot.
- * @param order - Reads what decides which snapshot is the newest. Called for `latest` only.
+ * @param latestOf - Called for `latest` only, with all snapshots that have a manifest.
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`. Rejects with the file system's error if the directory
  *   cannot be read.
  */
 export async function findStored(
   snapshots: SnapshotDirectoryReader,
   which: string,
-  order: () => Promise<SnapshotOrder>,
+  latestOf: LatestOf,
 ): Promise<StoredSnapshot> {
-  const entry =
-    which === 'latest' ? await newestVerified(snapshots, await order()) : await snapshots.read(which);
+  const entry = which === 'latest' ? await newestVerified(snapshots, latestOf) : await snapshots.read(which);
   if (entry === undefined) {
     throw new AgentError(
       'SNAPSHOT_UNKNOWN',
@@ -42,10 +41,10 @@ export async function findStored(
 
 async function newestVerified(
   snapshots: SnapshotDirectoryReader,
-  order: SnapshotOrder,
+  latestOf: LatestOf,
 ): Promise<SnapshotEntry> {
   const entries = (await snapshots.list()).filter((entry) => entry.state === 'readable');
   const manifests = entries.map(({ manifest }) => manifest);
-  const manifest = findLatest(newestFirst(manifests, order), `in ${snapshots.path}`);
+  const manifest = await latestOf(manifests, `in ${snapshots.path}`);
   return { state: 'readable', id: manifest.id, manifest };
 }

@@ -1,5 +1,5 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import { isPointSnapshot, pointRecordOf } from '../../formats/point-snapshot.ts';
 import { isDisputed } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -207,7 +207,7 @@ function findHighest(newestFirst: readonly SnapshotManifest[]): Set<string> {
   for (const manifest of manifests) {
     // The newest snapshot names the present history. `endsHistory` keeps the end of each other one.
     const newest = manifests.find(({ clusterId }) => clusterId === manifest.clusterId) ?? manifest;
-    if (namesOtherHistory(manifest, newest)) continue;
+    if (compareHistories(manifest, newest) === 'other') continue;
     const cluster = manifest.clusterId ?? 'unknown';
     for (const key of isVerified(manifest) ? [cluster, `${cluster} verified`] : [cluster]) {
       if (manifest.revision > (highest.get(key)?.revision ?? -1)) highest.set(key, manifest);

@@ -1,8 +1,6 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
-import type { HistoryClaim } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { undatedKind } from '../catalog/dates.ts';
-import { canBeLatest } from '../catalog/grade.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { revisionAround, SECOND_MS, timeOfMark, type Mark } from './log-marks.ts';
 
@@ -14,21 +12,6 @@ export interface Times {
 export interface DatedSources {
   readonly pieces: readonly Piece[];
   readonly snapshots: readonly SnapshotManifest[];
-}
-
-/** Returns the snapshots that have the history of the present cluster. */
-export function snapshotsOfHistory(
-  manifests: readonly SnapshotManifest[],
-  { clusterId, origin }: HistoryClaim,
-): SnapshotManifest[] {
-  const own = manifests.filter((each) => each.clusterId === clusterId);
-  // Without an origin, only the date tells whether a snapshot is from before a wipe.
-  const endedMs = Math.max(...own.filter(({ endsHistory }) => endsHistory).map(takenMsOf));
-  const fits = (each: SnapshotManifest): boolean =>
-    origin === undefined || each.history?.origin === undefined
-      ? takenMsOf(each) > endedMs
-      : each.history.origin === origin;
-  return own.filter((each) => canBeLatest(each) && fits(each));
 }
 
 /** Returns revisions between which all writes of a time are. Without marks, these can be many more. */

@@ -1,97 +1,87 @@
 import { AgentError } from '../../base/agent-error.ts';
-import {
-  claimOfSnapshot,
-  historyIdOf,
-  namesOtherHistory,
-  replacedHistoriesIn,
-} from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import { commandText, type NextCommand } from '../../formats/next-command.ts';
-import { isDisputed } from '../../formats/snapshot-dispute.ts';
+import { disputeOf, isDisputed } from '../../formats/snapshot-dispute.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { onlyDisputed } from '../catalog/find-latest.ts';
+import { corruptionTest, onlyDisputed, type Alarms, type DoubtOf } from '../catalog/find-latest.ts';
 import { isSameButForEnding } from '../catalog/snapshot-id.ts';
 import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
-import { findNewestCopy, writerOf, type NewestOfClusters } from './clusters-in-store.ts';
+import { mustChooseText } from '../histories/choice-text.ts';
+import { chooseHistory, type HistoryChoice, type HistoryWish } from '../histories/choose-history.ts';
+import { mapHistories, type StoreFacts } from '../histories/map-histories.ts';
+import { writerOf } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
 import type { OffsiteContext } from './offsite-context.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 
-interface Chooser extends Pick<OffsiteContext, 'lineage' | 'cluster' | 'recipients'> {
-  readonly claim: Pick<OffsiteContext['claim'], 'file'>;
+/** What the asking host knows. A recovery kit has only the first two. */
+type Chooser = Pick<OffsiteContext, 'lineage' | 'recipients' | 'records'> & {
+  readonly claim?: Pick<OffsiteContext['claim'], 'file'>;
+  /** See `readAlarms`. */
+  readonly alarms?: Alarms | undefined;
+};
+
+type Listed = Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>;
+
+/** Returns the usable copies, as the map of histories needs them. */
+export function storeFactsOf(
+  { copies }: Pick<Listed, 'copies'>,
+  { claim, alarms }: Pick<Chooser, 'claim' | 'alarms'>,
+): StoreFacts {
+  const doubtOf = doubtAmong(copies, alarms);
+  const usable = copies.filter((copy) => isUsable(copy) && doubtOf(copy.manifest) === undefined);
+  return {
+    copies: usable.map((copy) => ({
+      manifest: copy.manifest,
+      storedAtMs: copy.storedAtMs,
+      writerId: writerOf(copy),
+    })),
+    claim: claim?.file,
+  };
+}
+
+function doubtAmong(copies: Listed['copies'], alarms: Alarms | undefined): DoubtOf {
+  const trusted = copies.filter((copy) => isTrusted(copy) && copy.isFutureDated !== true);
+  return corruptionTest(
+    trusted.map(({ manifest }) => manifest),
+    alarms,
+  );
+}
+
+/** Chooses among the histories in the store alone. */
+export function chooseInStore(
+  { pieces = [], ...listed }: Pick<Listed, 'copies' | 'pieces'>,
+  chooser: Chooser,
+  by: HistoryWish['by'],
+): HistoryChoice {
+  const { lineage, records } = chooser;
+  const store = storeFactsOf(listed, chooser);
+  const map = mapHistories({ snapshots: [], pieces, lineage, records: records?.(), store });
+  return chooseHistory(map, { by, mayBeForeign: true });
 }
 
 /**
- * Returns the best usable copy. The history of this host orders its own copies, and `findNewestCopy` those of other
- * clusters.
+ * Returns the copy that `latest` means, and the choice that led to it.
  *
  * @throws {AgentError} `SNAPSHOT_UNKNOWN`, `FORMAT_TOO_NEW`
  */
-export function chooseLatest(
-  { copies, unusable, pieces }: Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>,
-  { lineage, recipients }: Pick<OffsiteContext, 'lineage' | 'recipients'>,
-): OffsiteCopy['manifest'] {
-  const usable = withoutReplaced(copies.filter(isUsable));
-  const [first] = usable;
-  if (first === undefined) refuseLatest({ copies, unusable });
-  const relation = lineage(first.manifest);
-  const others = relation === 'own' ? [] : usable.filter(({ manifest }) => lineage(manifest) === relation);
-  const { manifest } = preferRecipients(findNewestCopy(others, pieces)?.copy ?? first, usable, recipients);
-  const alike = usable.map((copy) => copy.manifest).filter((each) => lineage(each) === relation);
-  const rivals = newestOfHistories(alike, manifest.clusterId);
-  if (rivals.length < 2) return manifest;
-  throw new AgentError(
-    'SNAPSHOT_UNKNOWN',
-    severalHistoriesText(rivals, ({ id }) => fetchCommand(id)),
-  );
-}
-
-/** Returns the copies, except those of histories that an operator has given up. */
-function withoutReplaced(copies: readonly OffsiteCopy[]): OffsiteCopy[] {
-  const replaced = replacedHistoriesIn(copies.map(({ manifest }) => manifest));
-  const left = copies.filter(({ manifest }) => !replaced.has(historyIdOf(claimOfSnapshot(manifest))));
-  return left.length > 0 ? left : [...copies];
-}
-
-/** Returns the newest snapshot of each named history of a cluster ID that had a write. */
-export function newestOfHistories(
-  snapshots: readonly SnapshotManifest[],
-  clusterId: string | undefined,
-): SnapshotManifest[] {
-  const named = snapshots
-    .filter((each) => each.clusterId === clusterId && each.history?.origin !== undefined && each.revision > 1)
-    .sort((a, b) => a.revision - b.revision || a.takenAt.localeCompare(b.takenAt));
-  return [...new Map(named.map((each) => [each.history?.origin, each])).values()];
-}
-
-export function severalHistoriesText(
-  newest: readonly SnapshotManifest[],
-  commandFor: (manifest: SnapshotManifest) => NextCommand,
-): string {
-  const choices = newest.map(
-    (each) =>
-      `For history ${historyIdOf(claimOfSnapshot(each))} (revision ${each.revision}, last copy from ${each.takenAt}), run \`${commandText(commandFor(each))}\``,
-  );
-  return [
-    `the off-site store has ${newest.length} histories of this cluster, and nobody has chosen one`,
-    ...choices,
-  ].join('. ');
-}
-
-/**
- * Like `chooseLatest`, for an agent. New hosts with the old URLs, as kubeadm makes them, get the ID that the cluster had
- * before its first restore. So a host that has no claim to the store does not prefer the copies with its ID.
- */
-export function chooseLatestToFetch(
-  listed: Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>,
-  context: Chooser,
-): OffsiteCopy['manifest'] {
-  const latest = chooseLatest(listed, context);
-  const { location, clusterIds } = context.claim.file;
-  if (location !== undefined || clusterIds.length > 0) return latest;
-  const newest = findNewestOfAll(listed, context).copy?.manifest ?? latest;
-  return newest.revision > latest.revision ? newest : latest;
+export function findLatestCopy(
+  listed: Listed,
+  chooser: Chooser,
+): { readonly manifest: OffsiteCopy['manifest']; readonly choice: HistoryChoice } {
+  const choice = chooseInStore(listed, chooser, 'latest');
+  const { chosen, mustChoose } = choice;
+  if (mustChoose.length > 0)
+    throw new AgentError(
+      'SNAPSHOT_UNKNOWN',
+      mustChooseText(choice, ({ snapshot }) => fetchCommand(snapshot.id)),
+    );
+  const own = listed.copies.filter(({ manifest }) => chosen?.history.snapshots.includes(manifest));
+  const best = own.find(({ manifest }) => manifest === chosen?.snapshot);
+  if (best === undefined) refuseLatest(listed, doubtAmong(listed.copies, chooser.alarms));
+  return { manifest: preferRecipients(best, own, chooser.recipients).manifest, choice };
 }
 
 /** After a change of the keys or of the included files, the same data has several copies. */
@@ -113,18 +103,28 @@ export function hasAllDataOf(copy: SnapshotManifest, snapshot: SnapshotManifest)
   if (copy.sha256 === snapshot.sha256 && isSameButForEnding(copy.id, snapshot.id)) return true;
   // The cluster of an imported file is unknown.
   const isSameCluster = copy.clusterId !== undefined && copy.clusterId === snapshot.clusterId;
-  return isSameCluster && !namesOtherHistory(copy, snapshot) && hasAllOf(copy, snapshot);
+  // New hosts learn only from a copy that the operator has given up a history.
+  const hasChoice = (snapshot.history?.replaces ?? []).every((id) => copy.history?.replaces?.includes(id));
+  return (
+    isSameCluster && hasChoice && compareHistories(copy, snapshot) !== 'other' && hasAllOf(copy, snapshot)
+  );
 }
 
-function refuseLatest({ copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unusable'>): never {
+function refuseLatest({ copies, unusable }: Listed, doubtOf: DoubtOf): never {
   const newer = unusable.find(({ state }) => state === 'newer');
   if (newer !== undefined) refuseUnusable(unusable, newer.id);
   const trusted = copies.filter(isTrusted);
-  const disputed = trusted.find(({ manifest }) => isDisputed(manifest))?.manifest;
+  const disputed = trusted.find(
+    ({ manifest }) => (disputeOf(manifest) ?? doubtOf(manifest)) !== undefined,
+  )?.manifest;
   const future = trusted.find(({ isFutureDated }) => isFutureDated)?.manifest;
   const refuse = (found: string, id: string): AgentError =>
     new AgentError('SNAPSHOT_UNKNOWN', `${found}. To fetch it anyway: \`${commandText(fetchCommand(id))}\``);
-  if (disputed !== undefined) throw refuse(onlyDisputed(disputed, 'usable copies'), disputed.id);
+  if (disputed !== undefined)
+    throw refuse(
+      onlyDisputed(disputed, 'usable copies', disputeOf(disputed) ?? doubtOf(disputed)),
+      disputed.id,
+    );
   if (future !== undefined)
     throw refuse(`the best copy is dated in the future (${future.takenAt})`, future.id);
   const found = `none of the ${copies.length + unusable.length} copies is whole, verified and signed by a host of this cluster. \`lifeboat snapshot list --offsite\` shows why`;
@@ -133,34 +133,6 @@ function refuseLatest({ copies, unusable }: Pick<OffsiteCopies, 'copies' | 'unus
 
 export function fetchCommand(id: string): NextCommand {
   return { name: 'snapshot fetch', arg: id, options: { '--identity-file': 'PATH' } };
-}
-
-/**
- * Returns the newest data in the store, whatever cluster this host is in now. Leaves out what a restore
- * discarded. A cluster that began while this host owned the store is not its successor, but a rival.
- */
-export function findNewestOfAll(
-  { copies, pieces }: Pick<OffsiteCopies, 'copies' | 'pieces'>,
-  { lineage, claim, cluster, recipients }: Chooser,
-): Partial<NewestOfClusters> {
-  const kept = withoutReplaced(
-    copies.filter((copy) => isUsable(copy) && lineage(copy.manifest) !== 'discarded'),
-  );
-  const present = kept.filter(({ manifest }) => lineage(manifest) !== 'ended');
-  const usable = present.some(({ manifest }) => manifest.clusterId === cluster().id) ? present : kept;
-  const { clusterIds, createdAt } = claim.file;
-  const ownerSinceMs = clusterIds.includes(cluster().id ?? '') ? Date.parse(createdAt) : Infinity;
-  const earlier = new Set(usable.filter(({ storedAtMs }) => storedAtMs < ownerSinceMs).map(writerOf));
-  const isRival = (copy: OffsiteCopy): boolean =>
-    lineage(copy.manifest) === 'foreign' &&
-    !earlier.has(writerOf(copy)) &&
-    !clusterIds.includes(writerOf(copy) ?? '');
-  const newest = findNewestCopy(
-    usable.filter((copy) => !isRival(copy)),
-    pieces,
-  );
-  const rival = newest?.rival ?? usable.find(isRival);
-  return { ...(newest && { copy: preferRecipients(newest.copy, usable, recipients) }), rival };
 }
 
 /**
@@ -182,7 +154,7 @@ export function chooseCopy(
   throw new AgentError('COPY_UNSIGNED', `the copy of ${which}: ${copy.signatureProblem}`);
 }
 
-/** Returns all that the list knows about the result of `chooseLatest` or `chooseCopy`. */
+/** Returns all that the list knows about the result of `findLatestCopy` or `chooseCopy`. */
 export function listedCopy(
   { copies }: Pick<OffsiteCopies, 'copies'>,
   chosen: OffsiteCopy['manifest'],

@@ -4,13 +4,13 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { commandText } from '../../formats/next-command.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
 import { isSnapshotId, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { offerOf } from '../histories/choose-history.ts';
 import { openSealed } from '../sealing/sealed-file.ts';
 import {
   chooseCopy,
-  chooseLatestToFetch,
   fetchCommand,
+  findLatestCopy,
   findNewerUnusable,
-  findNewestOfAll,
   listedCopy,
   revisionInId,
   unreadCopiesIn,
@@ -47,6 +47,8 @@ export interface FetchedCopy {
   readonly unusableId?: string;
   /** For `latest`: another cluster that stored copies at the same time. */
   readonly otherClusterId?: string;
+  /** For `latest`: the best copy of each other history that has writes. */
+  readonly otherIds?: string[];
 }
 
 /** The list has worked, so an error of the store can be about this one file. */
@@ -74,7 +76,10 @@ export async function fetchCopy(
   const listed = await (isLatest
     ? listCopiesForLatest(context, options.signal)
     : listCopies(context, options.signal, isSnapshotId(which) ? which : undefined));
-  const copy = isLatest ? chooseLatestToFetch(listed, context) : chooseCopy(listed, which);
+  const latest = isLatest
+    ? findLatestCopy(listed, { ...context, alarms: await context.alarmsOfMember?.() })
+    : undefined;
+  const copy = latest?.manifest ?? chooseCopy(listed, which);
   if (isLatest) requireNoNewerUnread(listed, copy);
   options.onProgress({ phase: 'waiting for another download' });
   try {
@@ -83,7 +88,7 @@ export async function fetchCopy(
       if (snapshot.wasNotRead) return snapshot;
       return { ...snapshot, ...(await fetchFiles(context, listedCopy(listed, copy), identities, options)) };
     });
-    return { ...fetched, ...(isLatest ? notesOnLatest(context, listed, copy) : {}) };
+    return { ...fetched, ...(latest && notesOnLatest(context, listed, latest)) };
   } catch (error) {
     throw withOtherCopy(error, listed, copy.id);
   }
@@ -121,21 +126,20 @@ async function fetchFiles(
 }
 
 function notesOnLatest(
-  context: OffsiteContext,
+  { lineage }: OffsiteContext,
   listed: OffsiteCopies,
-  latest: SnapshotManifest,
+  { manifest, choice }: ReturnType<typeof findLatestCopy>,
 ): Omit<FetchedCopy, 'manifest'> {
-  const { copy, rival } = findNewestOfAll(listed, context);
-  const higherId =
-    copy !== undefined && copy.manifest.revision > latest.revision ? copy.manifest.id : undefined;
-  const unusableId = findNewerUnusable(listed, latest);
-  const otherClusterId = (rival && [rival, copy])
-    ?.map((each) => each?.manifest.clusterId)
-    .find((id) => id !== latest.clusterId);
+  const { higher, secondClusterId: otherClusterId, passedOver } = choice;
+  const unusableId = findNewerUnusable(listed, manifest);
+  const otherIds = passedOver
+    .filter(({ clusterId }) => ![higher?.clusterId, otherClusterId].includes(clusterId))
+    .flatMap((history) => offerOf(history, lineage)?.snapshot.id ?? []);
   return {
-    ...(higherId && { higherId }),
+    ...(higher && { higherId: higher.id }),
     ...(unusableId && { unusableId }),
     ...(otherClusterId && { otherClusterId }),
+    ...(otherIds.length > 0 && { otherIds }),
   };
 }
 

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
-import { namesOtherHistory } from '../../formats/history.ts';
+import { originOf } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf, isBaseFrom, isRestoredBase } from '../catalog/base-index.ts';
 import { isForRecipients } from './copy-recipients.ts';
@@ -8,6 +8,7 @@ import { isUsable } from './list-copies.ts';
 import type { LogUploader, UploaderContext } from './log-uploader.ts';
 import type { ChainUpload } from './log/chain-upload.ts';
 import { lookAtStore } from './look-at-store.ts';
+import { canBeOf } from './offsite-context.ts';
 import { hasLostData } from './protect-copies.ts';
 import { pushCopy } from './push-copy.ts';
 
@@ -85,12 +86,15 @@ async function findOrStoreBase(context: BaseContext, need: Need, signal: AbortSi
   const { catalog, recipients, findings } = context;
   const { upload } = need;
   const fromIndex = Math.max(await indexBefore(need, signal), renewedIndexOf(context));
-  const own = (await catalog.list()).filter((each) => isBaseFrom(each, upload.chain, 0));
+  const own = (await catalog.list()).filter(
+    (each) => canBeOf(context, each, upload.chain) && isBaseFrom(each, upload.chain, 0),
+  );
   const [latest] = own;
   const { copies } = await lookAtStore(context, signal);
   const copy = copies.find(
     (each) =>
       isUsable(each) &&
+      canBeOf(context, each.manifest, upload.chain) &&
       isForRecipients(each, recipients) &&
       isBase(each.manifest, upload, fromIndex) &&
       (latest === undefined || !hasLostData(each.manifest, latest)),
@@ -112,7 +116,7 @@ async function baseToStore(
 ): Promise<SnapshotManifest | undefined> {
   // After a fork, the store keeps a snapshot under its former history, and takes no second copy.
   const storable = fitting.filter(
-    (each) => !stored.some((copy) => copy.id === each.id && namesOtherHistory(copy, each)),
+    (each) => !stored.some((copy) => copy.id === each.id && originOf(copy) !== originOf(each)),
   );
   if (fitting.length === 0) return await takeBase(context, need, signal);
   return storable.find(isRestoredBase) ?? storable[0] ?? (await context.save(signal));

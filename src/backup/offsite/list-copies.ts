@@ -1,4 +1,5 @@
 import { mapInBatches } from '../../base/batches.ts';
+import { historyIdOf } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import { rankCandidates } from '../catalog/ranking.ts';
@@ -32,7 +33,7 @@ export interface OffsiteCopies {
    * `unreadable-mark`, only a pin, a mark or the record cannot be read, and the copy is also in `copies`.
    */
   readonly unusable: readonly UnusableSnapshot[];
-  /** The end of the log, if it was listed. It shows which cluster went on after an undo. */
+  /** The end of the log, if it was listed. It shows which history went on, for example after an undo. */
   readonly pieces?: readonly PieceSummary[] | undefined;
   /** The text of the `StoreMarker`. `undefined` if no cluster has used the store. */
   readonly marker?: string | undefined;
@@ -127,7 +128,7 @@ export async function listCopiesForLatest(context: ListContext, signal: AbortSig
   const later = { readsMarked: (id: string) => id > bestId, readsAgain: false };
   const listed = (live.lastSkippedId ?? '') <= bestId ? live : await list(context, later, signal);
   const usable = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
-  if (new Set(usable.map(({ clusterId }) => clusterId)).size < 2) return listed;
+  if (new Set(usable.map(historyIdOf)).size < 2) return listed;
   const listing = context.store.inSession(signal, async (session) => {
     const trust = await readTrustInStore(context, session);
     return (await listPieces({ session, trust }, windowFor({ by: 'now' }, usable))).pieces;

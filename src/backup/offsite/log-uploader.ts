@@ -1,12 +1,11 @@
 import type { PassPoint } from '../../base/crash-point.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
-import type { CommittedEnd, EndComparison } from '../../formats/history.ts';
+import { compareHistories, type CommittedEnd, type EndComparison } from '../../formats/history.ts';
 import type { StoredLogExchange } from '../../formats/offsite/log-upload.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Hole } from '../archive/find-hole.ts';
 import type { LogArchive } from '../archive/log-archive.ts';
-import { isSameChain } from '../pieces/coverage.ts';
 import type { InSession } from '../stores/kept-session.ts';
 import type { LogUploads, LogUploadState } from './log-upload-state.ts';
 import { ChainUpload } from './log/chain-upload.ts';
@@ -60,7 +59,8 @@ export class LogUploader implements LogUploads {
     if (chain === undefined) return undefined;
     if (this.#current?.isContinuedBy(chain, lastIndex) !== true) {
       // A former chain without an origin would read the blocks of the new one.
-      this.#former = this.#current && !isSameChain(this.#current.chain, chain) ? this.#current : undefined;
+      this.#former =
+        this.#current && compareHistories(this.#current.chain, chain) === 'other' ? this.#current : undefined;
       this.#current = new ChainUpload(chain, this.#context.archive);
     }
     const upload = this.#current;
@@ -266,7 +266,9 @@ export class LogUploader implements LogUploads {
   async #learn({ stored }: StoredLogExchange, signal: AbortSignal): Promise<void> {
     const { location, archive } = this.#context;
     if (stored?.location !== location) return;
-    const upload = [this.current, this.#former].find((each) => each && isSameChain(each.chain, stored));
+    const upload = [this.current, this.#former].find(
+      (each) => each && compareHistories(each.chain, stored) !== 'other',
+    );
     if (upload === undefined) return;
     const isAhead = (): boolean => endOf(stored) > (this.current === upload ? upload.lastIndex : Infinity);
     // If one origin is unknown, facts beyond this host's log can be of another history: skip them.

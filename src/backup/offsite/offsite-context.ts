@@ -1,11 +1,15 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import { compareHistories, findEnd, type HistoryClaim } from '../../formats/history.ts';
+import type { ChainId } from '../../formats/log-piece.ts';
 import type { StoreFindings } from '../../formats/offsite/store-claim.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { MeshIdentity } from '../../mesh/agent-signature.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import type { Alarms } from '../catalog/find-latest.ts';
 import type { Lineage } from '../catalog/ranking.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
+import type { SnapshotPosition } from '../histories/ancestry.ts';
+import type { HostRecords } from '../histories/map-histories.ts';
 import type { RemoteCalls } from '../stores/remote-calls.ts';
 import type { OwnClaim } from './own-claim.ts';
 import type { WriteThrottle } from './throttle-during-writes.ts';
@@ -45,7 +49,11 @@ export interface OffsiteContext {
   readonly catalog: Catalog;
   readonly identity: MeshIdentity;
   /** The relation of a snapshot to the cluster of this host. */
-  readonly lineage: (manifest: SnapshotManifest) => Lineage;
+  readonly lineage: (manifest: SnapshotPosition) => Lineage;
+  /** What this host has recorded of restores and histories. */
+  readonly records?: () => HostRecords;
+  /** See `readAlarms`. */
+  readonly alarmsOfMember?: () => Promise<Alarms | undefined>;
   /** See `remoteThreadProgram`. */
   readonly threadProgram: ThreadProgram;
   /** See `FileToSeal`. */
@@ -57,3 +65,13 @@ export interface OffsiteContext {
 
 /** What is enough to list, mark and remove copies. */
 export type StoreContext = Pick<OffsiteContext, 'store' | 'identity' | 'lineage' | 'clock' | 'isReader'>;
+
+/** Whether a file can be from a chain. One without an origin can, unless this host saw its history end. */
+export function canBeOf(
+  { records }: Pick<OffsiteContext, 'records'>,
+  file: HistoryClaim,
+  chain: ChainId,
+): boolean {
+  const found = compareHistories(file, chain);
+  return found === 'unknown' ? findEnd(file, records?.().ended ?? []) === undefined : found === 'same';
+}

@@ -1,5 +1,5 @@
 import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { HAS_LOST_DATA } from '../catalog/retention.ts';
 import { markBooted } from './booted-mark.ts';
@@ -33,7 +33,7 @@ export async function protectCopies(
     const isProven = own.some(
       ({ manifest }) =>
         manifest.memberId === latest.memberId ||
-        namesOtherHistory(manifest, latest) ||
+        compareHistories(manifest, latest) === 'other' ||
         isEnded(context, manifest),
     );
     if (highest !== undefined && highest.pinReason === undefined && isProven)
@@ -51,7 +51,7 @@ function isEnded({ lineage }: OffsiteContext, copy: SnapshotManifest): boolean {
  */
 export function hasLostData(copy: SnapshotManifest, latest: SnapshotManifest): boolean {
   const isSameCluster = copy.clusterId !== undefined && copy.clusterId === latest.clusterId;
-  if (isSameCluster && namesOtherHistory(copy, latest))
+  if (isSameCluster && compareHistories(copy, latest) === 'other')
     return copy.revision > 1 && copy.takenAt < latest.takenAt;
   const isEarlier = Date.parse(copy.takenAt) + MAX_CLOCK_DIFFERENCE_MS < Date.parse(latest.takenAt);
   return isSameCluster && isEarlier && copy.revision > latest.revision;

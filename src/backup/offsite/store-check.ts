@@ -4,7 +4,6 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { continuationOf, holeText, lastBaseOf, withinReadLimit, type Hole } from '../archive/find-hole.ts';
 import { logStartOf } from '../catalog/base-index.ts';
 import { undatedKind } from '../catalog/dates.ts';
-import { isSameChain } from '../pieces/coverage.ts';
 import type { InSession } from '../stores/kept-session.ts';
 import type { StoreSession } from '../stores/store-session.ts';
 import { hasAllDataOf } from './choose-copy.ts';
@@ -12,7 +11,7 @@ import { readTrustInStore } from './copy-trust.ts';
 import { isTrusted, isUsable, listLiveCopies, type OffsiteCopies } from './list-copies.ts';
 import { listPieces, type StoredPiece } from './log/list-pieces.ts';
 import { parsePieceName } from './log/piece-names.ts';
-import type { OffsiteContext } from './offsite-context.ts';
+import { canBeOf, type OffsiteContext } from './offsite-context.ts';
 import { windowFor } from './stored-window.ts';
 
 /** What this host believes that the store has. */
@@ -70,7 +69,12 @@ export class StoreCheck {
     const sound = listed.copies
       .filter((each) => isUsable(each) && !each.isRewritten)
       .map(({ manifest }) => manifest);
-    const base = log && lastBaseOf(sound, log.chain);
+    const base =
+      log &&
+      lastBaseOf(
+        sound.filter((each) => canBeOf(this.#context, each, log.chain)),
+        log.chain,
+      );
     const broken = await this.#findBrokenNewest(listed, sound);
     const copy = broken ?? believed;
     const isLost = broken !== undefined || isGone(believed, sound, listed);
@@ -132,7 +136,7 @@ export class StoreCheck {
     const selection = {
       // Later pieces are being uploaded, and a list can have only some of them.
       isWanted: (piece: StoredPiece) =>
-        isSameChain(piece, chain) && piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex,
+        canBeOf(this.#context, piece, chain) && piece.lastIndex > afterIndex && piece.firstIndex <= lastIndex,
       alsoCheck: (all: readonly StoredPiece[]) => this.#piecesToRead(all, readsPieces),
     };
     const store = { session, trust: await readTrustInStore(this.#context, session) };

@@ -1,5 +1,5 @@
-import type { SnapshotHistory, HistoryClaim } from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import { compareHistories, originOf, type SnapshotHistory } from '../../formats/history.ts';
+import type { PieceSummary } from '../../formats/log-piece.ts';
 
 // Which entries and times the pieces of one chain cover. Pure.
 
@@ -28,11 +28,6 @@ export interface Base {
   readonly history?: SnapshotHistory | undefined;
 }
 
-/** Whether two chains can be one. An unknown origin matches all: `readChain` compares entries. */
-export function isSameChain(one: ChainId, other: ChainId): boolean {
-  return one.clusterId === other.clusterId && (one.origin ?? other.origin) === (other.origin ?? one.origin);
-}
-
 /** Returns the stretches of one chain, the oldest first. */
 export function stretchesOf<P extends PieceSummary>(pieces: readonly P[]): Stretch<P>[] {
   const ranges: { firstIndex: number; lastIndex: number }[] = [];
@@ -49,16 +44,12 @@ export function stretchesOf<P extends PieceSummary>(pieces: readonly P[]): Stret
   }));
 }
 
-/** Whether a base names the history of some pieces. `undefined` if one of them cannot tell. */
-export function namesChain({ history = {} }: Base, pieces: readonly PieceSummary[]): boolean | undefined {
-  const origin = pieces.find((piece) => piece.origin !== undefined)?.origin;
-  if (origin !== undefined && history.origin !== undefined) return origin === history.origin;
-  // Without origins, the link decides when the pieces are read.
-  return origin === history.origin && history.link !== undefined ? true : undefined;
-}
-
-export function claimOfPiece({ clusterId, origin, afterMs, firstMs }: PieceSummary): HistoryClaim {
-  return { clusterId, origin, atMs: firstMs ?? afterMs };
+/** Whether a base names the history of some pieces. Without origins, the link decides when they are read. */
+function isNamedBy({ history = {} }: Base, pieces: readonly PieceSummary[]): boolean | undefined {
+  const chain = pieces.find(({ origin }) => origin !== undefined) ?? pieces[0] ?? {};
+  const found = compareHistories({ ...chain, origin: history.origin }, chain);
+  if (found !== 'unknown') return found === 'same';
+  return originOf(chain) === history.origin && history.link !== undefined ? true : undefined;
 }
 
 /** Returns the bases from which a replay can reach the end of a stretch, the oldest first. */
@@ -70,7 +61,7 @@ export function basesOf<B extends Base>(
   const beginMs = pieces.find((piece) => piece.firstIndex === firstIndex)?.afterMs ?? 0;
   return bases
     .filter(({ index }) => index >= firstIndex - 1 && index <= lastIndex)
-    .filter((base) => namesChain(base, pieces) ?? (base.index < firstIndex || base.takenAtMs >= beginMs))
+    .filter((base) => isNamedBy(base, pieces) ?? (base.index < firstIndex || base.takenAtMs >= beginMs))
     .sort((a, b) => a.index - b.index || a.takenAtMs - b.takenAtMs);
 }
 

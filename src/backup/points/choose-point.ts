@@ -2,27 +2,27 @@ import { AgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { Generation } from '../../formats/generation.ts';
-import type { SnapshotClaim } from '../../formats/history.ts';
+import type { HistoryClaim } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isEtcd34 } from '../catalog/base-index.ts';
 import { canBeLatest } from '../catalog/grade.ts';
 import type { Lineage } from '../catalog/ranking.ts';
 import { coveredTimes, joined, markedTimes, type TimeRange } from '../pieces/coverage.ts';
-import { highestRevisionOf, type Chain } from './log-chains.ts';
-import { baseOf, firstTimeOf, lastTimeOf, routesOf, type PointBase, type Route } from './point-bases.ts';
+import type { Chain } from '../histories/group-files.ts';
+import { baseOf, lastTimeOf, routesOf, type PointBase, type Route } from './point-bases.ts';
 
 // Chooses how to reach a point in time. Pure.
 
 /** The pieces, snapshots and records of restores that the hosts and the store have. */
 export interface PointSources<P extends PieceSummary = PieceSummary> {
-  /** All chains. See `chainsOf` for their order. */
+  /** The histories in which to look, in this order. See `chooseHistory`. */
   readonly chains: readonly Chain<P>[];
   /** The snapshots that no host doubts. */
   readonly snapshots: readonly SnapshotManifest[];
   readonly generations: readonly Generation[];
   /** Tells whether a revision of a cluster is in the history of the present cluster. */
-  readonly lineage: (position: SnapshotClaim & { readonly revision: number }) => Lineage;
+  readonly lineage: (position: HistoryClaim & { readonly revision: number }) => Lineage;
 }
 
 export interface TimeChoice<P extends PieceSummary> {
@@ -58,7 +58,7 @@ export function chooseTime<P extends PieceSummary>(
   atMs: number,
   isOwn: (piece: P) => boolean = () => false,
 ): TimeChoice<P> {
-  const covering = servingFirst(sources).map((route) => ({
+  const covering = routesOf(sources.chains, sources.snapshots).map((route) => ({
     route,
     ranges: whileServing(coveredTimes(route.pieces, route.bases), route, sources),
   }));
@@ -120,7 +120,7 @@ export function chooseRevision<P extends PieceSummary>(
   revision: number,
   mayCut = true,
 ): RevisionChoice<P> {
-  const routes = servingFirst(sources);
+  const routes = routesOf(sources.chains, sources.snapshots);
   const replays = routes.flatMap((route) => {
     const base = route.bases.findLast(({ manifest }) => manifest.revision < revision);
     return base === undefined || route.revisionAtMost < revision ? [] : [{ base, route }];
@@ -162,29 +162,6 @@ export function chooseNewest<P extends PieceSummary>(
       b.base.index - a.base.index ||
       b.base.takenAtMs - a.base.takenAtMs,
   )[0];
-}
-
-/**
- * Returns the stretches with their bases, the youngest cluster first: while a restored cluster
- * serves, the log of its parent looks idle. Foreign clusters come last, unless they have the
- * highest revision: the cluster that new hosts found must not stand for the one in the store.
- */
-function servingFirst<P extends PieceSummary>({ chains, snapshots, lineage }: PointSources<P>): Route<P>[] {
-  const isForeign = ({ clusterId }: Chain): boolean => lineage({ clusterId, revision: 0 }) === 'foreign';
-  const highestOf = (some: readonly Chain[]): number => Math.max(0, ...some.map(highestRevisionOf));
-  const isLost = highestOf(chains.filter(isForeign)) > highestOf(chains.filter((chain) => !isForeign(chain)));
-  const rankOf = (chain: Chain): number => Number(isForeign(chain) !== isLost);
-  const beginMsOf = ({ clusterId }: Chain): number =>
-    Math.min(...chains.filter((chain) => chain.clusterId === clusterId).map(firstTimeOf));
-  const sorted = chains.toSorted((a, b) => rankOf(a) - rankOf(b) || beginMsOf(b) - beginMsOf(a) || 0);
-  // A cluster that never had a write must not fill the gaps of another one, or the time after its end.
-  const routes = routesOf(sorted, snapshots);
-  const unwritten = new Set(
-    sorted.filter((chain) => highestRevisionOf(chain) === 1).flatMap(({ pieces }) => pieces),
-  );
-  return highestOf(chains) > 1
-    ? routes.filter(({ pieces }) => !pieces.some((piece) => unwritten.has(piece)))
-    : routes;
 }
 
 /** Returns some times, except while a restore had replaced the cluster, even if it ran. */

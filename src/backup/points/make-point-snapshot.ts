@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { rename } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import { MADE_FOR_POINT, pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest, ReplayCheck } from '../../formats/snapshot-manifest.ts';
 import type { ReplayRun, ReplayTarget } from '../../host/temporary-etcd/replay-types.ts';
@@ -125,7 +125,9 @@ async function findStored(
   const all = await catalog.list();
   const stored = all
     .filter((one) => isVerified(one) && pointRecordOf(one)?.madeFrom === madeFrom)
-    .find((one) => one.replayCheck?.uncheckedEntries === unchecked && !namesOtherHistory(one, base));
+    .find(
+      (one) => one.replayCheck?.uncheckedEntries === unchecked && compareHistories(one, base) !== 'other',
+    );
   // A point that is used again gets a new record, because retention counts from its time.
   return (
     stored &&

@@ -1,10 +1,10 @@
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { logStartOf } from '../catalog/base-index.ts';
 import { canBeLatest } from '../catalog/grade.ts';
-import { isSameChain, MAX_LOOK_DISTANCE_MS, stretchesOf, type Stretch } from '../pieces/coverage.ts';
+import { MAX_LOOK_DISTANCE_MS, stretchesOf, type Stretch } from '../pieces/coverage.ts';
 
 // Chooses the snapshot and the pieces from which a replay must reach a tested snapshot. Pure.
 
@@ -30,7 +30,10 @@ export function planProof<P extends PieceSummary>(
   // The base must not be older than the chain, or it can be of an earlier cluster with this ID.
   const beginMs = Math.min(...chain.map(beginOf)) - MAX_LOOK_DISTANCE_MS;
   const [base] = snapshots
-    .filter((one) => isInLog(one) && one.clusterId === tested.clusterId && !namesOtherHistory(one, tested))
+    .filter(
+      (one) =>
+        isInLog(one) && one.clusterId === tested.clusterId && compareHistories(one, tested) !== 'other',
+    )
     .filter((one) => indexOf(one) >= stretch.firstIndex - 1 && indexOf(one) < index)
     .filter((one) => timeOf(one) >= beginMs && timeOf(one) <= timeOf(tested))
     .sort((a, b) => indexOf(b) - indexOf(a));
@@ -40,13 +43,13 @@ export function planProof<P extends PieceSummary>(
 /** Returns the chain of a snapshot: the last one of its cluster ID that began before it. */
 function chainAt<P extends PieceSummary>(tested: SnapshotManifest, pieces: readonly P[]): P[] {
   const [last] = pieces
-    .filter(({ origin }) => !namesOtherHistory({ history: { origin } }, tested))
+    .filter((piece) => compareHistories(piece, tested) !== 'other')
     .filter(
       (piece) =>
         piece.clusterId === tested.clusterId && beginOf(piece) <= timeOf(tested) + MAX_LOOK_DISTANCE_MS,
     )
     .sort((a, b) => beginOf(b) - beginOf(a));
-  return last === undefined ? [] : pieces.filter((piece) => isSameChain(piece, last));
+  return last === undefined ? [] : pieces.filter((piece) => compareHistories(piece, last) !== 'other');
 }
 
 function isInLog(manifest: SnapshotManifest): boolean {

@@ -1,10 +1,8 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { baseIndexOf } from '../catalog/base-index.ts';
-import { undatedKind } from '../catalog/dates.ts';
-import { basesOf, namesChain, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
-import { highestRevisionOf, type Chain } from './log-chains.ts';
+import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import { canContinue, highestRevisionOf, type Chain } from '../histories/group-files.ts';
 
 // Finds the snapshots from which each stretch of the log can be replayed. Pure.
 
@@ -35,16 +33,18 @@ export function baseOf(manifest: SnapshotManifest): PointBase | undefined {
   };
 }
 
-/** Returns the stretches with their bases, chain by chain, and in a chain the oldest first. */
+/** Returns the stretches with their bases, chain by chain, and in a chain the oldest first. Only `snapshots` count as bases. */
 export function routesOf<P extends PieceSummary>(
   chains: readonly Chain<P>[],
   snapshots: readonly SnapshotManifest[],
 ): Route<P>[] {
-  const all = snapshots.flatMap((manifest) => baseOf(manifest) ?? []);
+  const usable = new Set(snapshots);
   return chains.flatMap((chain) => {
     const { clusterId } = chain;
-    const rivals = chains.filter((other) => other !== chain && other.clusterId === clusterId);
-    const own = all.filter((base) => base.manifest.clusterId === clusterId && belongsTo(base, chain, rivals));
+    if (clusterId === undefined) return [];
+    const own = chain.snapshots
+      .flatMap((manifest) => (usable.has(manifest) ? (baseOf(manifest) ?? []) : []))
+      .filter((base) => canContinue(base, chain));
     return stretchesOf(chain.pieces).map((stretch) => {
       const bases = basesOf(stretch, own);
       return { ...stretch, clusterId, bases, revisionAtMost: revisionAtEnd(stretch, bases.at(-1)) };
@@ -69,28 +69,4 @@ function revisionAtEnd({ pieces, lastIndex }: Stretch, base: PointBase | undefin
     ofBase,
   );
   return Number.isFinite(bound) ? bound : highestRevisionOf({ pieces });
-}
-
-/** Whether a base is from a chain, by its origin. Without one, by its time and its revision. */
-function belongsTo(base: PointBase, chain: Chain, rivals: readonly Chain[]): boolean {
-  const isNamed = namesChain(base, chain.pieces);
-  if (isNamed !== undefined) return isNamed;
-  const wasLive = (each: Chain): boolean =>
-    firstTimeOf(each) <= base.takenAtMs && Date.parse(base.manifest.takenAt) <= (lastTimeOf(each) ?? 0);
-  if (!wasLive(chain) && rivals.some(wasLive)) return false;
-  return !chain.pieces.some((piece) => contradicts(piece, base));
-}
-
-function contradicts(piece: PieceSummary, { manifest, index, takenAtMs }: PointBase): boolean {
-  const { firstIndex, lastIndex, afterMs = 0, revisionAtMost } = piece;
-  if (firstIndex <= index && afterMs > takenAtMs + MAX_CLOCK_DIFFERENCE_MS) return true;
-  if (revisionAtMost === undefined || lastIndex < index) return false;
-  if (revisionAtMost < manifest.revision) return true;
-  return lastIndex > index && revisionAtMost > manifest.revision && endedBefore(piece, manifest);
-}
-
-function endedBefore({ lastMs = Infinity }: PieceSummary, manifest: SnapshotManifest): boolean {
-  return (
-    undatedKind(manifest) === undefined && lastMs + MAX_CLOCK_DIFFERENCE_MS < Date.parse(manifest.takenAt)
-  );
 }

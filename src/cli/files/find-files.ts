@@ -1,6 +1,11 @@
 import { dirname } from 'node:path';
 import { SnapshotDirectoryReader } from '../../backup/catalog/snapshot-directory.ts';
-import { chooseCopy, chooseLatest, findNewerUnusable, listedCopy } from '../../backup/offsite/choose-copy.ts';
+import {
+  chooseCopy,
+  findLatestCopy,
+  findNewerUnusable,
+  listedCopy,
+} from '../../backup/offsite/choose-copy.ts';
 import {
   isUsable,
   listCopies,
@@ -72,7 +77,7 @@ async function findInStore(session: Session, open: OpenKit, which: string): Prom
   const isLatest = whole === 'latest';
   const listed = await (isLatest ? listCopiesForLatest(open, signal) : listCopies(open, signal, whole));
   const manifest = isLatest
-    ? chooseLatest(listed, { ...open, recipients: kit.offsite.encryptTo })
+    ? findLatestCopy(listed, { ...open, recipients: kit.offsite.encryptTo }).manifest
     : chooseCopy(listed, whole);
   const copy = listedCopy(listed, manifest);
   const included = await downloadFiles(open, copy).catch((cause: unknown) => {

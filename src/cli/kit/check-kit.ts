@@ -1,5 +1,15 @@
-import { chooseCopy, chooseLatest, findNewerUnusable, listedCopy } from '../../backup/offsite/choose-copy.ts';
-import { isTrusted, listCopiesForLatest, type OffsiteCopies } from '../../backup/offsite/list-copies.ts';
+import {
+  chooseCopy,
+  findLatestCopy,
+  findNewerUnusable,
+  listedCopy,
+} from '../../backup/offsite/choose-copy.ts';
+import {
+  isTrusted,
+  isUsable,
+  listCopiesForLatest,
+  type OffsiteCopies,
+} from '../../backup/offsite/list-copies.ts';
 import { formatAge } from '../../base/age.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { momentText } from '../../base/moment-text.ts';
@@ -35,7 +45,11 @@ export async function checkKit(
       downloadFiles(open, listedCopy(listed, copy)),
     );
     const log = await step(`the kit opens ${id}, but not all writes after it`, () =>
-      checkLogAfter(open, copy, options.allPieces === true),
+      checkLogAfter(
+        open,
+        { copy, copies: listed.copies.filter(isUsable).map(({ manifest }) => manifest) },
+        options.allPieces === true,
+      ),
     );
     const { files = [], problems = [] } = included ?? {};
     const facts = {
@@ -91,7 +105,7 @@ function requireNewest(listed: OffsiteCopies, { offsite }: Kit): CopyManifest {
   const lastId = ids.sort().at(-1);
   if (lastId === undefined) throw new AgentError('SNAPSHOT_UNKNOWN', 'the store has no copies');
   const latest = listed.copies.some(isTrusted)
-    ? chooseLatest(listed, { ...NEW_HOST, recipients: offsite.encryptTo })
+    ? findLatestCopy(listed, { ...NEW_HOST, recipients: offsite.encryptTo }).manifest
     : chooseCopy(listed, lastId);
   const newerId = findNewerUnusable(listed, latest);
   // Throws why. A copy that is only disputed or dated in the future is no fault of the kit.

@@ -1,4 +1,4 @@
-import { isBaseFrom, logStartOf } from '../../backup/catalog/base-index.ts';
+import { baseIndexOf, logStartOf } from '../../backup/catalog/base-index.ts';
 import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
 import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
 import {
@@ -7,6 +7,7 @@ import {
   withinReadLimit,
   type Continuation,
 } from '../../backup/archive/find-hole.ts';
+import { chainsOf } from '../../backup/histories/group-files.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { isUnread, readChain } from '../../backup/pieces/read-chain.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
@@ -23,6 +24,12 @@ export interface CheckedLog {
   readonly unreadCount: number;
 }
 
+/** The other usable copies tell which pieces are from another history. */
+interface AmongCopies {
+  readonly copy: SnapshotManifest;
+  readonly copies: readonly SnapshotManifest[];
+}
+
 /**
  * Lists the pieces after a copy, and downloads and decrypts them.
  *
@@ -30,17 +37,23 @@ export interface CheckedLog {
  */
 export async function checkLogAfter(
   open: OpenKit,
-  copy: SnapshotManifest,
+  among: AmongCopies,
   readsAll: boolean,
 ): Promise<CheckedLog> {
   const { identities, signal } = open;
+  const { copy } = among;
   const source = openStoredLog({ context: open, identities });
   try {
-    const pieces = await listAfter(source, copy, signal);
+    const pieces = await listAfter(source, among, signal);
     const listed = continuationOf(
       copy,
       pieces,
-      lastIndexIn(source.refusedPieces.filter((piece) => follows(piece, copy))),
+      lastIndexIn(
+        following(
+          source.refusedPieces.map((piece) => ({ ...piece, sizeBytes: 0 })),
+          among,
+        ),
+      ),
     );
     const lastIndex = Math.min(listed.lastIndex, lastIndexIn(readsAll ? pieces : withinReadLimit(pieces)));
     let readIndex = logStartOf(copy).afterIndex;
@@ -67,22 +80,21 @@ export async function checkLogAfter(
   }
 }
 
-async function listAfter(source: StoredLog, copy: SnapshotManifest, signal: AbortSignal): Promise<Piece[]> {
+async function listAfter(source: StoredLog, among: AmongCopies, signal: AbortSignal): Promise<Piece[]> {
   const list = async (times: StoredWindow): Promise<Piece[]> =>
-    (await source.list(times, signal))
-      .filter((piece) => follows(piece, copy))
-      .map((piece) => ({ ...piece, source }));
-  const near = await list(windowFor({ by: 'now' }, [copy]));
-  return continuationOf(copy, near).holes.length === 0 ? near : await list({});
+    following(await source.list(times, signal), among).map((piece) => ({ ...piece, source }));
+  const near = await list(windowFor({ by: 'now' }, [among.copy]));
+  return continuationOf(among.copy, near).holes.length === 0 ? near : await list({});
 }
 
-function follows(piece: NamedRange, copy: SnapshotManifest): boolean {
-  return isBaseFrom(copy, piece, 0) && piece.lastIndex > logStartOf(copy).afterIndex;
+/** Returns the pieces that come after the copy in its history. */
+function following(pieces: readonly PieceSummary[], { copy, copies }: AmongCopies): PieceSummary[] {
+  const own = chainsOf({ snapshots: copies, pieces }).find(({ snapshots }) => snapshots.includes(copy));
+  const afterIndex = baseIndexOf(copy) ?? Infinity;
+  return own?.pieces.filter(({ lastIndex }) => lastIndex > afterIndex) ?? [];
 }
 
-type NamedRange = Omit<PieceSummary, 'sizeBytes'>;
-
-function lastIndexIn(pieces: readonly NamedRange[]): number {
+function lastIndexIn(pieces: readonly PieceSummary[]): number {
   return pieces.reduce((highest, { lastIndex }) => Math.max(highest, lastIndex), 0);
 }
 

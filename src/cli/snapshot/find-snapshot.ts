@@ -3,8 +3,11 @@ import { access, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { findStored } from '../../backup/catalog/find-stored.ts';
 import { requireUnpacked } from '../../backup/catalog/packed-file.ts';
-import type { SnapshotOrder } from '../../backup/catalog/ranking.ts';
+import { newestFirst } from '../../backup/catalog/ranking.ts';
+import { readAlarms } from '../../backup/catalog/read-alarms.ts';
 import { SnapshotDirectoryReader } from '../../backup/catalog/snapshot-directory.ts';
+import { openVerifier } from '../../backup/catalog/verifier.ts';
+import { latestOnHost } from '../../backup/histories/latest-on-host.ts';
 import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { parseManifest, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -67,20 +70,26 @@ export function requireId(which: string): void {
 
 async function stored(session: Session, which: string): Promise<FoundSnapshot> {
   requireId(which);
-  const { agent, snapshots } = await allowed(() => session.readConfig());
+  const { agent, etcd, snapshots } = await allowed(() => session.readConfig());
   const { directory } = snapshots;
   try {
-    const order = async (): Promise<SnapshotOrder> => {
+    const latestOf = async (
+      manifests: readonly SnapshotManifest[],
+      place: string,
+    ): Promise<SnapshotManifest> => {
+      const { clock, threadProgram } = session.surroundings;
       const history = await HistoryStore.open(agent.stateDir);
-      return {
-        lineage: (manifest) => history.relationOf(manifest),
-        nowMs: session.surroundings.clock.now(),
-      };
+      const sorted = newestFirst(manifests, {
+        lineage: (each) => history.relationOf(each),
+        nowMs: clock.now(),
+      });
+      const alarms = await readAlarms(openVerifier(threadProgram), etcd.dataDir);
+      return latestOnHost(sorted, { record: history.record, alarms, place });
     };
     const reader = new SnapshotDirectoryReader(directory);
     const { id, ...found } = await allowed(async () => {
       const whole = await wholeId(session, 'snapshots', which, () => reader.ids());
-      return await findStored(reader, whole, order);
+      return await findStored(reader, whole, latestOf);
     });
     return { name: id, ...found };
   } catch (error) {

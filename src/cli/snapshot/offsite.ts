@@ -143,7 +143,7 @@ function pushText({ manifest, isNew }: ControlResult<'snapshot.push'>): string[]
 }
 
 function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
-  const { manifest, path, higherId, unusableId, otherClusterId } = fetched;
+  const { manifest, path, higherId, unusableId, otherClusterId, otherIds = [] } = fetched;
   const { id, grade, revision, sizeBytes } = manifest;
   return [
     `fetched ${id}`,
@@ -170,6 +170,9 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
       ? ['This host already had the snapshot. To check its copy, add --identity-file.']
       : []),
     ...(otherClusterId === undefined ? [] : [otherClusterText(otherClusterId)]),
+    ...otherIds.map(
+      (other) => `Another history has other data. To fetch it: \`${commandText(fetchCommand(other))}\``,
+    ),
     ...(unusableId === undefined
       ? []
       : [

@@ -74,6 +74,8 @@ export const OFFSITE_METHODS = {
       unusableId: z.string().optional(),
       /** For `latest`: another cluster that stored copies at the same time. */
       otherClusterId: z.string().optional(),
+      /** The best copy of each other history that `latest` passed over. */
+      otherIds: z.array(z.string()).optional(),
     }),
   },
   /** Lets the cluster of this host write to a store with the copies of another one. */

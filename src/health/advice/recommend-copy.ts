@@ -45,7 +45,7 @@ export function recommendCopy(
 }
 
 export function otherClusterText(clusterId: string): string {
-  return `A second cluster (${clusterId}) stored off-site copies at the same time, for example after a practice restore. They were passed over. \`lifeboat snapshot list --offsite\` shows them.`;
+  return `A second cluster (${clusterId}) also stored off-site copies, as after a practice restore or a restore that was undone. They were passed over. \`lifeboat snapshot list --offsite\` shows them.`;
 }
 
 function withWarning(plan: RestorePlan, warning: string): RestorePlan {

@@ -11,7 +11,7 @@ import { servingHosts, type ClusterEvidence, type HostEvidence } from '../assess
 import { lossOfPlan, lossText, type MeasuredLoss } from '../assessment/loss-text.ts';
 import { isCorrupt, isNamedCorrupt } from '../assessment/member-logs.ts';
 import type { NewestData } from '../assessment/newest-data.ts';
-import type { SnapshotPosition } from '../history/ancestry.ts';
+import type { SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import type { Advice } from './advice.ts';
 import { memberOptions, planWith } from './commands.ts';
 

@@ -1,16 +1,10 @@
+import { hasSameName } from '../../backup/archive/piece-names.ts';
 import { canBeLatest } from '../../backup/catalog/grade.ts';
-import {
-  claimOfSnapshot,
-  historyIdOf,
-  awaitsDecision,
-  withoutEnded,
-  type EndedHistory,
-} from '../../formats/history.ts';
+import { awaitsDecision, historyIdOf, withoutEnded, type EndedHistory } from '../../formats/history.ts';
 import type { NextCommand, NextOptions } from '../../formats/next-command.ts';
 import { endedHistoriesOf } from '../assessment/displaced-histories.ts';
 import type { ClusterEvidence, HostEvidence } from '../assessment/evidence.ts';
 import { isRival } from '../assessment/member-logs.ts';
-import { isSameHistory } from '../history/ended-histories.ts';
 import type { Advice } from './advice.ts';
 import { memberOptions, planWith, REJOIN_COMMAND } from './commands.ts';
 import { findSnapshotAhead, snapshotAheadText, type CurrentMember } from './find-snapshot-ahead.ts';
@@ -36,7 +30,7 @@ export function restoreLostData(
   const origins = serving.map(({ data }) => data).filter((log) => log?.origin !== undefined);
   const ended = endedHistoriesOf(hosts, etcd.clusterId);
   const wanted = hosts.filter(
-    ({ histories }) => !ended.some((each) => each.isAccepted && isSameHistory(each, histories?.present)),
+    ({ histories }) => !ended.some((each) => each.isAccepted && hasSameName(each, histories?.present)),
   );
   const rival = wanted.find(
     ({ data }) =>
@@ -88,9 +82,7 @@ function findStoredLoss(
     manifest?.history?.origin !== undefined &&
     canBeLatest(manifest) &&
     hosts.every(({ followsLog }) => followsLog);
-  const options = hasLog
-    ? { '--history': historyIdOf(claimOfSnapshot(manifest)) }
-    : { '--snapshot': ahead.id };
+  const options = hasLog ? { '--history': historyIdOf(manifest) } : { '--snapshot': ahead.id };
   return { revision: ahead.revision, what: snapshotAheadText(ahead, etcd.revision), options };
 }
 

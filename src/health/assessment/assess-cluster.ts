@@ -1,6 +1,6 @@
 import type { Generation } from '../../formats/generation.ts';
 import { LOSS_OF_ENDED, withoutEnded, type EndedHistory } from '../../formats/history.ts';
-import type { SnapshotPosition } from '../history/ancestry.ts';
+import type { SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import { generationsOf } from '../history/merge-generations.ts';
 import { assessLoss, hasLogEnd, isLogReplaced, type Loss } from './assess-loss.ts';
 import { assessQuorum } from './assess-quorum.ts';

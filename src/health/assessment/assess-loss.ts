@@ -1,6 +1,6 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { Generation } from '../../formats/generation.ts';
-import { snapshotRelation, type SnapshotPosition } from '../history/ancestry.ts';
+import { snapshotRelation, type SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import { revisionsRaisedSince } from '../history/raised-revisions.ts';
 import type { Answer } from './evidence.ts';
 import type { NewestData } from './newest-data.ts';

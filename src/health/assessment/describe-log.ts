@@ -1,8 +1,9 @@
 import type { ArchiveState } from '../../backup/archive/log-archive.ts';
-import { coveredTimes, isSameChain } from '../../backup/pieces/coverage.ts';
-import { chainsOf } from '../../backup/points/log-chains.ts';
+import { coveredTimes } from '../../backup/pieces/coverage.ts';
+import { chainsOf } from '../../backup/histories/group-files.ts';
 import { firstTimeOf, routesOf } from '../../backup/points/point-bases.ts';
 import { formatDuration } from '../../base/units.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import { lastLogProof } from '../../formats/log-proof.ts';
 import type { LogStatus } from '../../formats/log-status.ts';
@@ -32,9 +33,11 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   if (stored === undefined) return { notFollowed };
   const { chain } = archive;
   // The status uses the same stretches and bases as `--at`, also those from before a restore.
-  const routes = routesOf(chainsOf(stored.pieces), stored.manifests);
+  const routes = routesOf(chainsOf({ snapshots: stored.manifests, pieces: stored.pieces }), stored.manifests);
   const newest = routes
-    .filter(({ pieces }) => pieces.some((piece) => chain !== undefined && isSameChain(piece, chain)))
+    .filter(({ pieces }) =>
+      pieces.some((piece) => chain !== undefined && compareHistories(piece, chain) !== 'other'),
+    )
     .sort((a, b) => a.lastIndex - b.lastIndex)
     .at(-1);
   const isDue = newest !== undefined && canFollow && nowMs - firstTimeOf(newest) > WORK_GRACE_MS;

@@ -1,5 +1,5 @@
 import type { AuthState } from '../../formats/auth-state.ts';
-import type { SnapshotPosition } from '../history/ancestry.ts';
+import type { SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import { hasLogEnd, isLogReplaced } from './assess-loss.ts';
 import type { HostEvidence } from './evidence.ts';
 import type { NewestData } from './newest-data.ts';

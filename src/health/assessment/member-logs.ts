@@ -1,6 +1,6 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
-import type { SnapshotPosition } from '../history/ancestry.ts';
+import type { SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 type Data = NonNullable<HostFacts['data']>;

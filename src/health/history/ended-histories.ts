@@ -1,19 +1,18 @@
-import { chainName } from '../../backup/archive/piece-names.ts';
+import { chainName, hasSameName } from '../../backup/archive/piece-names.ts';
 import { chainsIn } from '../../backup/archive/piece-retention.ts';
 import { canBeLatest } from '../../backup/catalog/grade.ts';
-import { claimOfPiece, isSameChain } from '../../backup/pieces/coverage.ts';
-import { highestRevisionOf } from '../../backup/points/log-chains.ts';
+import { highestRevisionOf } from '../../backup/histories/group-files.ts';
 import type { Generation } from '../../formats/generation.ts';
 import {
-  claimOfSnapshot,
-  isOfEnded,
+  compareHistories,
+  ENDED_WITHOUT_ORIGIN,
   MAX_ENDED_HISTORIES,
   type EndedHistory,
   type KnownHistories,
 } from '../../formats/history.ts';
 import type { PieceSummary, ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { snapshotRelation } from './ancestry.ts';
+import { snapshotRelation } from '../../backup/histories/ancestry.ts';
 
 // Decides which histories have ended, and what the present one is called. Pure.
 
@@ -33,9 +32,9 @@ export interface HistoryChange {
 
 export function historiesAfter(change: HistoryChange): KnownHistories {
   const { known, present, at } = change;
-  const kept = (known?.ended ?? []).filter((each) => !isSameHistory(each, present));
+  const kept = (known?.ended ?? []).filter((each) => !hasSameName(each, present));
   const ended = findEnded(change)
-    .filter((chain) => !kept.some((each) => isSameHistory(each, chain)))
+    .filter((chain) => !kept.some((each) => hasSameName(each, chain)))
     .map((chain) => describeEnd(chain, change));
   return {
     present: { ...present, sinceAt: ended.length > 0 ? at : undefined },
@@ -48,9 +47,13 @@ function findEnded(change: HistoryChange): ChainId[] {
   // A host begins a chain only when its member does not continue the earlier ones.
   const ofPieces = chainsIn(pieces)
     .flatMap((chain) => chain.slice(0, 1))
-    .filter((piece) => piece.clusterId === present.clusterId && !isSameChain(piece, present));
+    .filter((piece) => piece.clusterId === present.clusterId && compareHistories(piece, present) === 'other')
+    // The snapshots and the store have no name for such a history, so its record has none either.
+    .map(({ clusterId, origin }) => ({
+      clusterId,
+      origin: origin?.startsWith(ENDED_WITHOUT_ORIGIN) ? undefined : origin,
+    }));
   const previous = known?.present;
-  // The chain of a history without an origin gets one when it ends.
   const isNamedByPieces = previous?.clusterId === present.clusterId && ofPieces.length > 0;
   return previous !== undefined && !isNamedByPieces && hasEnded(previous, change)
     ? [...ofPieces, previous]
@@ -72,8 +75,10 @@ function describeEnd(
     ...recordOfEnd({ clusterId, origin, revision: 0 }, present, at),
     sinceAt: known?.present.sinceAt,
   };
-  const own = snapshots.filter((each) => canBeLatest(each) && isOfEnded(claimOfSnapshot(each), ended));
-  const ofLog = highestRevisionOf({ pieces: pieces.filter((each) => isOfEnded(claimOfPiece(each), ended)) });
+  const own = snapshots.filter((each) => canBeLatest(each) && compareHistories(each, ended) === 'same');
+  const ofLog = highestRevisionOf({
+    pieces: pieces.filter((each) => compareHistories(each, ended) === 'same'),
+  });
   return {
     ...ended,
     revision: Math.max(ofLog, ...own.map(({ revision }) => revision)),
@@ -96,10 +101,6 @@ export function recordOfEnd(
     nextClusterId: present.clusterId,
     isAccepted: false,
   };
-}
-
-export function isSameHistory(one: ChainId, other: ChainId | undefined): boolean {
-  return one.clusterId === other?.clusterId && one.origin === other.origin;
 }
 
 /** Returns what several hosts know together. Beyond the limit, the oldest records are dropped. */
@@ -125,9 +126,9 @@ export function mergeEnded(...lists: readonly (readonly EndedHistory[])[]): Ende
  */
 export function originToAdopt(own: KnownHistories, peer: KnownHistories): string | undefined {
   const { origin } = peer.present;
-  if (origin === undefined || own.ended.some((each) => isSameHistory(each, peer.present))) return undefined;
+  if (origin === undefined || own.ended.some((each) => hasSameName(each, peer.present))) return undefined;
   // A made-up origin sorts after each real one.
   const wins =
-    origin > (own.present.origin ?? '') || peer.ended.some((each) => isSameHistory(each, own.present));
+    origin > (own.present.origin ?? '') || peer.ended.some((each) => hasSameName(each, own.present));
   return wins ? origin : undefined;
 }

@@ -11,8 +11,7 @@ import {
 } from '../../formats/generation.ts';
 import { openHistories, type EndedHistory, type KnownHistories } from '../../formats/history.ts';
 import type { UndoDecision } from '../../formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { snapshotRelation } from './ancestry.ts';
+import { snapshotRelation, type SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import { mergeGenerations, withoutOperations } from './merge-generations.ts';
 
 /** A generation whose parent cluster is known. */
@@ -47,7 +46,7 @@ export class HistoryStore {
   }
 
   /** Returns the relation of a snapshot to this host's cluster. */
-  relationOf(manifest: SnapshotManifest): Lineage {
+  relationOf(manifest: SnapshotPosition): Lineage {
     const { clusterId, generations, histories } = this.#record;
     return snapshotRelation(manifest, clusterId, generations, histories?.ended);
   }

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { DoubtOf } from '../../backup/catalog/find-latest.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
 import { compactTime } from '../../base/units.ts';
 import type { SetAsideFacts } from '../../formats/host-facts.ts';
@@ -30,7 +31,7 @@ import { requireReachablePeers } from './gate/probe-urls.ts';
 import { addLossFromLog, type StoreForPlan } from './loss-from-log.ts';
 import { planCommandFor } from './plan-command.ts';
 import { refuseCorruptUndo } from './plan/alarms.ts';
-import { chooseSnapshot, soundCandidates, type Candidate } from './plan/choose-snapshot.ts';
+import { chooseSnapshot, doubtOf, soundCandidates, type Candidate } from './plan/choose-snapshot.ts';
 import { kubernetesUndoWarnings, kubernetesWarnings, refuseReusedRevisions } from './plan/kubernetes.ts';
 import { refuseFailingStarts, startWarnings } from './plan/next-starts.ts';
 import type { PlanCircumstances, PlanInput } from './plan/plan-request.ts';
@@ -98,6 +99,8 @@ export interface HostsBeforePlan {
   readonly sound: readonly Candidate[];
   /** The IDs of all snapshots that a host has undamaged, also of doubted ones. */
   readonly knownIds: ReadonlySet<string>;
+  /** Also for a copy in the store. */
+  readonly doubtOf: DoubtOf;
 }
 
 /** Asks all hosts. Leaves out those that do not respond. */
@@ -133,7 +136,12 @@ export async function surveyBeforePlan(
 function hostsOf(seen: CollectedFacts, without: readonly string[]): HostsBeforePlan {
   const known = seen.facts.flatMap(({ snapshots }) => snapshots).filter(({ grade }) => grade !== 'failed');
   const knownIds = new Set(known.map(({ id }) => id));
-  return { assessment: assessSeen(seen, without), sound: soundCandidates(seen.facts), knownIds };
+  return {
+    assessment: assessSeen(seen, without),
+    sound: soundCandidates(seen.facts),
+    knownIds,
+    doubtOf: (manifest) => doubtOf(seen.facts, manifest),
+  };
 }
 
 /** Makes a plan that undoes a finished operation. Read-only. @throws {AgentError} a guard's code. */

@@ -1,5 +1,4 @@
 import { chainOfLog } from '../../backup/archive/choose-start.ts';
-import { rankCandidates } from '../../backup/catalog/ranking.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import {
   chooseNewest,
@@ -10,20 +9,19 @@ import {
 } from '../../backup/points/choose-point.ts';
 import type { PointBase, Route } from '../../backup/points/point-bases.ts';
 import { AgentError } from '../../base/agent-error.ts';
-import { namesOtherHistory, withoutEnded } from '../../formats/history.ts';
+import { compareHistories, withoutEnded } from '../../formats/history.ts';
 import type { PlanRequest } from '../../formats/plan-request.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
 import type { MemberLog } from '../../health/assessment/member-logs.ts';
-import { holdersOf, type PointSurvey } from './point-survey.ts';
+import { holdersOf } from './point-survey.ts';
+import type { ChosenSurvey } from './within-history.ts';
 
 // Chooses what to restore: a snapshot alone, or a base with the log after it. Pure.
 
 export interface Wish {
   readonly wanted: WantedPoint;
-  /** For `now`: whether the data of another cluster counts. */
-  readonly mayBeForeign: boolean;
   /** For a revision: whether a later snapshot may be cut back, with its later users and leases. */
   readonly mayCut: boolean;
 }
@@ -58,8 +56,8 @@ export function pointOfRequest(
 }
 
 /** Returns the source of a point. @throws {AgentError} `LOG_GAP`, `POINT_UNAVAILABLE` */
-export function chooseSource(survey: PointSurvey, { wanted, mayBeForeign, mayCut }: Wish): Source {
-  if (wanted.by === 'now') return newestSource(survey, mayBeForeign);
+export function chooseSource(survey: ChosenSurvey, { wanted, mayCut }: Wish): Source {
+  if (wanted.by === 'now') return newestSource(survey);
   const isOwn = ({ source }: Piece): boolean => source.name === survey.self;
   if (wanted.by === 'time')
     return { from: 'log to time', atMs: wanted.atMs, ...chooseTime(survey, wanted.atMs, isOwn) };
@@ -71,8 +69,8 @@ export function chooseSource(survey: PointSurvey, { wanted, mayBeForeign, mayCut
   return { from: isRefused ? 'refused cut' : 'snapshot', revision, ...choice };
 }
 
-function newestSource(survey: PointSurvey, mayBeForeign: boolean): Source {
-  const snapshot = newestSnapshot(survey, mayBeForeign);
+function newestSource(survey: ChosenSurvey): Source {
+  const snapshot = survey.newest;
   if (snapshot === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no verified snapshot was found');
   const hasPieces = (snapshot.logEnd?.index ?? 0) >= (reachOf(survey, snapshot)?.lastIndex ?? 0);
   const hasAllWrites = hasPieces && hasNewestLog(survey.hosts.assessment, snapshot);
@@ -86,7 +84,7 @@ export interface LongestReplay {
 }
 
 /** Returns the longest replay in the cluster of a snapshot. @throws {AgentError} `POINT_UNAVAILABLE` */
-export function chooseReplay(survey: PointSurvey, snapshot: SnapshotManifest): LongestReplay {
+export function chooseReplay(survey: ChosenSurvey, snapshot: SnapshotManifest): LongestReplay {
   const reach = reachOf(survey, snapshot);
   const noBase = 'the cluster has no verified snapshot from which a replay can begin';
   if (reach === undefined) throw new AgentError('POINT_UNAVAILABLE', noBase);
@@ -95,45 +93,30 @@ export function chooseReplay(survey: PointSurvey, snapshot: SnapshotManifest): L
   return { reach, log: goesOn && !isInOtherHistory(survey, log, reach.base.manifest) ? log : undefined };
 }
 
-function isInOtherHistory({ hosts }: PointSurvey, log: MemberLog, base: SnapshotManifest): boolean {
+function isInOtherHistory({ hosts }: ChosenSurvey, log: MemberLog, base: SnapshotManifest): boolean {
   const { histories } = hosts.assessment.hosts.find(({ agent }) => agent === log.agent) ?? {};
   if (histories === undefined) return false;
   return (
-    namesOtherHistory({ history: chainOfLog(log, histories) }, base) ||
+    compareHistories(chainOfLog(log, histories), base) === 'other' ||
     withoutEnded([base], histories.ended).length === 0
   );
 }
 
 /** Returns an upper bound of the revision to which the log continues a snapshot. */
-export function revisionAfter(survey: PointSurvey, manifest: SnapshotManifest | undefined): number {
+export function revisionAfter(survey: ChosenSurvey, manifest: SnapshotManifest | undefined): number {
   return manifest === undefined
     ? 0
     : Math.max(manifest.revision, reachOf(survey, manifest)?.revisionAtMost ?? 0);
 }
 
-/** Returns the snapshot with the newest data. After the loss of all hosts, it is from another cluster than theirs. */
-export function newestSnapshot(survey: PointSurvey, mayBeForeign: boolean): SnapshotManifest | undefined {
-  const { snapshots, lineage, hosts } = survey;
-  const newestCopy = survey.store.newest;
-  const isOffered = (manifest: SnapshotManifest): boolean =>
-    lineage(manifest) !== 'discarded' && (mayBeForeign || lineage(manifest) !== 'foreign');
-  const offered = snapshots.filter(isOffered).map((manifest) => ({ manifest }));
-  const best = rankCandidates(offered, lineage)[0]?.manifest;
-  if (best === undefined || newestCopy === undefined || !isOffered(newestCopy)) return best;
-  const isLost =
-    revisionAfter(survey, newestCopy) >
-    Math.max(revisionAfter(survey, best), hosts.assessment.newest?.revision ?? 0);
-  return isLost || (lineage(best) !== 'own' && holdersOf(survey, best).length === 0) ? newestCopy : best;
-}
-
 /** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
-function reachOf(survey: PointSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
+function reachOf(survey: ChosenSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
   if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
   return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
 }
 
 /** Returns the survey with only the snapshot that the operator named, if there is one. */
-function inside(survey: PointSurvey, id: string | undefined): PointSurvey {
+function inside(survey: ChosenSurvey, id: string | undefined): ChosenSurvey {
   if (id === undefined) return survey;
   const snapshots = survey.snapshots.filter((manifest) => manifest.id === id);
   if (snapshots.length > 0) return { ...survey, chains: [], snapshots };

@@ -1,15 +1,13 @@
 import { endOfPiece, readEndOf } from '../../backup/archive/compare-end.ts';
-import { isInHistory, logStartOf } from '../../backup/catalog/base-index.ts';
-import { claimOfPiece, isSameChain } from '../../backup/pieces/coverage.ts';
+import { hasSameName } from '../../backup/archive/piece-names.ts';
+import { logStartOf } from '../../backup/catalog/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
-import { chainsOf } from '../../backup/points/log-chains.ts';
 import { messageOf } from '../../base/agent-error.ts';
-import { isOfEnded } from '../../formats/history.ts';
+import { compareHistories, withoutEnded } from '../../formats/history.ts';
 import type { ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { recordsOfHosts } from '../../health/assessment/displaced-histories.ts';
 import { servingHosts, type HostEvidence } from '../../health/assessment/evidence.ts';
-import { isSameHistory } from '../../health/history/ended-histories.ts';
-import { endedIn } from './choose-history.ts';
 import { holdersOf, type PointSurvey } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 
@@ -83,7 +81,7 @@ function withoutPieces(survey: PointSurvey, unproven: readonly Piece[], present:
     const holders = holdersOf(survey, manifest);
     const { afterIndex } = logStartOf(manifest);
     return (
-      isInHistory(manifest, present) &&
+      compareHistories(manifest, present) !== 'other' &&
       (holders.length > 0 ? holders : [survey.store.log?.reader.name]).every((name) =>
         unproven.some(({ source, firstIndex }) => source.name === name && firstIndex <= afterIndex),
       )
@@ -93,7 +91,7 @@ function withoutPieces(survey: PointSurvey, unproven: readonly Piece[], present:
   return {
     ...survey,
     snapshots: survey.snapshots.filter((manifest) => !isUnproven(manifest)),
-    chains: chainsOf(survey.chains.flatMap(({ pieces }) => pieces).filter((piece) => !left.has(piece))),
+    pieces: survey.pieces.filter((piece) => !left.has(piece)),
   };
 }
 
@@ -103,16 +101,13 @@ function lists({ etcd }: HostEvidence, other: HostEvidence): boolean {
 
 /** Returns the pieces of each source that seem to be from a history, the newest first. */
 function piecesBySource(survey: PointSurvey, present: ChainId): [string, Piece[]][] {
-  const ended = endedIn(survey);
+  const { ended } = recordsOfHosts(survey.hosts.assessment);
   // New hosts can have the cluster ID of the store, so there only an equal origin counts.
   const isNamed = (piece: Piece): boolean =>
     piece.source.name === survey.store.log?.reader.name
-      ? isSameHistory(piece, present)
-      : isSameChain(piece, present);
-  const pieces = survey.chains
-    .flatMap((chain) => chain.pieces)
-    .filter((piece) => isNamed(piece) && !ended.some((each) => isOfEnded(claimOfPiece(piece), each)))
-    .sort((a, b) => b.lastIndex - a.lastIndex);
+      ? hasSameName(piece, present)
+      : compareHistories(piece, present) !== 'other';
+  const pieces = withoutEnded(survey.pieces.filter(isNamed), ended).sort((a, b) => b.lastIndex - a.lastIndex);
   const names = new Set(pieces.map(({ source }) => source.name));
   return [...names].map((name) => [name, pieces.filter(({ source }) => source.name === name)]);
 }

@@ -1,10 +1,9 @@
-import { isInHistory } from '../../backup/catalog/base-index.ts';
 import { revisionInId } from '../../backup/offsite/choose-copy.ts';
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { hasDataOf } from '../../health/assessment/evidence.ts';
 import { revisionAfter } from './choose-source.ts';
-import type { PointSurvey } from './point-survey.ts';
+import type { ChosenSurvey } from './within-history.ts';
 
 // Decides whether a source that could not be read can have newer writes than a point. Pure.
 
@@ -17,7 +16,7 @@ interface Circumstances {
 
 /** Returns a sentence for each source without which `reached` is not proven to be the newest point. */
 export function findUnread(
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   reached: SnapshotManifest,
   circumstances: Circumstances,
 ): string[] {
@@ -27,7 +26,7 @@ export function findUnread(
   const storeName = survey.store.log?.reader.name;
   const { quorum } = survey.hosts.assessment;
   const isDown = !('value' in quorum && quorum.value) && reached.revision > 1;
-  const hasPieces = survey.chains.some(({ pieces }) => pieces.some((piece) => isInHistory(reached, piece)));
+  const hasPieces = survey.pieces.some((piece) => compareHistories(reached, piece) !== 'other');
   const knowsStore = (hasMember || hasPieces) && (circumstances.ownsStore || isDown);
   const silent = survey.silent.filter(
     ({ name, isOlder }) => !(isOlder ?? (name === storeName ? knowsStore : hasMember)),
@@ -40,7 +39,7 @@ export function findUnread(
   ];
 }
 
-function unreadFilesAfter(survey: PointSurvey, reached: SnapshotManifest): string[] {
+function unreadFilesAfter(survey: ChosenSurvey, reached: SnapshotManifest): string[] {
   const { failedReads, store } = survey;
   const pieces =
     store.log?.reader.unread.filter(({ revisionAtMost = Infinity }) => revisionAtMost > reached.revision) ??
@@ -53,10 +52,10 @@ function unreadFilesAfter(survey: PointSurvey, reached: SnapshotManifest): strin
 }
 
 /** Whether a host that answers has the data of a member from the history of a snapshot. */
-function hasMemberOf({ hosts }: PointSurvey, manifest: SnapshotManifest): boolean {
+function hasMemberOf({ hosts }: ChosenSurvey, manifest: SnapshotManifest): boolean {
   return hosts.assessment.hosts.some(
     (host) =>
       hasDataOf(host, manifest.clusterId) &&
-      (host.histories === undefined || !namesOtherHistory(manifest, { history: host.histories.present })),
+      (host.histories === undefined || compareHistories(manifest, host.histories.present) !== 'other'),
   );
 }

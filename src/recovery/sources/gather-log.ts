@@ -1,15 +1,9 @@
 import { peerLog } from '../../backup/peers/peer-log.ts';
 import { markDisputed } from '../../backup/pieces/disputed-pieces.ts';
 import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
-import { chainsOf, type Chain } from '../../backup/points/log-chains.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { disputesOf, type KnowsDisputes } from '../../formats/member-dispute.ts';
 import type { Sources } from './source-task.ts';
-
-/** A history, and how it relates to the cluster of this host. */
-export interface GatheredChain extends Chain<Piece> {
-  readonly relation: 'current' | 'other';
-}
 
 /** A host or the store that failed to list its pieces. */
 export interface SilentSource {
@@ -20,8 +14,7 @@ export interface SilentSource {
 }
 
 export interface GatheredLog {
-  /** The chains, the highest revision first, so that the chain of a wiped member comes last. */
-  readonly chains: readonly GatheredChain[];
+  readonly pieces: readonly Piece[];
   readonly silent: readonly SilentSource[];
 }
 
@@ -54,12 +47,7 @@ export async function gatherLog(
       }
     }),
   );
-  const pieces = markDisputed(lists.flat(), disputesOf([history.record, ...hosts]), agents);
-  const chains = chainsOf(pieces).map((chain): GatheredChain => {
-    const { clusterId = chain.clusterId } = history.record;
-    return { ...chain, relation: chain.clusterId === clusterId ? 'current' : 'other' };
-  });
-  return { chains, silent };
+  return { pieces: markDisputed(lists.flat(), disputesOf([history.record, ...hosts]), agents), silent };
 }
 
 function silenceOf(error: unknown): Omit<SilentSource, 'name'> {

@@ -1,4 +1,6 @@
 import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { chainsOf } from '../../backup/histories/group-files.ts';
+import { recordsOfHost } from '../../backup/histories/map-histories.ts';
 import { hasWrite } from '../../backup/pieces/entry-kinds.ts';
 import { digestOf } from '../../backup/pieces/log-block.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
@@ -16,8 +18,9 @@ import { readMemberLog } from '../../host/temporary-etcd/read-member-log.ts';
 import type { ReplayEntry, ReplayRun } from '../../host/temporary-etcd/replay-types.ts';
 import { scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 import { gatherLog } from './gather-log.ts';
-import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
+import { bringHere, holdersOf } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
+import type { ChosenSurvey } from './within-history.ts';
 
 // The pieces have only entries that were known to be committed. When a cluster dies, its last acknowledged writes are only in
 // the logs of its members.
@@ -35,7 +38,7 @@ const REPLAY_TIMEOUT_MS = 24 * 3_600_000;
  */
 export async function reachMemberEnd(
   task: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   { reach, log }: { readonly reach: Reach<Piece>; readonly log: MemberLog },
 ): Promise<SnapshotManifest | undefined> {
   const { planner, signal } = task;
@@ -64,7 +67,8 @@ export async function replayOwnLog(task: SourceTask, request: MemberEndRequest):
   const { directories, points, without, onProgress, signal } = task;
   const own = await localIdentity(directories, signal);
   const base = await bringHere(task, request.base, request.holders);
-  const { chains } = await gatherLog(task, { without }, signal);
+  const { pieces } = await gatherLog(task, { without }, signal);
+  const chains = chainsOf({ snapshots: [base], pieces }, recordsOfHost(task.history.record));
   const reach = chooseNewest({ chains, snapshots: [base] }, own?.clusterId);
   if (reach === undefined)
     throw new AgentError('POINT_UNAVAILABLE', `${base.id} is no base for the log of this host's member`);
@@ -135,7 +139,7 @@ function requireJoints(entries: readonly ReplayEntry[], joints: readonly Joint[]
 }
 
 /** Throws unless the member's log surely continues the base. A cut-off leader's log may not. */
-function requireSameHistory(survey: PointSurvey, base: SnapshotManifest, log: MemberLog): void {
+function requireSameHistory(survey: ChosenSurvey, base: SnapshotManifest, log: MemberLog): void {
   const isComplete = survey.hosts.assessment.newest?.decisiveLog !== undefined;
   const hasBase = base.memberId === log.memberId || (log.committedRevision ?? 0) >= base.revision;
   // A host must have the base: only then is it known that no member began again after it.

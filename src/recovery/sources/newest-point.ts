@@ -1,10 +1,8 @@
 import { logStartOf } from '../../backup/catalog/base-index.ts';
-import { namesChain } from '../../backup/pieces/coverage.ts';
 import { hasWrite } from '../../backup/pieces/entry-kinds.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import type { Reach } from '../../backup/points/choose-point.ts';
-import { highestRevisionOf } from '../../backup/points/log-chains.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import type { TimeReading } from '../../backup/points/read-marks.ts';
@@ -16,9 +14,10 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import { chooseReplay, type LongestReplay, type Source } from './choose-source.ts';
 import { lastEntryOf, reachMemberEnd } from './member-end.ts';
-import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
+import { bringHere, holdersOf } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 import { usingBase, withOtherSources } from './with-other-sources.ts';
+import type { ChosenSurvey } from './within-history.ts';
 
 /** A snapshot, and the hosts that have it. None if only the store has it. */
 export interface Found {
@@ -36,7 +35,7 @@ export interface Found {
  */
 export async function reachNewest(
   task: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   { snapshot: newest, hasAllWrites }: Extract<Source, { from: 'newest' }>,
 ): Promise<Found> {
   const warnings: string[] = [];
@@ -56,7 +55,7 @@ export async function reachNewest(
     made !== undefined && !isBehind(made, newest)
       ? made
       : { manifest: newest, holders: holdersOf(survey, newest) };
-  return { manifest, holders, warnings: [...warnings, ...successorWarnings(survey, manifest)] };
+  return { manifest, holders, warnings };
 }
 
 /** The snapshot that a replay made, with the term of its last entry if that is known. */
@@ -65,7 +64,7 @@ type Made = Omit<Found, 'warnings'> & { readonly term?: number | undefined };
 /** A base on a host comes first. If its replay differs, the store can have one after the difference. */
 async function replayPastDifference(
   task: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   newest: SnapshotManifest,
   warnings: string[],
 ): Promise<Made> {
@@ -84,7 +83,7 @@ async function replayPastDifference(
 
 async function replayAll(
   task: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   newest: SnapshotManifest,
   warnings: string[],
 ): Promise<Made> {
@@ -113,7 +112,7 @@ async function replayAll(
  */
 async function fromMember(
   task: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   { reach, log }: LongestReplay,
 ): Promise<Made | Pick<Found, 'warnings'>> {
   const { quorum } = survey.hosts.assessment;
@@ -136,7 +135,7 @@ function unfollowedWarnings({ archive }: SourceTask, { route }: Reach<Piece>): s
     : [`No log continues the newest snapshot. ${save}.`];
 }
 
-async function fromPieces(task: SourceTask, survey: PointSurvey, reach: Reach<Piece>): Promise<Made> {
+async function fromPieces(task: SourceTask, survey: ChosenSurvey, reach: Reach<Piece>): Promise<Made> {
   const { base, route, lastIndex } = reach;
   const { planner, points, onProgress, signal } = task;
   const holders = holdersOf(survey, base.manifest);
@@ -162,13 +161,11 @@ async function lastTermOf(reach: Reach<Piece>, signal: AbortSignal): Promise<num
 }
 
 function gapWarnings(
-  { chains, hosts }: PointSurvey,
+  { chains, hosts }: ChosenSurvey,
   { base, route, lastIndex }: Reach<Piece>,
   { problems, newest }: { readonly problems: readonly string[]; readonly newest: SnapshotManifest },
 ): string[] {
-  const chain = chains.find(
-    ({ clusterId, pieces }) => clusterId === base.manifest.clusterId && namesChain(base, pieces) !== false,
-  );
+  const chain = chains.find(({ snapshots }) => snapshots.includes(base.manifest));
   const untilMs = lastTimeOf({ pieces: chain?.pieces.filter((piece) => piece.lastIndex > lastIndex) ?? [] });
   if (untilMs === undefined)
     return route === undefined && isOnlySource(hosts, newest)
@@ -182,26 +179,8 @@ function gapWarnings(
 }
 
 /** Whether no member's log is readable, and the snapshot was not itself made from the log. */
-function isOnlySource({ assessment }: PointSurvey['hosts'], newest: SnapshotManifest): boolean {
+function isOnlySource({ assessment }: ChosenSurvey['hosts'], newest: SnapshotManifest): boolean {
   return assessment.newest?.logEnd === undefined && !isPointSnapshot(newest);
-}
-
-/** Warns of other clusters that wrote later. New hosts can know them only from their pieces. */
-function successorWarnings({ chains, lineage }: PointSurvey, manifest: SnapshotManifest): string[] {
-  return chains
-    .filter(
-      ({ clusterId }) =>
-        clusterId !== manifest.clusterId && lineage({ clusterId, revision: Infinity }) !== 'discarded',
-    )
-    .filter(
-      (chain) =>
-        highestRevisionOf(chain) > manifest.revision &&
-        (lastTimeOf(chain) ?? 0) > Date.parse(manifest.takenAt),
-    )
-    .map(
-      (chain) =>
-        `Cluster ${chain.clusterId} wrote later, until ${momentText(lastTimeOf(chain) ?? 0)}. This point lacks its writes.`,
-    );
 }
 
 /** Whether a replay has less data than a snapshot, not counting what a later leader replaced. */

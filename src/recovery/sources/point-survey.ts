@@ -9,16 +9,12 @@ import {
   type PointSources,
 } from '../../backup/points/choose-point.ts';
 import { orTimeout } from '../../base/time-limit.ts';
-import {
-  claimOfSnapshot,
-  historyIdOf,
-  namesOtherHistory,
-  replacedHistoriesIn,
-} from '../../formats/history.ts';
-import { disputeOfSnapshot } from '../../formats/member-dispute.ts';
+import { originOf } from '../../formats/history.ts';
 import type { WantedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { snapshotRelation } from '../../health/history/ancestry.ts';
+import { snapshotRelation } from '../../backup/histories/ancestry.ts';
+import { mapHistories, type HistoryMap } from '../../backup/histories/map-histories.ts';
+import { recordsOfHosts } from '../../health/assessment/displaced-histories.ts';
 import type { HostsBeforePlan } from '../restore/plan-operation.ts';
 import { gatherLog, type SilentSource } from './gather-log.ts';
 import type { SourceTask } from './source-task.ts';
@@ -26,7 +22,8 @@ import { NO_STORE, type StoreView } from './view-store.ts';
 const LOOK_TIMEOUT_MS = 5000;
 
 /** The snapshots and pieces from which a point can be made. */
-export interface PointSurvey extends PointSources<Piece> {
+export interface PointSurvey extends Omit<PointSources<Piece>, 'chains'> {
+  readonly pieces: readonly Piece[];
   /** The agent that was asked. */
   readonly self?: string;
   readonly hosts: HostsBeforePlan;
@@ -47,14 +44,12 @@ export async function surveyPoints(
   const store = await viewing;
   await task.archive?.lookNow(orTimeout(signal, LOOK_TIMEOUT_MS)).catch(() => undefined);
   const { clusterId, generations } = hosts.assessment;
-  // A snapshot from before a fork is part of both histories, and has the old name in the store.
+  // The hosts know more about a snapshot that they have, unless a fork has given it another history there.
   const isRenamed = (copy: SnapshotManifest): boolean =>
-    hosts.sound.some(
-      ({ manifest }) => manifest.id === copy.id && manifest.history?.origin !== copy.history?.origin,
-    );
-  const copies = store.copies
-    .filter((copy) => !hosts.knownIds.has(copy.id) || isRenamed(copy))
-    .filter((copy) => disputeOfSnapshot(hosts.assessment.hosts, copy) === undefined);
+    hosts.sound.some(({ manifest }) => manifest.id === copy.id && originOf(manifest) !== originOf(copy));
+  const copies = store.copies.filter(
+    (copy) => (!hosts.knownIds.has(copy.id) || isRenamed(copy)) && hosts.doubtOf(copy) === undefined,
+  );
   const surveyWith = async (part: 'near' | 'all'): Promise<PointSurvey> => ({
     ...(await gatherLog(
       task,
@@ -86,27 +81,33 @@ function storedPart({ log }: StoreView, part: 'near' | 'all'): LogSource | undef
  * snapshot of etcd 3.4 can be that of a much earlier write, and a refusal names the ends of the log.
  */
 function leadsTo(survey: PointSurvey, wanted: WantedPoint): boolean {
-  if (needsOtherHistory(survey.store, wanted)) return false;
-  if (wanted.by === 'now') return chooseNewest(survey, survey.store.newest?.clusterId)?.route !== undefined;
+  const { hasChoice = false, newest } = survey.store;
+  // The part of the log near the newest copies can lack the end of another history.
+  if (wanted.by !== 'time' && (hasChoice || wanted.history !== undefined)) return false;
+  const sources = { ...survey, chains: mapOfSurvey(survey).histories };
+  if (wanted.by === 'now') return chooseNewest(sources, newest?.clusterId)?.route !== undefined;
   try {
     return wanted.by === 'time'
-      ? !('refusal' in chooseTime(survey, wanted.atMs))
-      : 'route' in chooseRevision(survey, wanted.revision);
+      ? !('refusal' in chooseTime(sources, wanted.atMs))
+      : 'route' in chooseRevision(sources, wanted.revision);
   } catch {
     return false;
   }
 }
 
-/** The part of the log near the newest copies can lack the end of another history. */
-function needsOtherHistory({ copies, newest }: StoreView, wanted: WantedPoint): boolean {
-  if (wanted.by === 'time' || newest === undefined) return false;
-  const replaced = replacedHistoriesIn(copies);
-  const others = copies.filter(
-    (copy) => copy.clusterId === newest.clusterId && namesOtherHistory(copy, newest),
-  );
-  return (
-    wanted.history !== undefined || others.some((copy) => !replaced.has(historyIdOf(claimOfSnapshot(copy))))
-  );
+export function mapOfSurvey(survey: PointSurvey): HistoryMap<Piece> {
+  const { hosts, store, snapshots } = survey;
+  const [onHosts, ids] = [
+    new Set(hosts.sound.map(({ manifest }) => manifest)),
+    new Set(snapshots.map(({ id }) => id)),
+  ];
+  const copies = store.facts?.copies.filter(({ manifest }) => ids.has(manifest.id)) ?? [];
+  return mapHistories({
+    ...survey,
+    snapshots: snapshots.filter((manifest) => onHosts.has(manifest)),
+    records: recordsOfHosts(hosts.assessment),
+    store: { ...store.facts, copies },
+  });
 }
 
 /** Returns the hosts that have a snapshot. None if only the store has it. */
@@ -117,13 +118,9 @@ export function holdersOf({ hosts }: PointSurvey, { id }: SnapshotManifest): rea
 /** Returns the survey without the pieces and copies of the store. */
 export function withoutStore(survey: PointSurvey): PointSurvey {
   const agents = survey.hosts.assessment.hosts.map(({ agent }) => agent);
-  const chains = survey.chains.map((chain) => ({
-    ...chain,
-    pieces: chain.pieces.filter(({ source }) => agents.includes(source.name)),
-  }));
   return {
     ...survey,
-    chains,
+    pieces: survey.pieces.filter(({ source }) => agents.includes(source.name)),
     snapshots: survey.snapshots.filter((manifest) => holdersOf(survey, manifest).length > 0),
     store: NO_STORE,
   };

@@ -1,9 +1,9 @@
 import { isVerified } from '../../backup/catalog/grade.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { chooseNewest } from '../../backup/points/choose-point.ts';
-import { chainsOf } from '../../backup/points/log-chains.ts';
+import { chainsOf } from '../../backup/histories/group-files.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { namesOtherHistory } from '../../formats/history.ts';
+import { compareHistories } from '../../formats/history.ts';
 import type { NextCommand } from '../../formats/next-command.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -120,8 +120,11 @@ async function revisionOfOwnLog(
   copy: SnapshotManifest,
   signal: AbortSignal,
 ): Promise<number> {
-  const chains = chainsOf((await archive?.source.list({}, signal).catch(() => [])) ?? []);
-  const snapshots = hosts.flatMap((host) => host.snapshots).filter((one) => !namesOtherHistory(one, copy));
+  const pieces = (await archive?.source.list({}, signal).catch(() => [])) ?? [];
+  const snapshots = hosts
+    .flatMap((host) => host.snapshots)
+    .filter((one) => compareHistories(one, copy) !== 'other');
+  const chains = chainsOf({ snapshots, pieces });
   return chooseNewest({ chains, snapshots }, copy.clusterId)?.route?.revisionAtMost ?? 0;
 }
 

@@ -4,7 +4,7 @@ import { canBeLatest } from '../../backup/catalog/grade.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
-import { claimOfSnapshot, isOfEnded } from '../../formats/history.ts';
+import { findEnd } from '../../formats/history.ts';
 import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import { pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { ReachedPoint, WantedPoint } from '../../formats/point.ts';
@@ -12,16 +12,11 @@ import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { windowCutText } from '../../health/advice/backup-problems.ts';
 import { fetchPointCommand } from '../../health/advice/commands.ts';
 import { fromEndedText } from '../../health/advice/history-problems.ts';
+import { recordsOfHosts } from '../../health/assessment/displaced-histories.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import { surveyHosts, type HostsBeforePlan } from '../restore/plan-operation.ts';
-import {
-  endedIn,
-  historyIdIn,
-  otherHistoryNotes,
-  withinHistory,
-  type HistoryWish,
-} from './choose-history.ts';
-import { chooseSource, newestSnapshot, revisionAfter, type Source, type Wish } from './choose-source.ts';
+import { historyIdIn, withinHistory, type ChosenSurvey, type HistoryRequest } from './within-history.ts';
+import { chooseSource, revisionAfter, type Source, type Wish } from './choose-source.ts';
 import { compareEnds, type ProvenSurvey } from './compare-ends.ts';
 import { describePoint, gapOfDifference } from './describe-point.ts';
 import { findUnread } from './find-unread.ts';
@@ -36,7 +31,7 @@ export interface Reached extends Omit<Found, 'warnings'> {
   readonly point: ReachedPoint;
 }
 
-export interface PointRequest extends Wish, HistoryWish {
+export interface PointRequest extends Wish, HistoryRequest {
   readonly hosts: HostsBeforePlan;
   /** Returns the view of the store for this point. Without a key, only a refusal needs it. */
   readonly view: () => Promise<StoreView>;
@@ -59,11 +54,9 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     ...all.silent.map(({ name, problem }) => `The log of ${name} was not read: ${problem}`),
     ...(all.store.log?.reader.problems ?? []),
   ];
-  let ofHistories: string[] = [];
-  let survey = all;
+  let survey: ChosenSurvey | undefined;
   try {
     survey = withinHistory(all, request);
-    ofHistories = otherHistoryNotes(all, survey, request);
     const { manifest, reading, ...found } = await reachIn(task, survey, request);
     requireAllRead(task, survey, request, manifest);
     const isOnHost = found.holders.length > 0;
@@ -75,18 +68,18 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...point.warnings,
       ...ofUnread,
       ...warningsAbout(manifest, all),
-      ...ofHistories,
+      ...survey.notes,
     ];
     const holders = isOnHost ? found.holders : [task.planner.coordinator];
     return {
       manifest,
       holders,
-      point: { ...point, history: historyIdIn(all, manifest) || undefined, warnings },
+      point: { ...point, history: historyIdIn(all, manifest), warnings },
     };
   } catch (thrown) {
     task.signal.throwIfAborted();
     const error = asAgentError(thrown);
-    if (differenceIn(error) !== undefined) throw askForBase(task, gapOfDifference(error, survey));
+    if (differenceIn(error) !== undefined) throw askForBase(task, gapOfDifference(error, survey ?? all));
     if (!['LOG_GAP', 'POINT_UNAVAILABLE'].includes(error.code)) throw error;
     // The store has copies of the same marks, and cannot help an etcd that is too old.
     const ofStore = ['isUncertain', 'needsNewerEtcd'].some((name) => name in error.details)
@@ -96,7 +89,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     throw withNotes(error, [
       ...unread(),
       ...notesOnEarlierPoint(task, all, wanted),
-      ...ofHistories,
+      ...(survey?.notes ?? []),
       ...ofStore,
     ]);
   }
@@ -111,7 +104,7 @@ function requireNoFailedRead({ failedReads: [failed] }: PointSurvey, { by }: Wan
 /** @throws {AgentError} `SOURCE_UNREADABLE` if newer writes can be in a place that was not read. */
 function requireAllRead(
   { store }: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   { wanted, isDefault = false, commandFor }: PointRequest,
   reached: SnapshotManifest,
 ): void {
@@ -161,7 +154,7 @@ async function surveyAndCompare(
   return { survey: await surveyPoints(task, { hosts: afterFork, wanted }, all.store), notes: [] };
 }
 
-async function reachIn(task: SourceTask, survey: PointSurvey, request: PointRequest): Promise<Found> {
+async function reachIn(task: SourceTask, survey: ChosenSurvey, request: PointRequest): Promise<Found> {
   return await withOtherSources(task, survey, async (left, problems) => {
     const source = chooseSource(left, request);
     if (source.from === 'newest') return await reachNewest(task, left, source);
@@ -196,8 +189,8 @@ export async function adviceForStore(
   const all = await surveyPoints(task, request, request.view());
   try {
     return findInStore(
-      withinHistory(all, { ...request, commandFor: fetchPointCommand }),
-      request,
+      all,
+      { ...request, mayBeForeign: true, commandFor: fetchPointCommand },
       reachedRevision,
     );
   } catch (error) {
@@ -206,12 +199,14 @@ export async function adviceForStore(
   }
 }
 
-function findInStore(survey: PointSurvey, wish: Wish, reachedRevision: number): string[] {
+function findInStore(all: PointSurvey, wish: PointRequest, reachedRevision: number): string[] {
+  const survey = withinHistory(all, wish);
   const way = `but only the secret key opens it. Run \`${commandText(fetchPointCommand(wish.wanted))}\``;
   if (wish.wanted.by === 'now') {
-    const revisionIn = (each: PointSurvey): number => revisionAfter(each, newestSnapshot(each, true));
+    const revisionIn = (each: ChosenSurvey): number => revisionAfter(each, each.newest);
+    const ofHosts = withinHistory(withoutStore(survey), { ...wish, wanted: { by: 'now' }, isDefault: true });
     // The store must also be ahead of the hosts: a running cluster has gone on since the point.
-    const isNewer = revisionIn(survey) > Math.max(reachedRevision, revisionIn(withoutStore(survey)));
+    const isNewer = revisionIn(survey) > Math.max(reachedRevision, revisionIn(ofHosts));
     const silent =
       survey.store.problem && `The off-site store was not read: ${survey.store.problem.message}.`;
     return isNewer ? [`The off-site store has newer writes, ${way}`] : [silent ?? []].flat();
@@ -263,8 +258,9 @@ async function reachRevision(
 }
 
 function warningsAbout(manifest: SnapshotManifest, survey: PointSurvey): string[] {
-  const ended = endedIn(survey).find(
-    (each) => each.revision > 1 && isOfEnded(claimOfSnapshot(manifest), each),
+  const ended = findEnd(
+    manifest,
+    recordsOfHosts(survey.hosts.assessment).ended.filter(({ revision }) => revision > 1),
   );
   const { clusterId = 'unknown', note } = manifest;
   const discarded = `This point is from cluster ${clusterId}. It has writes that a restore or an undo discarded, and lacks those of the present cluster.`;

@@ -13,9 +13,10 @@ import { momentText } from '../../base/moment-text.ts';
 import { isClockOff } from '../../health/assessment/clock-offset.ts';
 import type { Source } from './choose-source.ts';
 import type { Found } from './newest-point.ts';
-import { bringHere, holdersOf, type PointSurvey } from './point-survey.ts';
+import { bringHere, holdersOf } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 import { inCluster, usingBase } from './with-other-sources.ts';
+import type { ChosenSurvey } from './within-history.ts';
 
 const CLOCK_TIMEOUT_MS = 3000;
 
@@ -26,7 +27,7 @@ const CLOCK_TIMEOUT_MS = 3000;
  */
 export async function reachTime(
   task: SourceTask,
-  survey: PointSurvey,
+  survey: ChosenSurvey,
   { route, refusal, atMs }: Extract<Source, { from: 'log to time' }>,
 ): Promise<Found> {
   const { points, onProgress, signal } = task;
@@ -100,7 +101,10 @@ function requireLink(link: string | undefined, reading: TimeReading): void {
     );
 }
 
-async function readClocks({ planner, archive, signal }: SourceTask, { hosts }: PointSurvey): Promise<Clocks> {
+async function readClocks(
+  { planner, archive, signal }: SourceTask,
+  { hosts }: ChosenSurvey,
+): Promise<Clocks> {
   const { coordinator: self, call, clock } = planner;
   const peers = hosts.assessment.hosts.map(({ agent }) => agent).filter((agent) => agent !== self);
   const differs = await Promise.all(

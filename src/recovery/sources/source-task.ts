@@ -15,7 +15,7 @@ export interface Sources {
   readonly planner: Planner;
   readonly directories: DataDirectories;
   readonly catalog: Catalog;
-  readonly history: { readonly record: Pick<LineageRecord, 'clusterId' | 'generations' | 'disputes'> };
+  readonly history: { readonly record: LineageRecord };
   /** Records a new history or the first base after a restore, so that a survey finds them. */
   readonly catchUp: (signal: AbortSignal) => Promise<void>;
   readonly mesh: Pick<Mesh, 'download'>;

@@ -1,8 +1,7 @@
 import type { UnusableSnapshot } from '../../backup/catalog/unusable-snapshots.ts';
-import { findNewestOfAll, unreadCopiesIn } from '../../backup/offsite/choose-copy.ts';
+import { chooseInStore, storeFactsOf, unreadCopiesIn } from '../../backup/offsite/choose-copy.ts';
 import {
   isTrusted,
-  isUsable,
   listCopies,
   listLiveCopies,
   type OffsiteCopies,
@@ -11,7 +10,8 @@ import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
 import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
 import { chooseNewest } from '../../backup/points/choose-point.ts';
-import { chainsOf, highestRevisionOf } from '../../backup/points/log-chains.ts';
+import { chainsOf, highestRevisionOf } from '../../backup/histories/group-files.ts';
+import type { StoreFacts } from '../../backup/histories/map-histories.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { withTimeLimit } from '../../base/time-limit.ts';
@@ -29,6 +29,10 @@ const LIST_TIMEOUT_MS = { now: 10_000, time: 30_000, revision: 30_000 };
 export interface StoreView {
   /** The copies in the store that are signed, verified and undisputed. */
   readonly copies: readonly SnapshotManifest[];
+  /** The same copies, for the map of histories. */
+  readonly facts?: StoreFacts;
+  /** Whether another history of the newest copy's cluster ID can be meant. */
+  readonly hasChoice?: boolean;
   /** The copy with the newest data. After the loss of all hosts, it is of another cluster. */
   readonly newest?: SnapshotManifest | undefined;
   /** Present if the log continues `newest` with more writes, or could not be listed. */
@@ -73,16 +77,24 @@ export async function viewStore(
   try {
     // The list for an earlier point includes expired copies, because one can be its base.
     const listed = await limited((each) => (wanted.by === 'now' ? listLiveCopies : listCopies)(store, each));
-    const copies = listed.copies.filter(isUsable).map(({ manifest }) => manifest);
+    const chooser = { ...store, alarms: await store.alarmsOfMember?.() };
+    const facts = storeFactsOf(listed, chooser);
+    const copies = facts.copies.map(({ manifest }) => manifest);
     const pieces = await list(windowFor({ by: 'now' }, copies)).catch(() => undefined);
-    const { copy, rival } = findNewestOfAll({ ...listed, pieces }, store);
-    const logAfterNewest = copy && (await findLogAfter(copy.manifest, store, pieces, list));
+    const { best, passedOver, secondClusterId } = chooseInStore({ ...listed, pieces }, chooser, 'point');
+    // Advice must not lead to data that the cluster has left behind.
+    const newest = ['displaced', 'given up'].includes(best?.history.standing ?? '')
+      ? undefined
+      : best?.snapshot;
+    const logAfterNewest = newest && (await findLogAfter({ copy: newest, copies }, store, pieces, list));
     return {
       copies,
-      newest: copy?.manifest,
+      facts,
+      hasChoice: passedOver.some(({ clusterId }) => clusterId === newest?.clusterId),
+      newest,
       logAfterNewest,
       unread: unreadCopiesIn(listed),
-      otherClusterId: rival?.manifest.clusterId,
+      otherClusterId: secondClusterId,
       highestRevision: highestRevisionIn(listed, pieces, logAfterNewest),
       log: { reader, list: (part) => list(part === 'all' ? {} : windowFor(wanted, copies)) },
     };
@@ -107,8 +119,8 @@ type ListLog = (window: StoredWindow) => Promise<PieceSummary[]>;
 
 /** Returns how far the stored log continues a copy. `recent` is `undefined` if its list failed. */
 async function findLogAfter(
-  copy: SnapshotManifest,
-  { lineage }: OffsiteContext,
+  { copy, copies }: { readonly copy: SnapshotManifest; readonly copies: readonly SnapshotManifest[] },
+  { lineage, records }: OffsiteContext,
   recent: readonly PieceSummary[] | undefined,
   list: ListLog,
 ): Promise<LogAfterCopy | undefined> {
@@ -120,7 +132,8 @@ async function findLogAfter(
   // A piece has no revision if etcd died right after its entries. It can have newer writes.
   if (own.every(({ revisionAtMost = Infinity }) => revisionAtMost <= copy.revision)) return undefined;
   const endIn = (pieces: readonly PieceSummary[]): LogAfterCopy | undefined => {
-    const { route } = chooseNewest({ chains: chainsOf(pieces), snapshots: [copy] }, copy.clusterId) ?? {};
+    const chains = chainsOf({ snapshots: copies, pieces }, records?.());
+    const { route } = chooseNewest({ chains, snapshots: [copy] }, copy.clusterId) ?? {};
     const [revisionAtMost, untilMs] = [route?.revisionAtMost ?? 0, route && lastTimeOf(route)];
     return untilMs !== undefined && revisionAtMost > copy.revision ? { revisionAtMost, untilMs } : undefined;
   };

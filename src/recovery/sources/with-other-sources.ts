@@ -2,10 +2,10 @@ import { hasExactIndex } from '../../backup/catalog/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { isUnread } from '../../backup/pieces/read-chain.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { claimOfSnapshot, type HistoryClaim } from '../../formats/history.ts';
+import { originOf, type HistoryClaim } from '../../formats/history.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
-import type { PointSurvey } from './point-survey.ts';
+import type { ChosenSurvey } from './within-history.ts';
 import type { SourceTask } from './source-task.ts';
 
 /** Limits the attempts to make a point, because each can be a long replay. */
@@ -20,8 +20,8 @@ const MAX_ATTEMPTS = 4;
  */
 export async function withOtherSources<T>(
   { signal }: Pick<SourceTask, 'signal'>,
-  survey: PointSurvey,
-  attempt: (left: PointSurvey, problems: readonly string[]) => Promise<T>,
+  survey: ChosenSurvey,
+  attempt: (left: ChosenSurvey, problems: readonly string[]) => Promise<T>,
 ): Promise<T> {
   const problems: string[] = [];
   let difference: AgentError | undefined;
@@ -45,7 +45,7 @@ export async function withOtherSources<T>(
 /** Runs a replay from a base. An error names its cause, so that the next attempt can avoid it. */
 export async function usingBase<T>(base: SnapshotManifest, work: () => Promise<T>): Promise<T> {
   try {
-    return await inCluster(claimOfSnapshot(base), work);
+    return await inCluster(base, work);
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     throw new AgentError(code, message, {
@@ -67,10 +67,8 @@ function canBeCause(base: SnapshotManifest, error: unknown): boolean {
 }
 
 /** Reads the log of a history. An error names that history. */
-export async function inCluster<T>(
-  { clusterId = '', origin }: HistoryClaim,
-  work: () => Promise<T>,
-): Promise<T> {
+export async function inCluster<T>(claim: HistoryClaim, work: () => Promise<T>): Promise<T> {
+  const [clusterId, origin] = [claim.clusterId ?? '', originOf(claim)];
   try {
     return await work();
   } catch (cause) {
@@ -89,7 +87,7 @@ export function withNotes(cause: AgentError, notes: readonly string[]): AgentErr
   return new AgentError(cause.code, message, { cause, details: cause.details });
 }
 
-function without(survey: PointSurvey, { code, details }: AgentError): PointSurvey | undefined {
+function without(survey: ChosenSurvey, { code, details }: AgentError): ChosenSurvey | undefined {
   const { base, clusterId, lastIndex } = details;
   if (base !== undefined) return { ...survey, snapshots: survey.snapshots.filter(({ id }) => id !== base) };
   if (code !== 'LOG_GAP' || typeof lastIndex !== 'string') return undefined;
@@ -108,6 +106,6 @@ function endedAt(piece: Piece, index: number): Piece[] {
   return piece.firstIndex > index ? [] : [{ ...rest, lastIndex: index }];
 }
 
-function requireFittingKey({ store: { log } }: PointSurvey): void {
+function requireFittingKey({ store: { log } }: ChosenSurvey): void {
   if (log?.reader.rejectedKey !== undefined) throw log.reader.rejectedKey;
 }

@@ -3,7 +3,7 @@ import { rename, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { isRestoredBase } from '../../../src/backup/catalog/base-index.ts';
 import type { ControlResult } from '../../../src/formats/control.ts';
-import { claimOfSnapshot, historyIdOf } from '../../../src/formats/history.ts';
+import { historyIdOf } from '../../../src/formats/history.ts';
 import type { WantedPoint } from '../../../src/formats/point.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { forceLaggingMember } from '../forced-cluster.ts';
@@ -61,7 +61,7 @@ test('disks that are put back end the history on all hosts, and one command acce
   await lab.untilHealthy();
   await putKeys(h1, 2, '/new/');
 
-  const history = historyIdOf(claimOfSnapshot(old));
+  const history = historyIdOf(old);
   for (const host of scene.hosts)
     await expect
       .poll(async () => (await endedOn(scene, host))?.steps[0]?.command, PATIENT)
@@ -103,7 +103,7 @@ test('after --force-new-cluster on a member that was behind, the pieces of its p
   const held = await contentsOf(scene, h1);
   for (const host of [h1, h2])
     expect((await fetchPoint(scene, host, { by: 'now' })).manifest.keyCount).toBe(held.length);
-  const history = historyIdOf(claimOfSnapshot(lost));
+  const history = historyIdOf(lost);
   expect((await fetchPoint(scene, h1, { by: 'now', history })).manifest.keyCount).toBe(lost.keyCount);
 });
 

@@ -2,7 +2,7 @@ import type { Proposal, RestorePlan } from '../../../src/formats/restore-plan.ts
 import type { ClusterAssessment } from '../../../src/health/assessment/assess-cluster.ts';
 import type { Loss } from '../../../src/health/assessment/assess-loss.ts';
 import type { ClusterEvidence } from '../../../src/health/assessment/evidence.ts';
-import type { SnapshotPosition } from '../../../src/health/history/ancestry.ts';
+import type { SnapshotPosition } from '../../../src/backup/histories/ancestry.ts';
 import { evidenceOf, logEndOf } from './collect-evidence.ts';
 import {
   hasQuorum,

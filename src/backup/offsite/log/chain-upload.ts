@@ -39,7 +39,7 @@ export class ChainUpload {
     return Math.max(endOf(this.facts), this.#quietIndex);
   }
 
-  /** Whether the member's log still is this chain. Unlike `isSameChain`, it notices a wipe. */
+  /** Whether the member's log still is this chain. It notices a wipe also without origins. */
   isContinuedBy({ clusterId, origin }: ChainId, lastIndex: number): boolean {
     return clusterId === this.chain.clusterId && origin === this.chain.origin && lastIndex >= this.lastIndex;
   }

@@ -1,4 +1,5 @@
-import { basesOf, isSameChain, stretchesOf, type Base, type Stretch } from '../../pieces/coverage.ts';
+import { compareHistories } from '../../../formats/history.ts';
+import { basesOf, stretchesOf, type Base, type Stretch } from '../../pieces/coverage.ts';
 import { MAX_CLOCK_OFFSET_MS } from '../../stores/remote-store.ts';
 import type { StoredPiece } from './list-pieces.ts';
 
@@ -35,7 +36,7 @@ export function expirePieces(
   const chains = new Map(pieces.map((piece) => [piece.clusterId + (piece.origin ?? ''), piece]));
   for (const chain of chains.values()) {
     const ofCluster = bases.filter(({ clusterId }) => clusterId === chain.clusterId);
-    for (const stretch of stretchesOf(pieces.filter((piece) => isSameChain(piece, chain)))) {
+    for (const stretch of stretchesOf(pieces.filter((piece) => compareHistories(piece, chain) !== 'other'))) {
       const isOver = stretch.pieces.every(
         ({ storedAtMs }) => storedAtMs < Math.min(windowStartMs, lastStoredMs),
       );

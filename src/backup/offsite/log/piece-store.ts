@@ -4,7 +4,7 @@ import type { CommittedEnd } from '../../../formats/history.ts';
 import type { StoredFacts } from '../../../formats/offsite/log-upload.ts';
 import { endOfPiece } from '../../archive/compare-end.ts';
 import { chainName } from '../../archive/piece-names.ts';
-import { isSameChain, stretchesOf } from '../../pieces/coverage.ts';
+import { stretchesOf } from '../../pieces/coverage.ts';
 import { linkIn, type LogBlock } from '../../pieces/log-block.ts';
 import { encodeHeader, extendedBy, type PieceExtent } from '../../pieces/piece-file.ts';
 import type { AgeHeader } from '../../sealing/age-header.ts';
@@ -13,7 +13,7 @@ import { KeptSession, type InSession } from '../../stores/kept-session.ts';
 import { claimStore } from '../claim-store.ts';
 import { readTrustInStore } from '../copy-trust.ts';
 import { lookBeforeWriting, recordClaim } from '../look-at-store.ts';
-import type { OffsiteContext } from '../offsite-context.ts';
+import { canBeOf, type OffsiteContext } from '../offsite-context.ts';
 import type { ChainUpload } from './chain-upload.ts';
 import { listPieces, type PieceList, type StoredPiece } from './list-pieces.ts';
 import { pieceNameOf } from './piece-names.ts';
@@ -48,7 +48,7 @@ export class PieceStore {
     // Pieces that end outside the log of this host are ignored: they can be of another history.
     const list = await this.#listNewest(
       upload,
-      (piece) => isSameChain(piece, chain) && piece.lastIndex <= lastIndex,
+      (piece) => canBeOf(this.#context, piece, chain) && piece.lastIndex <= lastIndex,
       signal,
     );
     return list === undefined ? { ranges: [] } : factsOf(list);

@@ -2,7 +2,7 @@ import { onlyDisputed } from '../../../backup/catalog/find-latest.ts';
 import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
 import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
 import { AgentError } from '../../../base/agent-error.ts';
-import { claimOfSnapshot, historyIdOf, isOfEnded, awaitsDecision } from '../../../formats/history.ts';
+import { awaitsDecision, findEnd, historyIdOf } from '../../../formats/history.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import { disputeOfSnapshot } from '../../../formats/member-dispute.ts';
 import { commandText } from '../../../formats/next-command.ts';
@@ -12,9 +12,15 @@ import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 import { endedText, fromEndedText } from '../../../health/advice/history-problems.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import { endedHistoriesOf } from '../../../health/assessment/displaced-histories.ts';
+import {
+  endedHistoriesOf,
+  recordsOfHosts,
+  type Assessed,
+} from '../../../health/assessment/displaced-histories.ts';
 import { isNamedCorrupt } from '../../../health/assessment/member-logs.ts';
-import { snapshotRelation } from '../../../health/history/ancestry.ts';
+import { snapshotRelation, type SnapshotPosition } from '../../../backup/histories/ancestry.ts';
+import { chooseHistory } from '../../../backup/histories/choose-history.ts';
+import { mapHistories } from '../../../backup/histories/map-histories.ts';
 import { planCommandFor } from '../plan-command.ts';
 import type { PlanInput } from './plan-request.ts';
 
@@ -24,25 +30,18 @@ export interface Candidate {
   readonly holders: readonly string[];
 }
 
-type Ancestry = Pick<ClusterAssessment, 'clusterId' | 'generations'> &
-  Partial<Pick<ClusterAssessment, 'displaced'>>;
-
 /** @throws {AgentError} `SNAPSHOT_UNKNOWN`, `NO_SNAPSHOT`, `GUARD_FOREIGN_SNAPSHOT`. */
 export function chooseSnapshot(
   input: PlanInput,
   facts: readonly HostFacts[],
-  { clusterId, generations, displaced }: Ancestry,
+  assessment: Assessed,
 ): Candidate {
-  const lineage = (manifest: SnapshotManifest): Lineage =>
-    snapshotRelation(manifest, clusterId, generations, displaced);
+  const { clusterId, generations, displaced } = assessment;
+  const lineage = (position: SnapshotPosition): Lineage =>
+    snapshotRelation(position, clusterId, generations, displaced);
   const candidates = candidatesOf(facts);
-  if (input.snapshot === 'latest') {
-    // Each plan can leave a point in time. It must not change what `latest` means, until a restore has used it.
-    const isPassedOver = ({ manifest }: Candidate): number =>
-      Number(isPointSnapshot(manifest) && !generations.some(({ snapshotId }) => snapshotId === manifest.id));
-    const ranked = rankCandidates(candidates, lineage).sort((a, b) => isPassedOver(a) - isPassedOver(b));
-    return chooseLatest(input, ranked, { lineage, facts });
-  }
+  if (input.snapshot === 'latest')
+    return chooseLatest(input, rankCandidates(candidates, lineage), { lineage, facts, assessment });
   const { id } = input.snapshot;
   const chosen = candidates.find(({ manifest }) => manifest.id === id);
   if (chosen === undefined)
@@ -65,9 +64,11 @@ function chooseLatest(
   {
     lineage,
     facts,
+    assessment,
   }: {
-    readonly lineage: (manifest: SnapshotManifest) => Lineage;
+    readonly lineage: (position: SnapshotPosition) => Lineage;
     readonly facts: readonly HostFacts[];
+    readonly assessment: Assessed;
   },
 ): Candidate {
   const offered = ranked.filter(({ manifest }) => {
@@ -75,8 +76,18 @@ function chooseLatest(
     if (relation === 'discarded') return false;
     return (relation !== 'foreign' || input.allowForeign) && (isVerified(manifest) || input.skipHashCheck);
   });
-  const sound = offered.find(({ manifest }) => doubtOf(facts, manifest) === undefined);
-  if (sound !== undefined) return sound;
+  const sound = offered.filter(({ manifest }) => doubtOf(facts, manifest) === undefined);
+  // Each plan can leave a point in time. It must not change what `latest` means, until a restore has used it.
+  const taken = sound.filter(
+    ({ manifest }) =>
+      !isPointSnapshot(manifest) ||
+      assessment.generations.some(({ snapshotId }) => snapshotId === manifest.id),
+  );
+  const snapshots = (taken.length > 0 ? taken : sound).map(({ manifest }) => manifest);
+  const map = mapHistories({ snapshots, pieces: [], lineage, records: recordsOfHosts(assessment) });
+  const { best } = chooseHistory(map, { by: 'latest', mayBeForeign: input.allowForeign, isPlain: true });
+  const latest = sound.find(({ manifest }) => manifest === best?.snapshot);
+  if (latest !== undefined) return latest;
   const [disputed] = offered;
   if (disputed !== undefined) {
     const { manifest } = disputed;
@@ -103,7 +114,7 @@ export function newerPointWarnings(
   input: PlanInput,
   facts: readonly HostFacts[],
   { manifest: { clusterId, revision } }: Candidate,
-  assessment: Ancestry,
+  assessment: ClusterAssessment,
 ): string[] {
   const isKept = (manifest: SnapshotManifest): boolean =>
     !['ended', 'discarded'].includes(
@@ -126,7 +137,7 @@ export function historyWarnings(
   { hosts, clusterId }: ClusterAssessment,
 ): string[] {
   const ended = endedHistoriesOf(hosts, clusterId);
-  const own = ended.find((each) => isOfEnded(claimOfSnapshot(manifest), each));
+  const own = findEnd(manifest, ended);
   if (own !== undefined) return [fromEndedText(own)];
   return ended.filter(awaitsDecision).map((each) => {
     const allowForeign = input.allowForeign || each.clusterId !== clusterId;
@@ -136,7 +147,7 @@ export function historyWarnings(
 }
 
 /** Returns why a snapshot can have wrong keys, as a clause. */
-function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
+export function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
   const named = `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`;
   const dispute = disputeOfSnapshot(facts, manifest);
   const ofMember = dispute && `its member is disputed: ${dispute.found}`;

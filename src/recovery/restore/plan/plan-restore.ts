@@ -1,6 +1,6 @@
 import { undatedKind } from '../../../backup/catalog/dates.ts';
 import { canonicalSha256 } from '../../../formats/canonical-json.ts';
-import { claimOfSnapshot } from '../../../formats/history.ts';
+import { originOf } from '../../../formats/history.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanTestRestore, RestorePlan } from '../../../formats/restore-plan.ts';
 import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
@@ -131,7 +131,7 @@ export function supersededBy(
 function planSnapshot(manifest: SnapshotManifest): PlanDecision['snapshot'] {
   const etcdVersion = versionOfSnapshot(manifest);
   const kind = undatedKind(manifest);
-  const { origin } = claimOfSnapshot(manifest);
+  const origin = originOf(manifest);
   return {
     id: manifest.id,
     sha256: manifest.sha256,

@@ -6,8 +6,9 @@ import { describe, expect, it } from 'vitest';
 import { chainsIn } from '../../../../src/backup/archive/piece-retention.ts';
 import { StoredPieces } from '../../../../src/backup/archive/stored-pieces.ts';
 import { WriteTimes } from '../../../../src/backup/changes/log-marks.ts';
-import { isSameChain, markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
+import { markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import type { LogBlock } from '../../../../src/backup/pieces/log-block.ts';
+import { compareHistories } from '../../../../src/formats/history.ts';
 import { openLinksOf } from '../../../../src/host/procfs/open-file-scan.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
@@ -287,7 +288,9 @@ describe('another history under the same cluster ID', () => {
         await member.catchUp();
         const [before = [], after = [], ...more] = chainsIn(await member.pieces());
         expect(more).toEqual([]);
-        expect(before.some((one) => after.some((another) => isSameChain(one, another)))).toBe(false);
+        expect(
+          before.some((one) => after.some((another) => compareHistories(one, another) !== 'other')),
+        ).toBe(false);
         expect(await keysIn(member.archive.source, after)).toHaveLength(writes);
         // The end of the earlier chain does not date the first writes of this one.
         await using times = new WriteTimes(

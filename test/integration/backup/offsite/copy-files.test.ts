@@ -3,7 +3,7 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
-import { chooseLatest } from '../../../../src/backup/offsite/choose-copy.ts';
+import { findLatestCopy } from '../../../../src/backup/offsite/choose-copy.ts';
 import { EXPIRED_NAME, filesPrefixOf, nameIn } from '../../../../src/backup/offsite/copy-names.ts';
 import { fetchCopy } from '../../../../src/backup/offsite/fetch-copy.ts';
 import { keepCopyNew } from '../../../../src/backup/offsite/keep-copy-new.ts';
@@ -133,7 +133,7 @@ test('the agent stores unchanged data again if its copy has lost the files, and 
   expect(await visit()).toEqual([1]);
   for (const path of await find(/\.files\./)) await rm(path);
   expect(await visit()).toEqual([1, expect.stringContaining('is missing')]);
-  expect(chooseLatest(await listCopies(h1, signal), h1).id).not.toBe(id);
+  expect(findLatestCopy(await listCopies(h1, signal), h1).manifest.id).not.toBe(id);
 });
 
 test('`prune` removes included files with their copy, and those of no copy', async () => {

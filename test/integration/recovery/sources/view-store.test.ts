@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { chooseLatestToFetch } from '../../../../src/backup/offsite/choose-copy.ts';
+import { findLatestCopy } from '../../../../src/backup/offsite/choose-copy.ts';
 import { listCopiesForLatest } from '../../../../src/backup/offsite/list-copies.ts';
 import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
 import { REVISION_STEP } from '../../../../src/formats/revision-step.ts';
@@ -38,7 +38,7 @@ test('`--at now`, the advice and `fetch latest` agree on the cluster that went o
   const host = await afterRestore(store);
   const chosen = async () => {
     const view = await viewStore({ store: host, identities: [], signal }, { by: 'now' });
-    const latest = chooseLatestToFetch(await listCopiesForLatest(host, signal), host);
+    const { manifest: latest } = findLatestCopy(await listCopiesForLatest(host, signal), host);
     return {
       now: view.newest?.clusterId,
       latest: latest.clusterId,

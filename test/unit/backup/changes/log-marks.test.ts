@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
-import { chooseRevisions, snapshotsOfHistory } from '../../../../src/backup/changes/choose-revisions.ts';
+import { canBeLatest } from '../../../../src/backup/catalog/grade.ts';
+import { chooseRevisions } from '../../../../src/backup/changes/choose-revisions.ts';
 import { timeOfMark, WriteTimes } from '../../../../src/backup/changes/log-marks.ts';
+import { chainsOf, sinceLastEnd } from '../../../../src/backup/histories/group-files.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import { CLUSTER_ID, samplePiece } from '../../../support/log/sample-pieces.ts';
@@ -73,7 +75,7 @@ test('snapshots of another cluster, or from before a loss of data, are no part o
     snapshotAt(4, { grade: 'raw' }),
   ];
   const foreign = snapshotAt(5, { clusterId: '1'.repeat(16) });
-  expect(
-    snapshotsOfHistory([...all, foreign], { clusterId: CLUSTER_ID }).map(({ revision }) => revision),
-  ).toEqual([3]);
+  const chains = chainsOf({ snapshots: [...all, foreign].filter(canBeLatest), pieces: [] });
+  const own = chains.find(({ clusterId }) => clusterId === CLUSTER_ID);
+  expect(sinceLastEnd(own?.snapshots ?? []).map(({ revision }) => revision)).toEqual([3]);
 });

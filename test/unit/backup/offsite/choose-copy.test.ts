@@ -1,10 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  chooseCopy,
-  chooseLatest,
-  chooseLatestToFetch,
-  findNewerUnusable,
-} from '../../../../src/backup/offsite/choose-copy.ts';
+import { chooseCopy, findLatestCopy, findNewerUnusable } from '../../../../src/backup/offsite/choose-copy.ts';
 import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -17,6 +12,10 @@ const STORED: CopyManifest['stored'] = {
 };
 
 const OWN = { lineage: () => 'own' as const, recipients: [] };
+
+function chooseLatest(...asked: Parameters<typeof findLatestCopy>) {
+  return findLatestCopy(...asked).manifest;
+}
 
 function copyOf(changes: Parameters<typeof sampleManifest>[0], signatureProblem?: string) {
   const manifest = { ...sampleManifest(changes), stored: STORED };
@@ -42,7 +41,15 @@ test('the history of a host decides before the data of other clusters', () => {
   const empty = copyOf({ id: 'empty', revision: 3, clusterId: 'new' });
   const lost = copyOf({ id: 'lost', revision: 9000, clusterId: 'old', takenAt: '2026-01-01T00:00:00.000Z' });
   const listed = { copies: [empty, lost], unusable: [] };
-  expect(chooseLatest(listed, OWN).id).toBe('empty');
+  const owner = {
+    ...OWN,
+    claim: { file: { version: 1 as const, createdAt: STORED.at, clusterIds: ['new'] } },
+  };
+  const found = findLatestCopy(listed, {
+    ...owner,
+    lineage: ({ clusterId }) => (clusterId === 'new' ? 'own' : 'foreign'),
+  });
+  expect([found.manifest.id, found.choice.higher?.id]).toEqual(['empty', 'lost']);
   expect(chooseLatest(listed, { ...OWN, lineage: () => 'foreign' }).id).toBe('lost');
 });
 
@@ -50,14 +57,14 @@ test('new hosts that have the first ID of a restored cluster fetch its newest co
   const first = copyOf({ id: 'first', revision: 533, clusterId: 'a', takenAt: '2026-01-01T00:00:00.000Z' });
   const restored = copyOf({ id: 'restored', revision: 1_000_001_561, clusterId: 'b' });
   const listed = { copies: [first, restored], unusable: [] };
-  const hostWith = (clusterIds: string[]): Parameters<typeof chooseLatestToFetch>[1] => ({
+  const hostWith = (clusterIds: string[]): Parameters<typeof chooseLatest>[1] => ({
     lineage: ({ clusterId }) => (clusterId === 'a' ? 'own' : 'foreign'),
     claim: { file: { version: 1, createdAt: STORED.at, clusterIds } },
-    cluster: () => ({ id: 'a', undoneIds: [], isSuperseded: false }),
+    records: () => ({ clusterId: 'a', generations: [], present: [], ended: [] }),
     recipients: [],
   });
-  expect(chooseLatestToFetch(listed, hostWith([])).id).toBe('restored');
-  expect(chooseLatestToFetch(listed, hostWith(['a'])).id).toBe('first');
+  expect(chooseLatest(listed, hostWith([])).id).toBe('restored');
+  expect(chooseLatest(listed, hostWith(['a'])).id).toBe('first');
 });
 
 test('a newer copy that is damaged or not signed is named, and names that are no ID are ignored', () => {

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
-import { findNewestCopy, findOtherCluster } from '../../../../src/backup/offsite/clusters-in-store.ts';
+import { chainsOf } from '../../../../src/backup/histories/group-files.ts';
+import { rankClusters } from '../../../../src/backup/histories/rank-clusters.ts';
+import { findOtherCluster } from '../../../../src/backup/offsite/clusters-in-store.ts';
 import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
+import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const HOUR_MS = 3_600_000;
@@ -20,6 +23,10 @@ function copiesOf(rows: readonly Row[]): OffsiteCopy[] {
     });
 }
 
+function rank(copies: readonly OffsiteCopy[], pieces: readonly PieceSummary[] = []) {
+  return rankClusters(chainsOf({ snapshots: copies.map(({ manifest }) => manifest), pieces }));
+}
+
 // prettier-ignore
 const STORIES: [string, Row[], string, string | undefined][] = [
   ['a restored cluster replaces the one before it', [['a', 1, 100], ['b', 2, RAISED + 90]], 'b 2', undefined],
@@ -33,8 +40,8 @@ const STORIES: [string, Row[], string, string | undefined][] = [
 ];
 
 test.each(STORIES)('the newest data: %s', (_name, rows, newest, rival) => {
-  const found = findNewestCopy(copiesOf(rows));
-  expect([found?.copy.manifest.id, found?.rival?.manifest.id]).toEqual([newest, rival]);
+  const found = rank(copiesOf(rows));
+  expect([found?.newest.id, found?.second?.id]).toEqual([newest, rival]);
 });
 
 test('the log shows that a cluster goes on after an undo, but entries that were only found late do not', () => {
@@ -42,8 +49,7 @@ test('the log shows that a cluster goes on after an undo, but entries that were 
   const copies = copiesOf([['a', 1, 100], ['undone', 2, RAISED + 90]]);
   const piece = { name: '', clusterId: 'a', firstIndex: 1, lastIndex: 2, sizeBytes: 1, lastMs: 4 * HOUR_MS };
   const newestWith = (afterHour: number, firstHour: number) =>
-    findNewestCopy(copies, [{ ...piece, afterMs: afterHour * HOUR_MS, firstMs: firstHour * HOUR_MS }])?.copy
-      .manifest.id;
+    rank(copies, [{ ...piece, afterMs: afterHour * HOUR_MS, firstMs: firstHour * HOUR_MS }])?.newest.id;
   expect([newestWith(3, 4), newestWith(1.5, 3), newestWith(1.5, 4)]).toEqual(['a 1', 'a 1', 'undone 2']);
 });
 

@@ -7,12 +7,13 @@ import {
   chooseTime,
   type PointSources,
 } from '../../../../src/backup/points/choose-point.ts';
-import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
 import { asAgentError, type AgentError } from '../../../../src/base/agent-error.ts';
 import type { Generation } from '../../../../src/formats/generation.ts';
 import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
-import { snapshotRelation } from '../../../../src/health/history/ancestry.ts';
+import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
+import { chooseHistory } from '../../../../src/backup/histories/choose-history.ts';
+import { mapHistories } from '../../../../src/backup/histories/map-histories.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const [OLD, NEW] = ['00000000000000aa', '00000000000000bb'];
@@ -43,10 +44,18 @@ function sources(
   pieces: PieceSummary[],
   snapshots: SnapshotManifest[],
   generations: Generation[] = [],
+  copies: SnapshotManifest[] = [],
 ): PointSources {
   const current = generations.findLast(({ revokedBy }) => revokedBy === undefined)?.clusterId ?? OLD;
   const lineage: PointSources['lineage'] = (position) => snapshotRelation(position, current, generations);
-  return { chains: chainsOf(pieces), snapshots, generations, lineage };
+  const store = {
+    copies: copies.map((manifest) => ({ manifest, storedAtMs: 0, writerId: manifest.clusterId })),
+  };
+  const { byTime } = chooseHistory(mapHistories({ snapshots, pieces, lineage, store }), {
+    by: 'point',
+    mayBeForeign: true,
+  });
+  return { chains: byTime, snapshots: [...snapshots, ...copies], generations, lineage };
 }
 
 function refusal(choose: () => unknown): AgentError {
@@ -129,8 +138,13 @@ test.each<Partial<SnapshotManifest>>([
 
 test('the newest point is the end of the last pieces that have a base, or a later snapshot', () => {
   expect(chooseNewest(GAP, OLD)).toMatchObject({ base: { index: 70 }, lastIndex: 100 });
-  expect(chooseNewest({ ...GAP, snapshots: [snapshot(10)] }, OLD)).toMatchObject({ lastIndex: 40 });
-  const later = { ...GAP, snapshots: [snapshot(10), snapshot(50)] };
+  expect(chooseNewest({ ...GAP, snapshots: GAP.snapshots.slice(0, 1) }, OLD)).toMatchObject({
+    lastIndex: 40,
+  });
+  const later = sources(
+    GAP.chains.flatMap(({ pieces }) => pieces),
+    [snapshot(10), snapshot(50)],
+  );
   expect(chooseNewest(later, OLD)).toMatchObject({ base: { index: 50 }, route: undefined });
 });
 
@@ -182,10 +196,14 @@ test('a snapshot from after a wipe is no base for the earlier log with the same 
 
 test('the cluster of new hosts does not stand for the one in the store', () => {
   const besideOwn = (revisionAtMost: number): PointSources => {
-    const own = sources([piece(1, 200, { revisionAtMost })], [snapshot(5, { revision: 1 })]);
     const stored = [piece(1, 40, { clusterId: NEW }), piece(61, 100, { clusterId: NEW })];
     const copies = [10, 70].map((index) => snapshot(index, { clusterId: NEW }));
-    return { ...own, chains: [...own.chains, ...chainsOf(stored)], snapshots: [...own.snapshots, ...copies] };
+    return sources(
+      [piece(1, 200, { revisionAtMost }), ...stored],
+      [snapshot(5, { revision: 1 })],
+      [],
+      copies,
+    );
   };
   expect([1, 20, 200].map((revision) => chooseTime(besideOwn(revision), 30_000).route.clusterId)).toEqual([
     NEW,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Generation } from '../../../../src/formats/generation.ts';
 import type { PlanDecision } from '../../../../src/formats/restore-plan.ts';
-import { snapshotRelation } from '../../../../src/health/history/ancestry.ts';
+import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
 import { revisionsRaisedSince } from '../../../../src/health/history/raised-revisions.ts';
 import { decideRevisions, revisionWarnings } from '../../../../src/recovery/restore/plan/revisions.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';

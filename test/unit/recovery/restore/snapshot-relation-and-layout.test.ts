@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { snapshotRelation } from '../../../../src/health/history/ancestry.ts';
+import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
 import { layoutOf } from '../../../../src/recovery/restore/layout.ts';
 import { sampleUndo } from '../../../support/control-samples.ts';
 

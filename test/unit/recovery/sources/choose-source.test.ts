@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
-import { chainsOf } from '../../../../src/backup/points/log-chains.ts';
 import { AgentError } from '../../../../src/base/agent-error.ts';
 import type { WantedPoint } from '../../../../src/formats/point.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
 import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
-import { snapshotRelation } from '../../../../src/health/history/ancestry.ts';
+import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
+import { fetchPointCommand } from '../../../../src/health/advice/commands.ts';
 import {
   chooseReplay,
   chooseSource,
@@ -18,6 +18,7 @@ import type { PointSurvey } from '../../../../src/recovery/sources/point-survey.
 import type { SourceTask } from '../../../../src/recovery/sources/source-task.ts';
 import { NO_STORE } from '../../../../src/recovery/sources/view-store.ts';
 import { usingBase, withOtherSources } from '../../../../src/recovery/sources/with-other-sources.ts';
+import { withinHistory, type ChosenSurvey } from '../../../../src/recovery/sources/within-history.ts';
 import { CLUSTER_ID, samplePiece } from '../../../support/log/sample-pieces.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
@@ -34,7 +35,8 @@ function surveyOf(
   pieces: Piece[],
   onHosts: SnapshotManifest[],
   stored: SnapshotManifest[] = [],
-): PointSurvey {
+  mayBeForeign = false,
+): ChosenSurvey {
   const assessment = assessCluster({
     hosts: [],
     silent: [],
@@ -42,20 +44,22 @@ function surveyOf(
     declaredDead: [],
   });
   const sound = onHosts.map((manifest) => ({ manifest, holders: ['h1'] }));
-  return {
-    hosts: { assessment, sound, knownIds: new Set() },
-    store: { ...NO_STORE, copies: stored, newest: stored.at(-1) },
+  const copies = stored.map((manifest) => ({ manifest, storedAtMs: 0, writerId: manifest.clusterId }));
+  const survey: PointSurvey = {
+    hosts: { assessment, sound, knownIds: new Set(), doubtOf: () => undefined },
+    store: { ...NO_STORE, copies: stored, facts: { copies } },
     snapshots: [...onHosts, ...stored],
-    chains: chainsOf(pieces),
+    pieces,
     silent: [],
     failedReads: [],
     generations: [],
     lineage: (position) => snapshotRelation(position, CLUSTER_ID, []),
   };
+  return withinHistory(survey, { wanted: { by: 'now' }, mayBeForeign, commandFor: fetchPointCommand });
 }
 
-function choose(survey: PointSurvey, wanted: WantedPoint, more: Partial<Wish> = {}) {
-  return chooseSource(survey, { wanted, mayBeForeign: false, mayCut: false, ...more });
+function choose(survey: ChosenSurvey, wanted: WantedPoint, more: Partial<Wish> = {}) {
+  return chooseSource(survey, { wanted, mayCut: false, ...more });
 }
 
 const GAP = surveyOf(
@@ -105,9 +109,12 @@ test('a cut is allowed on request, and a point that nothing has is refused', () 
 });
 
 test('new hosts take the cluster in the store only if another cluster may count', () => {
-  const survey = surveyOf([], [snapshot(1)], [snapshot(50, { clusterId: OTHER })]);
-  expect(choose(survey, { by: 'now' })).toMatchObject({ snapshot: { id: 's1' } });
-  expect(choose(survey, { by: 'now' }, { mayBeForeign: true })).toMatchObject({ snapshot: { id: 's50' } });
+  const newestIf = (mayBeForeign: boolean) =>
+    choose(surveyOf([], [snapshot(1)], [snapshot(50, { clusterId: OTHER })], mayBeForeign), { by: 'now' });
+  expect([false, true].map(newestIf)).toMatchObject([
+    { snapshot: { id: 's1' } },
+    { snapshot: { id: 's50' } },
+  ]);
 });
 
 test('a replay begins on a host, if that leads as far as a base in the store', () => {
@@ -139,7 +146,7 @@ test('the newest point before a gap names the writes that it lacks', async () =>
 
 test('a source that was not read holds up a point only if it can have newer writes', () => {
   const reached = snapshot(30);
-  const unread = (changes: Partial<PointSurvey>) =>
+  const unread = (changes: Partial<ChosenSurvey>) =>
     findUnread({ ...surveyOf([samplePiece(1, 30)], [reached]), ...changes }, reached, {
       isDefault: false,
       ownsStore: true,
@@ -160,5 +167,7 @@ test('a source that was not read holds up a point only if it can have newer writ
   expect(unread(copy(31))).toHaveLength(1);
   expect(unread(copy(30))).toEqual([]);
   expect(unread({ failedReads: ['503'] })).toEqual([]);
-  expect(unread({ failedReads: ['503'], chains: chainsOf([samplePiece(1, 40)]) })).toHaveLength(1);
+  expect(
+    unread({ failedReads: ['503'], chains: surveyOf([samplePiece(1, 40)], [reached]).chains }),
+  ).toHaveLength(1);
 });

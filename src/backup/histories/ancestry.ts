@@ -1,16 +1,16 @@
-import type { Lineage } from '../../backup/catalog/ranking.ts';
+import type { Lineage } from '../catalog/ranking.ts';
 import type { Generation } from '../../formats/generation.ts';
 import {
   awaitsDecision,
-  namesOtherHistory,
+  compareHistories,
   withoutEnded,
   type EndedHistory,
-  type SnapshotClaim,
+  type HistoryClaim,
 } from '../../formats/history.ts';
 import type { LogEnd } from '../../formats/snapshot-manifest.ts';
 
 /** The cluster of a snapshot and its revision there. The manifest of an imported file has no cluster. */
-export interface SnapshotPosition extends SnapshotClaim {
+export interface SnapshotPosition extends HistoryClaim {
   readonly id?: string | undefined;
   readonly authEnabled?: boolean | undefined;
   readonly revision: number;
@@ -45,16 +45,15 @@ function isEnded(manifest: SnapshotPosition, ended: readonly EndedHistory[]): bo
 }
 
 function isShared(manifest: SnapshotPosition, shared: SharedData | undefined): shared is SharedData {
-  return (
-    shared !== undefined &&
-    manifest.revision <= shared.upTo &&
-    !namesOtherHistory(manifest, { history: shared })
-  );
+  if (shared === undefined || manifest.revision > shared.upTo) return false;
+  return compareHistories(manifest, { clusterId: manifest.clusterId, origin: shared.origin }) !== 'other';
 }
 
 interface SharedData {
   /** The history of the earlier cluster from which the data came. */
   readonly origin?: string | undefined;
+  /** The snapshot that was restored. */
+  readonly snapshotId?: string;
   /** The last revision that two clusters have in common. */
   readonly upTo: number;
   /** True behind the restore of an imported file, which can be from any cluster. */
@@ -82,7 +81,14 @@ export function ancestorsOf(clusterId: string, generations: readonly Generation[
  * revision of a cluster is from an earlier one.
  */
 function sourceOf(
-  { source, sourceOrigin: origin, parentClusterId, restoredRevision, revisionBump = 0 }: Generation,
+  {
+    source,
+    sourceOrigin: origin,
+    parentClusterId,
+    restoredRevision,
+    revisionBump = 0,
+    snapshotId,
+  }: Generation,
   shared: SharedData,
 ): { readonly clusterId: string | undefined; readonly shared: SharedData; readonly isPassedOver: boolean } {
   if (revisionBump > 0 && shared.upTo < restoredRevision + revisionBump)
@@ -90,7 +96,12 @@ function sourceOf(
   const isImported = source === 'unknown';
   return {
     clusterId: isImported ? parentClusterId : (source ?? parentClusterId),
-    shared: { origin, upTo: Math.min(shared.upTo, restoredRevision), isGuess: shared.isGuess || isImported },
+    shared: {
+      origin,
+      snapshotId,
+      upTo: Math.min(shared.upTo, restoredRevision),
+      isGuess: shared.isGuess || isImported,
+    },
     isPassedOver: false,
   };
 }

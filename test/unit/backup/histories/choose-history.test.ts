@@ -1,0 +1,282 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { newestFirst } from '../../../../src/backup/catalog/ranking.ts';
+import { latestOnHost } from '../../../../src/backup/histories/latest-on-host.ts';
+import { recordsOfHost } from '../../../../src/backup/histories/map-histories.ts';
+import { findLatestCopy, storeFactsOf } from '../../../../src/backup/offsite/choose-copy.ts';
+import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
+import { asAgentError } from '../../../../src/base/agent-error.ts';
+import type { LineageRecord } from '../../../../src/formats/generation.ts';
+import type { ClaimFile } from '../../../../src/formats/offsite/store-claim.ts';
+import type { WantedPoint } from '../../../../src/formats/point.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { fetchPointCommand } from '../../../../src/health/advice/commands.ts';
+import type { ClusterAssessment } from '../../../../src/health/assessment/assess-cluster.ts';
+import { displacedHistoriesOf } from '../../../../src/health/assessment/displaced-histories.ts';
+import type { HostEvidence } from '../../../../src/health/assessment/evidence.ts';
+import { chooseReplay, chooseSource } from '../../../../src/recovery/sources/choose-source.ts';
+import type { PointSurvey } from '../../../../src/recovery/sources/point-survey.ts';
+import { withinHistory } from '../../../../src/recovery/sources/within-history.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
+import { EVENTS, lineageOf, RELEASES, START_MS, World, type Line, type Step } from './history-world.ts';
+
+const RUNS = Number(process.env['LIFEBOAT_HISTORY_RUNS'] ?? 300);
+
+/** Who asks: the hosts of the cluster, or new ones after all were lost. */
+interface Asker {
+  readonly name: string;
+  readonly record: LineageRecord;
+  readonly snapshots: readonly SnapshotManifest[];
+  readonly pieces: readonly Piece[];
+  readonly revision: number;
+  readonly claim: ClaimFile;
+}
+
+function claimOf(createdMs: number, clusterIds: string[]): ClaimFile {
+  return { version: 1, createdAt: new Date(createdMs).toISOString(), clusterIds };
+}
+
+function hostsOf({ record, snapshots, hostPieces: pieces, line }: World): Asker {
+  const clusterIds = [...new Set(snapshots.flatMap(({ clusterId }) => clusterId ?? []))];
+  return {
+    name: 'the hosts',
+    record,
+    snapshots,
+    pieces,
+    revision: line.revision,
+    claim: claimOf(START_MS, clusterIds),
+  };
+}
+
+/** New hosts with the old URLs get the first cluster ID. Without etcd, they have none. */
+function newHosts({ nowMs }: World, clusterId: string | undefined): Asker {
+  const [origin, takenAt] = ['e'.repeat(64), new Date(nowMs + 20_000).toISOString()];
+  const asker = {
+    name: `new hosts of ${clusterId ?? 'no cluster'}`,
+    pieces: [],
+    revision: 1,
+    claim: claimOf(nowMs, []),
+  };
+  if (clusterId === undefined) return { ...asker, record: { version: 1, generations: [] }, snapshots: [] };
+  const histories = { present: { clusterId, origin }, ended: [] };
+  const empty = sampleManifest({
+    id: 'empty',
+    clusterId,
+    revision: 1,
+    takenAt,
+    history: { origin, index: 4 },
+  });
+  return { ...asker, record: { version: 1, clusterId, generations: [], histories }, snapshots: [empty] };
+}
+
+function askersOf(world: World): Asker[] {
+  const ids = [world.snapshots[0]?.clusterId, 'e'.repeat(16), undefined];
+  return [hostsOf(world), ...ids.map((clusterId) => newHosts(world, clusterId))];
+}
+
+function surveyOf(world: World, { record, snapshots, pieces, revision, claim }: Asker): PointSurvey {
+  const { clusterId, generations, histories } = record;
+  const member = clusterId && { clusterId, revision, hasQuorum: true };
+  const hosts = [
+    { agent: 'h1', histories, snapshots, etcd: member, data: member },
+  ] as unknown as HostEvidence[];
+  const displaced = displacedHistoriesOf(hosts, clusterId);
+  const assessment = {
+    hosts,
+    clusterId,
+    generations,
+    displaced,
+    newest: { revision },
+  } as unknown as ClusterAssessment;
+  const knownIds = new Set(snapshots.map(({ id }) => id));
+  const facts = storeFactsOf(world, { claim: { file: claim } });
+  const copies = facts.copies.map(({ manifest }) => manifest);
+  const sound = snapshots.map((manifest) => ({ manifest, holders: ['h1'] }));
+  return {
+    hosts: { assessment, sound, knownIds, doubtOf: () => undefined },
+    store: { copies, facts, highestRevision: 0 },
+    snapshots: [...snapshots, ...copies.filter(({ id }) => !knownIds.has(id))],
+    pieces: [...pieces, ...world.storedPieces],
+    ...{ silent: [], failedReads: [], generations, lineage: lineageOf(record) },
+  };
+}
+
+interface Answer {
+  /** The histories of all files that the answer uses. */
+  readonly lines: readonly (Line | undefined)[];
+  readonly revision: number | undefined;
+  readonly notes: string;
+}
+
+function answer(world: World, survey: PointSurvey, wanted: WantedPoint, isDefault = false): Answer {
+  const chosen = withinHistory(survey, {
+    wanted,
+    mayBeForeign: true,
+    isDefault,
+    commandFor: fetchPointCommand,
+  });
+  const source = chooseSource(chosen, { wanted, mayCut: false });
+  const reach = source.from === 'newest' ? chooseReplay(chosen, source.snapshot).reach : undefined;
+  const route = 'route' in source ? source.route : reach?.route;
+  const snapshots = [
+    ...('snapshot' in source ? [source.snapshot] : []),
+    ...(route?.bases.map(({ manifest }) => manifest) ?? []),
+  ];
+  const names = [...snapshots.map(({ id }) => id), ...(route?.pieces.map(({ name }) => name) ?? [])];
+  const lines = [...new Set(names.map((name) => world.lineOf.get(name)))];
+  return { lines, revision: reach?.revisionAtMost, notes: chosen.notes.join(' ') };
+}
+
+/** Returns the answer, or those of the commands in its refusal. */
+function answersOf<T>(world: World, ask: (choice?: string) => T, commands: RegExp): T[] {
+  try {
+    return [ask()];
+  } catch (error) {
+    const { message } = asAgentError(error);
+    expect(world.hasFaultByHand, `refused without a fault by hand: ${message}`).toBe(true);
+    return [...message.matchAll(commands)].map(([, choice]) => ask(choice));
+  }
+}
+
+const HISTORY_OPTION = /--history (\w+)/g;
+
+function checkAsker(world: World, asker: Asker): void {
+  const { line } = world;
+  const survey = surveyOf(world, asker);
+  const newest = expect.objectContaining({ lines: [line], revision: line.revision }) as Answer;
+  const now = (history?: string): Answer => answer(world, survey, { by: 'now', history });
+  expect(answersOf(world, now, HISTORY_OPTION), `--at now on ${asker.name}`).toContainEqual(newest);
+
+  const plain = answer(world, survey, { by: 'now' }, true);
+  const named = [...plain.notes.matchAll(HISTORY_OPTION)].map(([, history]) => now(history));
+  expect(
+    world.hasFaultByHand ? [plain, ...named] : [plain],
+    `the plain restore on ${asker.name}`,
+  ).toContainEqual(newest);
+
+  const byRevision = (history?: string): unknown =>
+    answer(world, survey, { by: 'revision', revision: line.revision, history }).lines;
+  expect(answersOf(world, byRevision, HISTORY_OPTION), `--revision on ${asker.name}`).toContainEqual([line]);
+
+  for (const { atMs, line: served } of world.served) {
+    // Without records, a second cluster and a restore that was undone look alike. So a note says which it is.
+    const { lines, notes } = answer(world, survey, { by: 'time', atMs });
+    const isNoted = asker.name !== 'the hosts' && served !== line && notes.includes('second cluster');
+    if (!isNoted) expect(lines, `--at ${new Date(atMs).toISOString()} on ${asker.name}`).toEqual([served]);
+  }
+
+  const chooser = {
+    lineage: lineageOf(asker.record),
+    records: () => recordsOfHost(asker.record),
+    recipients: [],
+  };
+  const listed = { copies: world.copies, unusable: [], pieces: world.storedPieces };
+  const fetch = (id?: string): unknown => {
+    const { manifest } =
+      world.copies.find((copy) => copy.manifest.id === id) ??
+      findLatestCopy(listed, { ...chooser, claim: { file: asker.claim } });
+    return [world.lineOf.get(manifest.id), manifest.revision];
+  };
+  expect(answersOf(world, fetch, /snapshot fetch (\S+)/g), `fetch latest on ${asker.name}`).toContainEqual([
+    line,
+    line.revision,
+  ]);
+}
+
+function check(world: World): void {
+  for (const asker of askersOf(world)) checkAsker(world, asker);
+  const { record, snapshots, line } = world;
+  const sorted = newestFirst(snapshots, { lineage: lineageOf(record) });
+  const { id, revision } = latestOnHost(sorted, { record, alarms: [], place: 'here' });
+  expect([world.lineOf.get(id), revision], '`latest` on the host').toEqual([line, line.revision]);
+}
+
+function played(release: (typeof RELEASES)[number], isOld: boolean, events: readonly Step['event'][]): World {
+  const world = new World(RELEASES.indexOf(release), isOld);
+  for (const event of events) world.play({ event, choice: 0, writes: 2, seconds: 5 });
+  return world;
+}
+
+test('each answer is the true history, or a refusal with a command that gives it', () => {
+  const step = fc.record({
+    event: fc.constantFrom(...EVENTS),
+    choice: fc.nat(5),
+    writes: fc.constantFrom(0, 1, 7, 400),
+    seconds: fc.constantFrom(5, 100, 3000),
+  });
+  const start = fc.record({ release: fc.constantFrom(3, 2, 1, 0, 3, 2), isOld: fc.boolean() });
+  fc.assert(
+    fc.property(start, fc.array(step, { maxLength: 8, size: 'max' }), ({ release, isOld }, steps) => {
+      const world = new World(release, isOld);
+      for (const each of steps) world.play(each);
+      check(world);
+    }),
+    { numRuns: RUNS },
+  );
+}, 600_000);
+
+test.for([
+  ['an old cluster, 0.3.0', '0.3.0', true, ['run', 'by hand', 'accept']],
+  ['an old cluster', '0.4.0', true, ['run', 'by hand', 'accept']],
+  ['a return that was accepted in turn', '0.4.0', false, ['run', 'by hand', 'accept', 'return', 'accept']],
+  ['a second cluster', '0.4.0', false, ['take-over', 'run']],
+  ['an undo', '0.4.0', false, ['restore', 'undo']],
+] as const)('nobody must choose after the loss of all hosts: %s', ([, release, isOld, events]) => {
+  const world = played(release, isOld, events);
+  world.hasFaultByHand = false;
+  expect(() => {
+    check(world);
+  }).not.toThrow();
+});
+
+test('a return that nobody accepted counts on the hosts, and new hosts get a command for each history', () => {
+  const world = played('0.4.0', false, ['run', 'by hand', 'accept', 'return']);
+  const now = (asker: Asker): Answer => answer(world, surveyOf(world, asker), { by: 'now' });
+  expect(now(hostsOf(world)).lines).toEqual([world.line]);
+  expect(() => now(newHosts(world, undefined))).toThrow(
+    /nobody has chosen one.*--history \w+.*--history \w+/,
+  );
+});
+
+test('a note names a second cluster, and an undo as its possible cause', () => {
+  const world = played('0.4.0', false, ['take-over', 'run']);
+  const survey = surveyOf(world, newHosts(world, undefined));
+  for (const wanted of [{ by: 'now' }, { by: 'time', atMs: world.nowMs - 1000 }] as const)
+    expect(answer(world, survey, wanted)).toMatchObject({
+      lines: [world.line],
+      notes: expect.stringMatching(/second cluster.*undone/) as string,
+    });
+});
+
+test('`latest` passes over the earlier snapshots of a member that the alarm CORRUPT names', () => {
+  const [sound, corrupt] = ['0000000000000001', '0000000000000002'];
+  const alarms = [{ memberId: corrupt, alarm: 'CORRUPT' }];
+  const snapshotOf = (id: string, second: number, changes: Partial<SnapshotManifest>): SnapshotManifest =>
+    sampleManifest({ id, revision: second, takenAt: new Date(second * 1000).toISOString(), ...changes });
+  const before = [
+    snapshotOf('before the alarm', 3, { memberId: corrupt }),
+    snapshotOf('sound', 2, { memberId: sound }),
+  ];
+  const all = [snapshotOf('with the alarm', 4, { memberId: corrupt, alarms }), ...before];
+  const record = { version: 1 as const, generations: [] };
+  const stored = { sizeBytes: 1, sha256: '', encoding: ['zstd'] as ['zstd'], by: 'h1', at: '' };
+  const inStore = (manifests: SnapshotManifest[], known?: typeof alarms): string =>
+    findLatestCopy(
+      {
+        copies: manifests.map((manifest) => ({ manifest: { ...manifest, stored }, storedAtMs: 0 })),
+        unusable: [],
+      },
+      { lineage: () => 'unknown', recipients: [], alarms: known },
+    ).manifest.id;
+
+  expect(latestOnHost(before, { record, alarms, place: 'here' }).id).toBe('sound');
+  expect(latestOnHost(all, { record, alarms: undefined, place: 'here' }).id).toBe('sound');
+  expect([inStore(before, alarms), inStore(all), inStore(before)]).toEqual([
+    'sound',
+    'sound',
+    'before the alarm',
+  ]);
+  expect(() => latestOnHost(before.slice(0, 1), { record, alarms, place: 'here' })).toThrow(
+    'CORRUPT has named',
+  );
+});
