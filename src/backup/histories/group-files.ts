@@ -97,14 +97,18 @@ function findHomes(
       snapshots.some((each) => isIn(each, record)));
   const nameless = ended.filter(isNameless);
   // New hosts can end an empty history, whose record has the times of all earlier files.
-  const named = ended.filter((record) => !nameless.includes(record) && record.revision > 1);
+  const dated = ended
+    .filter((record) => nameless.includes(record) || record.revision > 1)
+    .sort((a, b) => Date.parse(a.replacedAt) - Date.parse(b.replacedAt));
   const homes = new Map<File, string | undefined>();
   const left: File[] = [];
   for (const file of files) {
     const origin = originOf(file);
     const isNamed = origin !== undefined && !nameless.some((record) => isIn(file, record));
-    const record = isNamed ? undefined : findEnd({ ...file, origin: undefined }, named);
-    if (isNamed || record !== undefined) homes.set(file, record?.origin ?? origin);
+    // After an undo, a record lacks its beginning. So the earliest end decides.
+    const record = findEnd({ ...file, origin: undefined }, dated);
+    if (isNamed) homes.set(file, origin);
+    else if (record !== undefined && !nameless.includes(record)) homes.set(file, record.origin);
     else if (nameless.some((each) => isIn(file, each))) homes.set(file, undefined);
     else left.push(file);
   }

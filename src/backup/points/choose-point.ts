@@ -125,12 +125,16 @@ export function chooseRevision<P extends PieceSummary>(
     const base = route.bases.findLast(({ manifest }) => manifest.revision < revision);
     return base === undefined || route.revisionAtMost < revision ? [] : [{ base, route }];
   });
-  const rankOf = (choice: RevisionChoice<P>): number => {
-    const manifest = 'snapshot' in choice ? choice.snapshot : choice.base.manifest;
-    return LINEAGES.indexOf(sources.lineage({ ...manifest, revision }));
-  };
+  const manifestOf = (choice: RevisionChoice<P>): SnapshotManifest =>
+    'snapshot' in choice ? choice.snapshot : choice.base.manifest;
+  const rankOf = (choice: RevisionChoice<P>): number =>
+    LINEAGES.indexOf(sources.lineage({ ...manifestOf(choice), revision }));
+  const placeOf = (choice: RevisionChoice<P>): number =>
+    manifestOf(choice).revision > revision
+      ? sources.chains.length
+      : sources.chains.findIndex(({ snapshots }) => snapshots.includes(manifestOf(choice)));
   const cuts = snapshotsWith(sources.snapshots, revision).map((snapshot) => ({ snapshot }));
-  const [best] = [...replays, ...cuts].sort((a, b) => rankOf(a) - rankOf(b));
+  const [best] = [...replays, ...cuts].sort((a, b) => rankOf(a) - rankOf(b) || placeOf(a) - placeOf(b));
   if (best !== undefined) return best;
   throw uncoveredRevision(revisionRanges(routes, sources, mayCut), revision);
 }

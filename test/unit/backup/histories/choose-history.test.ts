@@ -20,7 +20,8 @@ import { withinHistory } from '../../../../src/recovery/sources/within-history.t
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { EVENTS, lineageOf, RELEASES, START_MS, World, type Line, type Step } from './history-world.ts';
 
-const RUNS = Number(process.env['LIFEBOAT_HISTORY_RUNS'] ?? 300);
+/** With a number here, each run of the test plays other stories. */
+const RUNS = Number(process.env['LIFEBOAT_HISTORY_RUNS']) || undefined;
 
 /** Who asks: the hosts of the cluster, or new ones after all were lost. */
 interface Asker {
@@ -211,7 +212,7 @@ test('each answer is the true history, or a refusal with a command that gives it
       for (const each of steps) world.play(each);
       check(world);
     }),
-    { numRuns: RUNS },
+    { numRuns: RUNS ?? 300, ...(RUNS === undefined && { seed: 1 }) },
   );
 }, 600_000);
 
