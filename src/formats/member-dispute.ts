@@ -44,6 +44,15 @@ export function disputeOfSnapshot(
   );
 }
 
+/** Returns that dispute as a clause about the snapshot. */
+export function doubtFromDispute(
+  hosts: readonly KnowsDisputes[],
+  manifest: SnapshotManifest,
+): string | undefined {
+  const dispute = disputeOfSnapshot(hosts, manifest);
+  return dispute && `its member is disputed: ${dispute.found}`;
+}
+
 export function lastEntryIn({ logEnd, history, consistentIndex }: SnapshotManifest): number | undefined {
   return logEnd?.index ?? history?.index ?? consistentIndex;
 }

@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/agent-error.ts';
+import { doubtFromDispute, type KnowsDisputes } from '../../formats/member-dispute.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -11,22 +12,24 @@ export type DoubtOf = (manifest: SnapshotManifest) => string | undefined;
 
 /**
  * Doubts all snapshots of a member that the alarm CORRUPT names, because its damage is older than the
- * alarm. Without the alarms of a member, the newest snapshot of each cluster tells.
+ * alarm. Without the alarms of a member, the newest snapshot of each cluster tells. Also doubts those
+ * that the host knows to be from a disputed member.
  */
 export function corruptionTest(
   snapshots: readonly SnapshotManifest[],
   ofMembers: Alarms | undefined,
+  host: KnowsDisputes = {},
 ): DoubtOf {
   const byTime = snapshots
     .filter((each) => !isPointSnapshot(each))
     .sort((a, b) => a.takenAt.localeCompare(b.takenAt));
   const newest = new Map(byTime.map(({ clusterId, alarms }) => [clusterId, alarms]));
-  return ({ clusterId, memberId }) =>
-    (ofMembers ?? newest.get(clusterId) ?? []).some(
-      (each) => each.alarm === 'CORRUPT' && each.memberId === memberId,
+  return (manifest) =>
+    (ofMembers ?? newest.get(manifest.clusterId) ?? []).some(
+      (each) => each.alarm === 'CORRUPT' && each.memberId === manifest.memberId,
     )
-      ? `the alarm CORRUPT has named its member ${memberId ?? ''} since`
-      : undefined;
+      ? `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`
+      : doubtFromDispute([host], manifest);
 }
 
 /**

@@ -20,7 +20,7 @@ export function latestOnHost(
     place,
   }: { readonly record: LineageRecord; readonly alarms: Alarms | undefined; readonly place: string },
 ): SnapshotManifest {
-  const doubtOf = corruptionTest(newestFirst, alarms);
+  const doubtOf = corruptionTest(newestFirst, alarms, record);
   const map = mapHistories({
     snapshots: newestFirst.filter((each) => canBeLatest(each) && doubtOf(each) === undefined),
     pieces: [],

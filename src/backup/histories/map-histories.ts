@@ -7,6 +7,7 @@ import {
   type HistoryClaim,
 } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import type { KnowsDisputes } from '../../formats/member-dispute.ts';
 import type { ClaimFile } from '../../formats/offsite/store-claim.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
@@ -33,7 +34,7 @@ export interface HistoryFacts<P extends PieceSummary = PieceSummary> extends Fil
   readonly store?: StoreFacts | undefined;
 }
 
-export interface HostRecords {
+export interface HostRecords extends KnowsDisputes {
   readonly clusterId: string | undefined;
   readonly generations: readonly Generation[];
   /** The history in which each member last had quorum. */
@@ -91,10 +92,11 @@ export interface HistoryMap<P extends PieceSummary = PieceSummary> {
 }
 
 /** Returns what one host has recorded. */
-export function recordsOfHost({ clusterId, generations, histories }: LineageRecord): HostRecords {
+export function recordsOfHost({ clusterId, generations, histories, disputes }: LineageRecord): HostRecords {
   return {
     clusterId,
     generations,
+    disputes,
     present: histories ? [histories.present] : [],
     ended: histories?.ended ?? [],
   };

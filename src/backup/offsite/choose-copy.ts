@@ -28,9 +28,9 @@ type Listed = Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>;
 /** Returns the usable copies, as the map of histories needs them. */
 export function storeFactsOf(
   { copies }: Pick<Listed, 'copies'>,
-  { claim, alarms }: Pick<Chooser, 'claim' | 'alarms'>,
+  chooser: Pick<Chooser, 'claim' | 'alarms' | 'records'>,
 ): StoreFacts {
-  const doubtOf = doubtAmong(copies, alarms);
+  const doubtOf = doubtAmong(copies, chooser);
   const usable = copies.filter((copy) => isUsable(copy) && doubtOf(copy.manifest) === undefined);
   return {
     copies: usable.map((copy) => ({
@@ -38,15 +38,19 @@ export function storeFactsOf(
       storedAtMs: copy.storedAtMs,
       writerId: writerOf(copy),
     })),
-    claim: claim?.file,
+    claim: chooser.claim?.file,
   };
 }
 
-function doubtAmong(copies: Listed['copies'], alarms: Alarms | undefined): DoubtOf {
+function doubtAmong(
+  copies: Listed['copies'],
+  { alarms, records }: Pick<Chooser, 'alarms' | 'records'>,
+): DoubtOf {
   const trusted = copies.filter((copy) => isTrusted(copy) && copy.isFutureDated !== true);
   return corruptionTest(
     trusted.map(({ manifest }) => manifest),
     alarms,
+    records?.(),
   );
 }
 
@@ -80,7 +84,7 @@ export function findLatestCopy(
     );
   const own = listed.copies.filter(({ manifest }) => chosen?.history.snapshots.includes(manifest));
   const best = own.find(({ manifest }) => manifest === chosen?.snapshot);
-  if (best === undefined) refuseLatest(listed, doubtAmong(listed.copies, chooser.alarms));
+  if (best === undefined) refuseLatest(listed, doubtAmong(listed.copies, chooser));
   return { manifest: preferRecipients(best, own, chooser.recipients).manifest, choice };
 }
 

@@ -4,7 +4,7 @@ import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts
 import { AgentError } from '../../../base/agent-error.ts';
 import { awaitsDecision, findEnd, historyIdOf } from '../../../formats/history.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
-import { disputeOfSnapshot } from '../../../formats/member-dispute.ts';
+import { doubtFromDispute } from '../../../formats/member-dispute.ts';
 import { commandText } from '../../../formats/next-command.ts';
 import { isPointSnapshot } from '../../../formats/point-snapshot.ts';
 import type { RestorePlan } from '../../../formats/restore-plan.ts';
@@ -149,8 +149,7 @@ export function historyWarnings(
 /** Returns why a snapshot can have wrong keys, as a clause. */
 export function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
   const named = `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`;
-  const dispute = disputeOfSnapshot(facts, manifest);
-  const ofMember = dispute && `its member is disputed: ${dispute.found}`;
+  const ofMember = doubtFromDispute(facts, manifest);
   return disputeOf(manifest) ?? ofMember ?? (isNamedCorrupt(facts, manifest.memberId) ? named : undefined);
 }
 
