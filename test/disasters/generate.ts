@@ -17,6 +17,7 @@ export function scenarioOf(seed: number): Scenario {
   return {
     seed,
     ...cluster,
+    isOld: isOld(seed),
     history: historyOf(cluster, SeededRandom.of(seed, 1)),
     disaster: disasterOf(cluster, SeededRandom.of(seed, 2)),
     operator: {
@@ -42,13 +43,21 @@ export function logScenarioOf(
       seed,
       log,
       choices: [],
+      isOld: isOld(seed),
       login: seed % 2 === 0 && log !== 'damage' ? 'password' : 'none',
       seconds,
       points,
     };
   const choices = choicesOf(seed);
-  const hasLogin = choices.includes('no-permission') || SeededRandom.of(seed, 5).chance(0.4);
-  return { seed, log, choices, login: hasLogin ? 'password' : 'none', seconds, points };
+  // The lab asks for the raft index without a login.
+  const mayHaveLogin = !choices.includes('skipped-writes') && SeededRandom.of(seed, 5).chance(0.4);
+  const login = choices.includes('no-permission') || mayHaveLogin ? 'password' : 'none';
+  return { seed, log, choices, login, isOld: isOld(seed), seconds, points };
+}
+
+/** Half of the seeds, also of those with a login, and of those that `--spread` gives to one release. */
+function isOld(seed: number): boolean {
+  return (seed + Math.floor(seed / 4)) % 2 === 1;
 }
 
 function historyOf(cluster: Cluster, random: SeededRandom): Step[] {

@@ -44,9 +44,10 @@ function resultLine({ scenario, violations, labFailure, ends, seconds }: Result)
 }
 
 function titleOf(scenario: Scenario | LogScenario): string {
-  if ('log' in scenario) return `${scenario.choices.join(' + ') || scenario.log}, ${scenario.login}`;
+  const cluster = `${scenario.login}${scenario.isOld ? ', old' : ''}`;
+  if ('log' in scenario) return `${scenario.choices.join(' + ') || scenario.log}, ${cluster}`;
   const faults = scenario.disaster.filter((step) => 'hosts' in step).map(({ kind }) => kind);
-  return `${scenario.members} members, ${scenario.login}, ${faults.join(' + ')}`;
+  return `${scenario.members} members, ${cluster}, ${faults.join(' + ')}`;
 }
 
 /** Prints the loss of the runs that measured one. Returns whether it is within the limit. */

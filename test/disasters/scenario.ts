@@ -36,6 +36,8 @@ export interface Scenario {
   readonly members: 1 | 3 | 5;
   readonly login: 'none' | 'password' | 'certificates';
   readonly hasSmallQuota: boolean;
+  /** etcd has purged the first file of its log before the agents come. */
+  readonly isOld: boolean;
   readonly history: readonly Step[];
   readonly disaster: readonly Step[];
   readonly operator: Temper;
@@ -51,6 +53,7 @@ export interface LogScenario {
   readonly log: 'all-lost' | 'any-point' | 'surprises' | 'damage';
   readonly choices: readonly Choice[];
   readonly login: 'none' | 'password';
+  readonly isOld: boolean;
   /** How long the clients write. `all-lost` ends at a random moment of the second half. */
   readonly seconds: number;
   /** The number of random points of `any-point`. */
@@ -74,14 +77,15 @@ export function stepText({ kind, ...rest }: Step): string {
 }
 
 export function scenarioLines(scenario: Scenario | LogScenario): string[] {
+  const age = scenario.isOld ? ', old' : '';
   if ('log' in scenario)
     return [
-      `${scenario.log}, login: ${scenario.login}, ${scenario.choices.join(' + ') || `${scenario.seconds} s of writes`}`,
+      `${scenario.log}, login: ${scenario.login}${age}, ${scenario.choices.join(' + ') || `${scenario.seconds} s of writes`}`,
     ];
   const { members, login, hasSmallQuota, history, disaster, operator } = scenario;
   const { intent, host, savesFirst, disarmsAlarms } = operator;
   return [
-    `cluster:  ${members} members, login: ${login}${hasSmallQuota ? ', small quota' : ''}`,
+    `cluster:  ${members} members, login: ${login}${age}${hasSmallQuota ? ', small quota' : ''}`,
     `history:  ${history.map(stepText).join('; ')}`,
     `disaster: ${disaster.map(stepText).join('; ')}`,
     `operator: ${intent} on ${hostName(host)}${savesFirst ? ', saves first' : ''}${disarmsAlarms ? ', disarms alarms' : ''}`,

@@ -21,6 +21,7 @@ import { makeCredentials, type Credentials } from './credentials.ts';
 import { base64, Gateway } from './gateway.ts';
 import { PeerNetwork } from './peer-network.ts';
 import { hostName, type Scenario } from './scenario.ts';
+import { growOld } from './without-agents.ts';
 
 export const SMALL_QUOTA_BYTES = 1_000_000;
 export const LARGE_QUOTA_BYTES = 100_000_000;
@@ -173,7 +174,7 @@ export interface SiteExtras extends Pick<LabOptions, 'configure' | 'etcdFlags' |
 
 /** Starts the hosts of a scenario. `cleanups` gets what ends them, also if the start fails. */
 export async function openSite(
-  scenario: Pick<Scenario, 'members' | 'login' | 'hasSmallQuota' | 'disaster'>,
+  scenario: Pick<Scenario, 'members' | 'login' | 'hasSmallQuota' | 'disaster' | 'isOld'>,
   program: string,
   cleanups: AsyncDisposable[],
   { beforeStart, configure = (config) => config, etcdFlags = [], ...extras }: SiteExtras = {},
@@ -223,6 +224,7 @@ export async function openSite(
   cleanups.push(network, lab);
   const site = new Site({ lab, credentials, network, program });
   await beforeStart?.(lab.hosts);
+  if (scenario.isOld) await growOld(site);
   await Promise.all(lab.hosts.map((host) => site.startAgent(host)));
   await site.settle();
   for (const host of lab.hosts) await until(`${host.name} knows its cluster`, () => knowsCluster(host));

@@ -13,11 +13,11 @@ const PROTECTED_WITHIN_MS = 120_000;
 /** Destroys all hosts while clients write, and recovers on new ones. Makes check 6. Returns the loss in seconds. */
 export async function playAllLost(
   stage: Stage,
-  { seed, login, seconds, clients }: LogScenario,
+  { seed, login, isOld, seconds, clients }: LogScenario,
 ): Promise<number | undefined> {
   const random = SeededRandom.of(seed, 3);
   const bucket = await openBucket(stage);
-  const lost = await openLogSite(stage, { members: 3, login, bucket });
+  const lost = await openLogSite(stage, { members: 3, login, isOld, bucket });
   const formerAgents = await agentsOf(lost.site.lab.host(0));
   await using writers = await Writers.open(lost.site, seed, { clients });
   const { record } = writers;

@@ -38,9 +38,9 @@ interface Play {
 /** Writes with changes of the leader, and then goes back to random revisions and times. Makes check 7. */
 export async function playAnyPoint(
   stage: Stage,
-  { seed, login, seconds, points, clients }: LogScenario,
+  { seed, login, isOld, seconds, points, clients }: LogScenario,
 ): Promise<void> {
-  const run = await openLogSite(stage, { members: 3, login });
+  const run = await openLogSite(stage, { members: 3, login, isOld });
   const { hosts } = run.site.lab;
   await using writers = await Writers.open(run.site, seed, { clients });
   await using outages = new Outages(run.site);

@@ -50,9 +50,9 @@ interface Scene {
 }
 
 /** Damages only the backups, asks what would be lost, and then destroys all hosts. Makes check 9. */
-export async function playDamage(stage: Stage, { seed }: LogScenario): Promise<void> {
+export async function playDamage(stage: Stage, { seed, isOld }: LogScenario): Promise<void> {
   const random = SeededRandom.of(seed, 9);
-  const scene = await openScene(stage, seed);
+  const scene = await openScene(stage, seed, isOld);
   const { run, bucket, damage, directory, formerAgents } = scene;
   const isMended = seed % 2 === 1;
   await using writers = await Writers.open(run.site, seed, { clients: 4 });
@@ -92,7 +92,7 @@ function isGood({ isClean, seconds }: Statement): boolean {
   return isClean && seconds <= MOST_STATED_SECONDS;
 }
 
-async function openScene(stage: Stage, seed: number): Promise<Scene> {
+async function openScene(stage: Stage, seed: number, isOld: boolean): Promise<Scene> {
   const damage = DAMAGES[(seed - 1) % DAMAGES.length] ?? { where: 'store', how: 'spare' };
   const bucket = await (seed % 5 === 3 && damage.how !== 'fill' ? openBucket(stage) : openShare(stage));
   const directoryOf = (host: LabHost | undefined): string =>
@@ -105,6 +105,7 @@ async function openScene(stage: Stage, seed: number): Promise<Scene> {
   const run = await openLogSite(stage, {
     members: seed % 4 === 3 ? 3 : 1,
     login: 'none',
+    isOld,
     bucket,
     beforeStart,
   });

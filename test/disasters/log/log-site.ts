@@ -36,6 +36,7 @@ export interface Bucket {
 export interface LogSiteOptions extends SiteExtras {
   readonly members: 1 | 3;
   readonly login: LogScenario['login'];
+  readonly isOld?: boolean;
   readonly bucket?: Bucket;
   /** From `agentsOf`: these hosts are new, and have the recovery kit of a lost cluster. */
   readonly formerAgents?: string;
@@ -75,8 +76,18 @@ async function withKey({ cleanups }: Stage, store: object, directory: string): P
 
 /** Starts hosts with `snapshots.log` that know each other by their keys, as after `init` and `join`. */
 export async function openLogSite(stage: Stage, options: LogSiteOptions): Promise<Run> {
-  const { members, login, bucket, formerAgents, launcher, beforeStart, configure, ...extras } = options;
-  const cluster = { members, login, hasSmallQuota: false, disaster: [] };
+  const {
+    members,
+    login,
+    isOld = false,
+    bucket,
+    formerAgents,
+    launcher,
+    beforeStart,
+    configure,
+    ...extras
+  } = options;
+  const cluster = { members, login, isOld, hasSmallQuota: false, disaster: [] };
   const site = await openSite(cluster, stage.program, stage.cleanups, {
     ...extras,
     // Linux shares the CPU between sessions first. So the writers do not starve an agent's threads of low priority.

@@ -33,8 +33,16 @@ const KINDS: Record<Step['kind'], true> = {
 };
 
 /** Returns each choice of a scenario, apart from counts and hosts. */
-function choicesOf({ members, login, hasSmallQuota, history, disaster, operator }: Scenario): string[] {
-  const parts = [{ members, login, hasSmallQuota }, operator, ...history, ...disaster];
+function choicesOf({
+  members,
+  login,
+  hasSmallQuota,
+  isOld,
+  history,
+  disaster,
+  operator,
+}: Scenario): string[] {
+  const parts = [{ members, login, hasSmallQuota, isOld }, operator, ...history, ...disaster];
   return [
     ...parts.flatMap((part) =>
       Object.entries(part).flatMap(([name, value]) =>

@@ -1,7 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { execa } from 'execa';
 import { parse, stringify } from 'yaml';
-import { killProcessesNaming, type LabHost } from '../../../support/lab-cluster.ts';
+import { killProcessesNaming } from '../../../support/lab-cluster.ts';
 import { until } from '../../../support/until.ts';
 import type { Site } from '../../site.ts';
 import { withEtcd } from '../log-site.ts';
@@ -32,31 +31,6 @@ export async function install(story: Story, release: Release): Promise<void> {
   }
   story.release = release;
   if (release.minor > story.newestRelease.minor) story.newestRelease = release;
-}
-
-export async function etcdFlagsOf({ configFile }: LabHost): Promise<string[]> {
-  const { supervisor } = parse(await readFile(configFile, 'utf8')) as { supervisor: { command: string[] } };
-  return supervisor.command.slice(1);
-}
-
-/** Runs the members without their agents until they serve, and then for some work. */
-export async function runMembers(
-  { site, release }: Story,
-  flags: readonly string[],
-  work?: () => Promise<void>,
-): Promise<void> {
-  const commands = await Promise.all(site.connected().map(etcdFlagsOf));
-  const members = commands.map((own) =>
-    execa(release.etcd, [...own, ...flags], { reject: false, stdio: 'ignore' }),
-  );
-  try {
-    await site.settle();
-    await work?.();
-  } finally {
-    for (const member of members) member.kill('SIGTERM');
-    await Promise.all(members);
-    site.client.gateway.forgetTokens();
-  }
 }
 
 /** Lets the only member write its database and exit, as before a change of its release. */

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { SeededRandom } from '../../../simulation/seeded-random.ts';
+import { EARLY_SNAPSHOT_FLAGS } from '../../../support/etcd/snapshot-from-leader.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { hostName, type LogScenario } from '../../scenario.ts';
@@ -10,6 +11,7 @@ import { testedRelease } from '../releases.ts';
 import { askPoints } from './ask-points.ts';
 import { downgrade, upgrade } from './change-release.ts';
 import { membersFor, type Choice } from './choices.ts';
+import { skipSomeWrites, snapshotFromLeader } from './follower-faults.ts';
 import { HostClock } from './host-clock.ts';
 import {
   addApp,
@@ -21,7 +23,14 @@ import {
   readFuture,
   useUnknownLease,
 } from './refused-requests.ts';
-import { forceNewCluster, foundAgain, putDataBack, putMachinesBack, restoreWithTool } from './repairs.ts';
+import {
+  forceNewCluster,
+  foundAgain,
+  putDataBack,
+  putMachinesBack,
+  restoreWithTool,
+  returnToEnded,
+} from './repairs.ts';
 import { SlowLinks } from './slow-links.ts';
 import { Story } from './story.ts';
 import { pointsText, type Tally } from './tally.ts';
@@ -45,6 +54,13 @@ const PLAYS: Record<Choice, (story: Story) => Promise<void>> = {
   'founded-again': foundAgain,
   'data-put-back': putDataBack,
   'vm-put-back': putMachinesBack,
+  'return-to-ended': returnToEnded,
+  'snapshot-from-leader': snapshotFromLeader,
+  'skipped-writes': skipSomeWrites,
+  'quiet-time': (story) => {
+    story.isQuiet = true;
+    return Promise.resolve();
+  },
 };
 const SKEW_MS = 20_000;
 
@@ -76,13 +92,14 @@ async function playChoices(story: Story, choices: readonly Choice[]): Promise<vo
     await PLAYS[choice](story);
     if (story.stretches.length > length) await story.writeAndAim();
     await story.untilStored();
+    await story.countFalseAlarms();
   }
   await story.endEra();
   story.aims.push(story.here('now'));
   story.tally.playedMs = Date.now() - fromMs;
 }
 
-async function openStory(stage: Stage, { seed, login, choices }: LogScenario): Promise<Story> {
+async function openStory(stage: Stage, { seed, login, isOld, choices }: LogScenario): Promise<Story> {
   const random = SeededRandom.of(seed, 3);
   const members = membersFor(choices);
   const [directory, links] = [await temporaryDirectory(), new SlowLinks()];
@@ -101,8 +118,12 @@ async function openStory(stage: Stage, { seed, login, choices }: LogScenario): P
   const run = await openLogSite(stage, {
     members,
     login,
+    isOld,
     bucket,
-    etcdFlags: choices.includes('quota') ? ['--quota-backend-bytes', String(QUOTA_BYTES)] : [],
+    etcdFlags: [
+      ...(choices.includes('quota') ? ['--quota-backend-bytes', String(QUOTA_BYTES)] : []),
+      ...(choices.includes('snapshot-from-leader') ? EARLY_SNAPSHOT_FLAGS : []),
+    ],
     launcher: ({ name }) => (name === skewed || isStepped ? (clocks.get(name)?.launcher ?? []) : []),
     configure: withFlags(({ name }) => ({ '--listen-peer-urls': `http://127.0.0.1:${portOf(name)}` })),
     beforeStart: async (hosts) => {

@@ -5,9 +5,10 @@ import { freeze } from '../../../support/host/freeze-process.ts';
 import type { LabHost } from '../../../support/lab-cluster.ts';
 import { base64, ROOT_PASSWORD } from '../../gateway.ts';
 import { History } from '../../history.ts';
+import { etcdCommandOf, runMembers } from '../../without-agents.ts';
 import { othersOf } from '../leaders.ts';
 import { runRestoreTool, type Release } from '../releases.ts';
-import { etcdFlagsOf, install, runMembers, startHosts, stopHosts } from './by-hand.ts';
+import { install, startHosts, stopHosts } from './by-hand.ts';
 import { addApp } from './refused-requests.ts';
 import type { Story } from './story.ts';
 
@@ -40,10 +41,32 @@ export async function restoreWithTool(story: Story, older?: Release): Promise<vo
   await replaceHistory(story, async () => {
     if (older !== undefined) await install(story, older);
     for (const host of story.site.lab.hosts) {
-      await rm(host.dataDir, { recursive: true });
-      const own = await etcdFlagsOf(host);
+      await rm(endedDataOf(host), { recursive: true, force: true });
+      await rename(host.dataDir, endedDataOf(host));
+      const own = await etcdCommandOf(host);
       const flags = FLAGS_OF_TOOL.flatMap((flag) => [flag, own[own.indexOf(flag) + 1] ?? '']);
       await runRestoreTool(story.release.etcd, path, flags);
+    }
+  });
+}
+
+function endedDataOf({ directory }: LabHost): string {
+  return join(directory, 'ended');
+}
+
+/** The operator restores with etcd's tool, and then goes back to the data from before. */
+export async function returnToEnded(story: Story): Promise<void> {
+  const { era, site, aims } = story;
+  await restoreWithTool(story);
+  // That history goes on, so its end is no longer its newest point.
+  aims.splice(
+    aims.findIndex((aim) => aim.era === era && aim.by === 'now'),
+    1,
+  );
+  await replaceHistory(story, async () => {
+    for (const host of site.lab.hosts) {
+      await rm(host.dataDir, { recursive: true });
+      await rename(endedDataOf(host), host.dataDir);
     }
   });
 }
@@ -59,7 +82,7 @@ export async function forceNewCluster(story: Story): Promise<void> {
       await site.keepDown(host, 'any data');
       site.conditionsOf(host).add('left-out');
     }
-    await runMembers(story, ['--force-new-cluster']);
+    await runMembers(site, ['--force-new-cluster']);
   });
 }
 
@@ -67,7 +90,7 @@ export async function foundAgain(story: Story): Promise<void> {
   const { site, parts } = story;
   await replaceHistory(story, async () => {
     for (const { dataDir } of site.lab.hosts) await rm(dataDir, { recursive: true });
-    await runMembers(story, [], async () => {
+    await runMembers(site, [], async () => {
       const count = parts.random.pick([1, story.era.writers.record.revision]);
       for (let done = 0; done < count; done += 1) await site.client.ask('kv/put', { key: base64('/again') });
       if (!parts.hasLogin) return;
@@ -128,6 +151,8 @@ async function replaceHistory(story: Story, repair: () => Promise<void>): Promis
     await repair();
     await startHosts(site);
     await story.beginEra(fromMs);
+    story.isUndecided = true;
+    if (story.isQuiet) await story.rest(story.host);
     await story.writeAndAim();
   });
   await story.expect('the status has the problem `history-ended`', () => showsEnd(story));

@@ -20,6 +20,8 @@ const LONGEST_STRETCH_MS = 30_000;
 /** What an agent has not done by then, it will not do, also on an overloaded machine. */
 const PATIENCE_MS = 120_000;
 const POLL_MS = 600;
+/** Several looks at the log, and a comparison of its ends. */
+const QUIET_MS = 6000;
 
 /** One history of the cluster, as its clients saw it. */
 export interface Era {
@@ -66,6 +68,10 @@ export class Story implements AsyncDisposable {
   newestRelease: Release;
   /** Whether a history has ended, and the operator has not accepted the present one. */
   isUndecided = false;
+  /** Whether the clients pause after each fault. */
+  isQuiet = false;
+  /** The host whose member has skipped writes. */
+  wrongMember: LabHost | undefined;
   /** The hosts that were seen to upload the log. */
   readonly uploaders = new Set<string>();
   #uploader = '';
@@ -136,6 +142,30 @@ export class Story implements AsyncDisposable {
     await this.era.writers.during(() => sleep(ms), 'slow');
   }
 
+  /** Lets no client write for a while. A time in that pause is a point. */
+  async rest(host?: LabHost): Promise<void> {
+    await sleep(QUIET_MS);
+    if (host === undefined) this.aims.push(this.here('time'));
+    await this.countFalseAlarms(host === undefined ? [] : [host]);
+  }
+
+  /** Looks at the host of the clients, and at some others. */
+  async countFalseAlarms(others: readonly LabHost[] = []): Promise<void> {
+    const isJustified: Record<string, boolean> = {
+      'history-ended': this.isUndecided,
+      'members-disagree': this.wrongMember !== undefined,
+      fork: false,
+      'two-clusters': false,
+    };
+    for (const host of new Set([this.host, ...others])) {
+      const { problems = [] } = await this.site.lab.ask(host, 'status', {});
+      for (const { id, found } of problems.filter((each) => isJustified[each.id] === false)) {
+        this.tally.falseAlarms += 1;
+        this.violate(`FALSE ALARM on ${host.name}: ${id}: ${found}`);
+      }
+    }
+  }
+
   /** Waits for something that the agents must do by themselves. If they do not, that is a violation. */
   async expect(what: string, check: () => Promise<boolean>): Promise<void> {
     const unhurried = (): Promise<boolean> => sleep(POLL_MS).then(check);
@@ -179,7 +209,8 @@ export class Story implements AsyncDisposable {
       return baseMs < Infinity;
     };
     const untilBase = (): Promise<void> => this.expect('a new base in the store', hasBase);
-    await (this.parts.random.chance(0.3) ? this.era.writers.during(untilBase, 'slow') : untilBase());
+    const isBusy = this.parts.random.chance(0.3) && !this.isQuiet;
+    await (isBusy ? this.era.writers.during(untilBase, 'slow') : untilBase());
     // Another host can have taken over the uploads.
     if (this.site.lab.hosts.length > 1) await this.untilStored();
     this.parts.run.note(`a base came ${((baseMs - fromMs) / 1000).toFixed(1)} s after the fault`);
@@ -187,6 +218,7 @@ export class Story implements AsyncDisposable {
     const toMs = Math.min(baseMs, fromMs + LONGEST_STRETCH_MS);
     this.stretches.push({ fromMs, toMs });
     this.tally.disturbedMs += toMs - fromMs;
+    if (this.isQuiet) await this.rest();
   }
 
   async #storedNames(): Promise<string> {

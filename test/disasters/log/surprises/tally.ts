@@ -14,6 +14,10 @@ export const EMPTY_TALLY = {
   askedWithNewerEtcd: 0,
   /** Bases that came after the longest disturbed stretch. */
   lateBases: 0,
+  /** Members with other data that the status named only after a minute. */
+  lateNamings: 0,
+  /** Problems about histories or members that the story does not justify. */
+  falseAlarms: 0,
   disturbedMs: 0,
   playedMs: 0,
 };
@@ -46,6 +50,7 @@ export function tallyLines(tally: Tally): string[] {
     `outside them: ${refusedOutside} of ${outside} refused (${percent(refusedOutside / outside)}, limit ${percent(MOST_REFUSED_SHARE)}), ${tally.refusedUncertain} of these in a stall, an election or a store with two clocks`,
     `asked again as a refusal advised: ${tally.askedWithKey} with the key, ${tally.askedWithHistory} with a history, ${tally.askedWithNewerEtcd} with a newer etcd`,
     `disturbed: ${percent(disturbedMs / playedMs)} of ${(playedMs / 1000).toFixed(0)} s, with ${tally.lateBases} late bases`,
+    `false alarms: ${tally.falseAlarms}, wrong members that were named late: ${tally.lateNamings}`,
   ];
 }
 
