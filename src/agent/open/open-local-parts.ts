@@ -94,17 +94,7 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     clock,
   });
   const ofLog = openArchive(options, { stray: start.stray, catalog, history, etcd, clock, reservedBytes });
-  const taking = backupOf(config, {
-    ...ofLog,
-    catalog,
-    history,
-    etcd,
-    verifier,
-    applyLog,
-    threadProgram,
-    clock,
-    log,
-  });
+  const taking = backupOf(options, { ...ofLog, catalog, history, etcd, verifier, applyLog, clock });
   return {
     ...start,
     audit,
@@ -160,16 +150,24 @@ async function openJoinStore(config: Config, clock: Clock, signal: AbortSignal):
 }
 
 function backupOf(
-  config: Config,
+  { config, threadProgram, log }: AgentOptions,
   parts: Omit<
     BackupOptions,
-    'settings' | 'reportsDefragmentation' | 'isMemberRunning' | 'postSnapshot' | 'judge'
+    | 'settings'
+    | 'reportsDefragmentation'
+    | 'isMemberRunning'
+    | 'postSnapshot'
+    | 'judge'
+    | 'threadProgram'
+    | 'log'
   > &
     Pick<AgentParts, 'archive' | 'history'>,
 ): { readonly backup: Backup; readonly agreement: MemberAgreement; readonly revisions: RevisionWatch } {
   const { agent, etcd, snapshots } = config;
   const options: BackupOptions = {
     ...parts,
+    threadProgram,
+    log,
     settings: {
       agent: agent.name,
       memberName: etcd.memberName,
@@ -185,7 +183,7 @@ function backupOf(
       ? {}
       : { postSnapshot: { ...hookCommand(snapshots.postSnapshot), outputExtendsTimeout: true } }),
   };
-  const revisions = new RevisionWatch({ ...parts, agent: agent.name });
+  const revisions = new RevisionWatch({ ...parts, log, agent: agent.name });
   const agreement = new MemberAgreement({ ...options, revisions });
   return { backup: createBackup({ ...options, judge: agreement }), agreement, revisions };
 }

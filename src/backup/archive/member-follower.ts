@@ -185,11 +185,7 @@ export class MemberFollower {
     // An open file would keep the operator from unmounting the disk of a stopped etcd.
     if (status !== undefined && this.#parts.isOnlyMember()) await cursor.hold();
     else cursor.release();
-    const position = Math.max(
-      status === undefined ? 0 : positionOf(status, cursor.entries.snapshotIndex),
-      standing === 'current' ? this.#committedIndex : 0,
-    );
-    this.#committedIndex = status?.raftIndex ?? 0;
+    const position = this.#notePosition(status, standing, cursor.entries.snapshotIndex);
     const index = appender.unmarkedIndex;
     if (index !== undefined) {
       const atMs = this.#parts.clock.now();
@@ -200,6 +196,13 @@ export class MemberFollower {
       this.#ended = undefined;
     }
     return problemOf(status, position, { cursor, appender });
+  }
+
+  /** Returns the entry that the pieces must reach. */
+  #notePosition(status: MemberStatus | undefined, standing: Standing, snapshotIndex: number): number {
+    const committedBefore = standing === 'current' ? this.#committedIndex : 0;
+    this.#committedIndex = status?.raftIndex ?? 0;
+    return Math.max(committedBefore, status === undefined ? 0 : positionOf(status, snapshotIndex));
   }
 
   /** Records checkpoints for the entries up to `index`, and returns a bound of their revision. */

@@ -1,7 +1,10 @@
-import type { MemberStatus } from '../client/maintenance.ts';
 import { followWal } from './read-wal.ts';
 
-type Indices = Pick<MemberStatus, 'raftIndex' | 'raftAppliedIndex'>;
+/** The committed and the applied index in a status. */
+interface Indices {
+  readonly raftIndex: number;
+  readonly raftAppliedIndex: number;
+}
 
 /**
  * Returns the entry at which a member stands. etcd does not raise the applied index of its status when

@@ -60,22 +60,28 @@ export function disputesAfter(
   let disputes = [...known];
   for (const member of revisions) {
     const open = openOf(member);
-    const hasMajority = isOutvoted(member, revisions);
     const equal = trusted.filter((other) => other !== member && isEqual(member, other));
-    const others = disputes.filter((each) => each !== open);
-    if (hasMajority || trusted.some((other) => differs(member, other))) {
-      if (open !== undefined && (open.isOutvoted || !hasMajority)) continue;
+    let next = open;
+    if (isOutvoted(member, revisions) || trusted.some((other) => differs(member, other))) {
       const agreedIndex = open?.agreedIndex ?? agreedIndexOf(member.memberId);
-      disputes = [...others, newDispute(comparison, member, agreedIndex)];
+      next = strongerOf(open, newDispute(comparison, member, agreedIndex));
     } else if (equal.length > 0) {
       confirmed.push(member.memberId);
-      if (open === undefined) continue;
-      // If the other side of a tie has lost, this member was never wrong.
-      const hasWon = !open.isOutvoted && equal.some(({ memberId }) => !open.against.includes(memberId));
-      disputes = hasWon ? others : [...others, { ...open, endedAt: at }];
+      next = open && endOf(open, equal, at);
     }
+    if (next !== open) disputes = disputes.filter((each) => each !== open).concat(next ?? []);
   }
   return { disputes: disputes.slice(-MAX_DISPUTES), confirmed };
+}
+
+function strongerOf(open: MemberDispute | undefined, found: MemberDispute): MemberDispute {
+  return open === undefined || (found.isOutvoted && !open.isOutvoted) ? found : open;
+}
+
+/** If a third member confirms one side of a tie, that side was never wrong, and no record stays. */
+function endOf(open: MemberDispute, equal: readonly MemberRevision[], at: string): MemberDispute | undefined {
+  const hasWon = !open.isOutvoted && equal.some(({ memberId }) => !open.against.includes(memberId));
+  return hasWon ? undefined : { ...open, endedAt: at };
 }
 
 function newDispute(

@@ -144,16 +144,19 @@ export class RevisionWatch {
   }
 
   async #revisionAt(index: number, own: Sample, signal: AbortSignal): Promise<MemberRevision | undefined> {
-    const { archive, history, clock } = this.#parts;
     const trail = this.#trailOf(own);
     let bounds = (trail ?? new RevisionTrail()).boundsAt(index, own);
     if (trail !== undefined && bounds?.atLeast !== bounds?.atMost) {
-      await clock.sleep(NEXT_CHECKPOINT_MS, signal);
+      await this.#parts.clock.sleep(NEXT_CHECKPOINT_MS, signal);
       bounds = trail.boundsAt(index, own);
     }
+    return bounds && { ...bounds, memberId: own.memberId, origin: this.#originOf(own) };
+  }
+
+  #originOf({ clusterId }: Sample): string | undefined {
+    const { archive, history } = this.#parts;
     const chain = archive?.state.chain ?? history.record.histories?.present;
-    const origin = chain?.clusterId === own.clusterId ? chain.origin : undefined;
-    return bounds && { ...bounds, memberId: own.memberId, origin };
+    return chain?.clusterId === clusterId ? chain.origin : undefined;
   }
 
   async #ask({ names, call }: Peers, signal: AbortSignal): Promise<RevisionComparison | undefined> {

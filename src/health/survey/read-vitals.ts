@@ -36,7 +36,7 @@ export async function readVitals(
   // A restore since the comparison has ended it.
   const isOutdated = reading !== undefined && reading.member.clusterId !== compared?.clusterId;
   const disagreement = isOutdated ? undefined : compared;
-  const isDisputed = disagreement !== undefined || (disputes?.length ?? 0) > 0;
+  const isDisputed = [disagreement, disputes].flat().some((each) => each !== undefined);
   return {
     access: { ...(await accessOf(config)), etcdctl: await findKeptEtcdctl(config.agent.stateDir) },
     member: reading && (await readMemberVitals(etcd, reading, isDisputed, signal)),
