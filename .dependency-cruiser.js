@@ -22,7 +22,13 @@ export const LAYERS = {
     ['peers', 'offsite', 'points'],
     ['changes'],
   ],
-  health: [['history', 'member-data'], ['assessment', 'revisions'], ['advice'], ['survey'], ['doctor']],
+  health: [
+    ['history', 'member-data'],
+    ['assessment', 'revisions'],
+    ['advice'],
+    ['survey'],
+    ['doctor', 'forks'],
+  ],
   recovery: [
     ['restore', 'keys', 'start-guard', 'fence'],
     ['rejoin', 'test-restore', 'namespace'],

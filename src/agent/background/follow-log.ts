@@ -12,7 +12,7 @@ import { isLearnerWithoutSnapshots, voterOf, type LearnerParts } from '../parts/
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
 import { unlessRestoring } from '../parts/unless-restoring.ts';
-import { forkFinder } from './find-forks.ts';
+import { forkFinder } from '../../health/forks/find-forks.ts';
 
 type Parts = Pick<
   AgentParts,

@@ -4,11 +4,11 @@ import { chooseCluster } from '../../backup/changes/choose-cluster.ts';
 import { chooseRevisions } from '../../backup/changes/choose-revisions.ts';
 import { WriteTimes } from '../../backup/changes/log-marks.ts';
 import {
-  HistoryWalk,
+  RevisionWalk,
   replaysOf,
-  type HistoryFile,
+  type FileToWalk,
   type RouteToReplay,
-} from '../../backup/changes/walk-history.ts';
+} from '../../backup/changes/walk-revisions.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { chainsOf, sinceLastEnd, type Chain } from '../../backup/histories/group-files.ts';
 import { findHistory, recordsOfHost } from '../../backup/histories/map-histories.ts';
@@ -67,7 +67,7 @@ async function listChanges(
     runningRevision ?? Math.max(knownRevision, ...replays.map((r) => r.revisionAtMost));
   const send = (record: ChangeRecord): Promise<void> => sendData(Buffer.from(JSON.stringify(record)));
   await using times = new WriteTimes(pieces, signal);
-  await new HistoryWalk(
+  await new RevisionWalk(
     points,
     {
       files,
@@ -89,7 +89,7 @@ async function listChanges(
 }
 
 function restorableOf(
-  stored: readonly HistoryFile[],
+  stored: readonly FileToWalk[],
   replays: readonly RouteToReplay[],
 ): ChangesResult['restorable'] {
   return [
@@ -107,7 +107,7 @@ function restorableOf(
 
 interface Member {
   readonly clusterId: string | undefined;
-  readonly member?: HistoryFile;
+  readonly member?: FileToWalk;
   readonly runningRevision?: number | undefined;
 }
 
@@ -172,7 +172,7 @@ async function findListed(
   );
 }
 
-function fileOf({ catalog }: AgentParts, manifest: SnapshotManifest): HistoryFile {
+function fileOf({ catalog }: AgentParts, manifest: SnapshotManifest): FileToWalk {
   const { id, compactRevision = -1 } = manifest;
   const revision = committedRevisionOf(manifest);
   return { name: id, snapshot: id, path: catalog.pathOf(id), compactRevision, revision };

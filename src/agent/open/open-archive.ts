@@ -9,7 +9,7 @@ import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readCheckpoint, recoveryBytesOf } from '../../host/temporary-etcd/replay-entries.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
-import { HistoryWatch } from '../parts/history-watch.ts';
+import { HistoryWatch } from '../../health/forks/history-watch.ts';
 
 type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'stray' | 'history' | 'clock'> & {
   readonly reservedBytes: () => Promise<number>;

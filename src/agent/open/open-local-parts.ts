@@ -19,7 +19,7 @@ import { readRelease } from '../../base/release.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { reportsDefragmentation } from '../../etcd/client/defragmentation.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import { HistoryStore } from '../../health/history/history-store.ts';
+import { LineageStore } from '../../health/history/lineage-store.ts';
 import { RevisionWatch } from '../../health/revisions/revision-watch.ts';
 import { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Config } from '../../host/config/config-schema.ts';
@@ -60,7 +60,7 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
     maxRunning: MAX_PARALLEL_VERIFICATIONS,
   });
   const verifier = verifications.routine;
-  const history = await HistoryStore.open(stateDir);
+  const history = await LineageStore.open(stateDir);
   const etcd = connectEtcd(etcdOptions(config));
   opened.onClose('etcd connection', () => {
     etcd.close();

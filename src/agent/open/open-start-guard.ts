@@ -3,7 +3,7 @@ import type { Catalog } from '../../backup/catalog/catalog.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { LineageStore } from '../../health/history/lineage-store.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { EmptyStartGuard } from '../../recovery/start-guard/empty-start-guard.ts';
@@ -28,7 +28,7 @@ interface StartGuardParts {
 /** Opens the parts that prevent a start of etcd on missing or foreign data. */
 export async function openStartGuard(
   { config, environment }: Pick<AgentOptions, 'config' | 'environment'>,
-  history: HistoryStore,
+  history: LineageStore,
   catalog: Catalog,
 ): Promise<StartGuardParts> {
   const { agent, etcd, mesh } = config;
@@ -66,7 +66,7 @@ export async function openStartGuard(
 /** Returns why this host knows that it had data of etcd before. */
 async function ownEvidence(
   { agent }: Config,
-  known: { readonly history: HistoryStore; readonly startMarks: StartMarks; readonly catalog: Catalog },
+  known: { readonly history: LineageStore; readonly startMarks: StartMarks; readonly catalog: Catalog },
 ): Promise<string | undefined> {
   const { clusterId } = known.history.record;
   if (clusterId !== undefined) return `this host was in cluster ${clusterId}`;

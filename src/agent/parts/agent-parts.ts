@@ -16,7 +16,7 @@ import type { Log } from '../../base/log/log.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Progress } from '../../formats/control.ts';
 import type { BackupFindings } from '../../formats/log-status.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { LineageStore } from '../../health/history/lineage-store.ts';
 import type { RevisionWatch } from '../../health/revisions/revision-watch.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Config } from '../../host/config/config-schema.ts';
@@ -35,7 +35,7 @@ import type { StartMarks } from '../../recovery/start-guard/start-marks.ts';
 import type { TestRestores } from '../../recovery/test-restore/test-restores.ts';
 import type { ConfigInForce } from '../reload/config-in-force.ts';
 import type { ActivityLog } from './activity-log.ts';
-import type { HistoryWatch } from './history-watch.ts';
+import type { HistoryWatch } from '../../health/forks/history-watch.ts';
 import type { ListenerState, Monitor } from './monitor-facts.ts';
 
 /** The check of the files that a recovery needs. */
@@ -75,7 +75,7 @@ export interface AgentParts {
   readonly archive: LogArchive | undefined;
   /** The pieces of the log on this host, also without `snapshots.log`. */
   readonly localLog: LogSource;
-  readonly history: HistoryStore;
+  readonly history: LineageStore;
   readonly histories: HistoryWatch;
   /** Does now what is due for the log: the search for a fork, and the first base after a restore. */
   readonly settleLog: (signal: AbortSignal) => Promise<void>;

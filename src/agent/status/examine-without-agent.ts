@@ -11,7 +11,7 @@ import type { HostReport } from '../../formats/doctor-report.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
 import { examineHost } from '../../health/doctor/examine-host.ts';
-import { HistoryStore } from '../../health/history/history-store.ts';
+import { LineageStore } from '../../health/history/lineage-store.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { configReaders } from '../parts/config-readers.ts';
@@ -91,7 +91,7 @@ async function storedEntries({ snapshots }: Config): Promise<SnapshotEntry[]> {
 async function storedSnapshots(config: Config): Promise<SnapshotManifest[]> {
   const entries = await storedEntries(config);
   const manifests = entries.filter((entry) => entry.state === 'readable').map(({ manifest }) => manifest);
-  const history = await HistoryStore.open(config.agent.stateDir);
+  const history = await LineageStore.open(config.agent.stateDir);
   return newestFirst(manifests, {
     lineage: (manifest) => history.relationOf(manifest),
     nowMs: systemClock.now(),

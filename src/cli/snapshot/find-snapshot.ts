@@ -12,7 +12,7 @@ import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { parseManifest, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { disputeOf } from '../../formats/snapshot-dispute.ts';
-import { HistoryStore } from '../../health/history/history-store.ts';
+import { LineageStore } from '../../health/history/lineage-store.ts';
 import { looksLikeSnapshotId } from '../ids/match-id.ts';
 import { requireEnoughCharacters, wholeId } from '../ids/whole-id.ts';
 import type { Session } from '../session.ts';
@@ -78,7 +78,7 @@ async function stored(session: Session, which: string): Promise<FoundSnapshot> {
       place: string,
     ): Promise<SnapshotManifest> => {
       const { clock, threadProgram } = session.surroundings;
-      const history = await HistoryStore.open(agent.stateDir);
+      const history = await LineageStore.open(agent.stateDir);
       const sorted = newestFirst(manifests, {
         lineage: (each) => history.relationOf(each),
         nowMs: clock.now(),

@@ -6,7 +6,7 @@ import type { CallAgent } from '../../mesh/call-agent.ts';
 
 type Exchanged = PeerParams<'generation.exchange'>;
 
-/** The restore history of this host. Implemented by `HistoryStore`. */
+/** The restore history of this host. Implemented by `LineageStore`. */
 export interface KnownGenerations {
   readonly record: { readonly generations: readonly Generation[] };
   learn(generations: readonly Generation[]): Promise<readonly Generation[]>;

@@ -18,7 +18,7 @@ import type {
 import { disputeOfSnapshot } from '../../formats/member-dispute.ts';
 import { contradictionOf } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { HistoryStore } from '../history/history-store.ts';
+import type { LineageStore } from '../history/lineage-store.ts';
 import {
   areComparable,
   differs,
@@ -35,7 +35,7 @@ interface WatchParts {
   readonly etcd: Pick<EtcdClient, 'status' | 'range' | 'members'>;
   readonly archive: LogArchive | undefined;
   readonly catalog: Catalog;
-  readonly history: HistoryStore;
+  readonly history: LineageStore;
   readonly clock: Clock;
   readonly log: Log;
 }

@@ -5,7 +5,7 @@ import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
 import { canonicalSha256 } from '../../formats/canonical-json.ts';
 import type { HostRelease, ReleaseRecord } from '../../formats/host-release.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { LineageStore } from '../../health/history/lineage-store.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { JoinRunner } from '../rejoin/join-runner.ts';
@@ -21,7 +21,7 @@ interface ReleaseOptions extends Searched {
   readonly operations: Pick<Operations, 'known' | 'views' | 'outcomeOf' | 'release'>;
   readonly joins: Pick<JoinRunner, 'unfinished' | 'giveUp'>;
   readonly supervisor: Supervisor;
-  readonly history: HistoryStore;
+  readonly history: LineageStore;
   readonly audit: Pick<AuditLog, 'append' | 'appendFirst'>;
   readonly clock: Clock;
   readonly log: Log;

@@ -13,7 +13,7 @@ import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-prob
 import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
 import type { Failure } from '../../formats/identifiers.ts';
 import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { LineageStore } from '../../health/history/lineage-store.ts';
 import { isFoundedAgain } from '../../health/member-data/founded-alone.ts';
 import { readMemberData } from '../../health/member-data/read-member-data.ts';
 import { findLogStart, isRefilled } from '../../health/member-data/refilled-log.ts';
@@ -46,7 +46,7 @@ interface Inspection {
   readonly etcd: EtcdClient;
   readonly catalog: Catalog;
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
-  readonly history: HistoryStore;
+  readonly history: LineageStore;
   readonly activeOperation: string | undefined;
   /** See `HostFacts`. */
   readonly startedRevision: number | undefined;
@@ -130,7 +130,7 @@ type ListedMember = NonNullable<ListedMemberReading['member']>;
 /** A learner refuses the member list. The record has the one that a voting member told last. */
 function withKnownMembers(
   member: ListedMember | undefined,
-  { clusterId, members = [] }: HistoryStore['record'],
+  { clusterId, members = [] }: LineageStore['record'],
 ): ListedMember | undefined {
   if (member?.isLearner !== true || clusterId !== member.clusterId) return member;
   return {
@@ -203,7 +203,7 @@ async function readData(
   return isRefilled(start, history.record) ? { data: { ...data, isRefilled: true } } : found;
 }
 
-function isNewLog(data: NonNullable<HostFacts['data']>, { log }: HistoryStore['record']): boolean {
+function isNewLog(data: NonNullable<HostFacts['data']>, { log }: LineageStore['record']): boolean {
   if (data.origin === undefined || log === undefined) return false;
   return log.clusterId === data.clusterId && log.memberId === data.memberId && log.origin !== data.origin;
 }

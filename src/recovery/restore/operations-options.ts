@@ -6,7 +6,7 @@ import type { Log } from '../../base/log/log.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { PlanDecision } from '../../formats/restore-plan.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { LineageStore } from '../../health/history/lineage-store.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
@@ -27,7 +27,7 @@ export interface OperationsOptions {
   readonly catalog: Catalog;
   readonly verifier: Verifier;
   readonly threadProgram: ThreadProgram;
-  readonly history: HistoryStore;
+  readonly history: LineageStore;
   readonly audit: AuditLog;
   readonly settings: HostSettings & { readonly peerGraceMs: number };
   /**

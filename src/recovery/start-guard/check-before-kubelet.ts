@@ -3,7 +3,7 @@ import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { hasBlankLog } from '../../etcd/data-directory/wiped.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import { LOST_DATA } from '../../formats/supervisor-records.ts';
-import { HistoryStore } from '../../health/history/history-store.ts';
+import { LineageStore } from '../../health/history/lineage-store.ts';
 import { isFoundedAgain, isFoundedAlone } from '../../health/member-data/founded-alone.ts';
 import type { Config } from '../../host/config/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
@@ -33,7 +33,7 @@ async function hasLostData({ agent: { stateDir }, etcd }: Config, signal: AbortS
   // Only the agent's own unit gets the path of its cache directory from systemd.
   const marks = new StartMarks(etcd, { stateDir, cacheDir: join('/var/cache', basename(stateDir)) });
   if ((await marks.evidenceOfData()) === undefined) return false;
-  const { record } = await HistoryStore.open(stateDir);
+  const { record } = await LineageStore.open(stateDir);
   // The agent forgets the log after `kubeadm reset`, and for `member start --new-cluster`.
   if (record.clusterId !== undefined && record.logStart === undefined) return false;
   const files = memberPathsOf(etcd);

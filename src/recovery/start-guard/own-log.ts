@@ -4,11 +4,11 @@ import { memberPathsOf, type DataDirectories, type MemberPaths } from '../../etc
 import { hasBlankLog, removeBlankLog } from '../../etcd/data-directory/wiped.ts';
 import { readFounding } from '../../etcd/wal/read-beginning.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
+import type { LineageStore } from '../../health/history/lineage-store.ts';
 import { isFoundedAgain } from '../../health/member-data/founded-alone.ts';
 import { findLogStart, isRefilled } from '../../health/member-data/refilled-log.ts';
 
-type History = Pick<HistoryStore, 'record' | 'recordLogStart'>;
+type History = Pick<LineageStore, 'record' | 'recordLogStart'>;
 
 export const REFILLED_TEXT =
   'this host lost its data, and etcd then got the log of another member. That log can lack acknowledged writes';

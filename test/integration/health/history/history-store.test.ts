@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { HistoryStore } from '../../../../src/health/history/history-store.ts';
+import { LineageStore } from '../../../../src/health/history/lineage-store.ts';
 import { sampleUndo } from '../../../support/control-samples.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
@@ -7,11 +7,11 @@ const { undoes, operation: UNDO } = sampleUndo().decided;
 
 test('a host returns to the old cluster after an undo, also after a restart', async () => {
   await using directory = await temporaryDirectory();
-  const history = await HistoryStore.open(directory.path);
+  const history = await LineageStore.open(directory.path);
   await history.add(undoes);
   expect(history.record.clusterId).toBe(undoes.clusterId);
   await history.revoke(undoes, UNDO);
-  const { record } = await HistoryStore.open(directory.path);
+  const { record } = await LineageStore.open(directory.path);
   expect(record).toEqual(history.record);
   expect(record).toMatchObject({
     clusterId: undoes.parentClusterId,
@@ -21,14 +21,14 @@ test('a host returns to the old cluster after an undo, also after a restart', as
 
 test('a host that missed a restore records it when it takes part in the undo', async () => {
   await using directory = await temporaryDirectory();
-  const history = await HistoryStore.open(directory.path);
+  const history = await LineageStore.open(directory.path);
   await history.revoke(undoes, UNDO);
   expect(history.record.generations).toEqual([{ ...undoes, revokedBy: UNDO }]);
 });
 
 test('a restore that finishes after its undo is known stays revoked', async () => {
   await using directory = await temporaryDirectory();
-  const history = await HistoryStore.open(directory.path);
+  const history = await LineageStore.open(directory.path);
   await history.learn([{ ...undoes, revokedBy: UNDO }]);
   await history.add(undoes);
   expect(history.record.generations).toEqual([{ ...undoes, revokedBy: UNDO }]);

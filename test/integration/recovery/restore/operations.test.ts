@@ -7,7 +7,7 @@ import { canonicalSha256 } from '../../../../src/formats/canonical-json.ts';
 import { operationView } from '../../../../src/formats/operation-view.ts';
 import type { JournalEntry } from '../../../../src/formats/restore-journal.ts';
 import type { RestorePlan } from '../../../../src/formats/restore-plan.ts';
-import { HistoryStore } from '../../../../src/health/history/history-store.ts';
+import { LineageStore } from '../../../../src/health/history/lineage-store.ts';
 import { AuditLog } from '../../../../src/host/audit/audit-log.ts';
 import { Journal } from '../../../../src/recovery/restore/journal/journal.ts';
 import { Operations } from '../../../../src/recovery/restore/operations.ts';
@@ -78,7 +78,7 @@ async function stateOfHost() {
         catalog: catalog.catalog,
         verifier: testVerifier,
         threadProgram: bundledThread,
-        history: await HistoryStore.open(stateDir),
+        history: await LineageStore.open(stateDir),
         audit,
         settings: { login: {}, gateTimeoutMs: 1000, peerGraceMs: 1000 },
         call: () => Promise.reject(new Error('no peers here')),

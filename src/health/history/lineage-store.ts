@@ -21,7 +21,7 @@ export type RevocableGeneration = UndoDecision['undoes'];
  * The restore history and the last known members of this host's cluster, in
  * `<stateDir>/lineage.json`.
  */
-export class HistoryStore {
+export class LineageStore {
   readonly #path: string;
   readonly #listeners = new Set<() => void>();
   #record: LineageRecord;
@@ -33,12 +33,12 @@ export class HistoryStore {
   }
 
   /** @throws {AgentError} `STATE_DAMAGED` as `requireStateFile`. */
-  static async open(stateDir: string): Promise<HistoryStore> {
+  static async open(stateDir: string): Promise<LineageStore> {
     const path = join(stateDir, 'lineage.json');
     // Without the history, the agent would lift the fence of a superseded member.
     const wayOut = `${copyFromPeer(path)}. If there is no other host, run ${setAsideCommand(path)}, and name the snapshot in the next restore`;
     const record = await requireStateFile(path, lineageRecord, wayOut);
-    return new HistoryStore(path, record ?? { version: 1, generations: [] });
+    return new LineageStore(path, record ?? { version: 1, generations: [] });
   }
 
   get record(): LineageRecord {

@@ -30,24 +30,18 @@ import {
 import type { ChainId } from '../../formats/log-piece.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import {
-  historiesAfter,
-  mergeEnded,
-  originToAdopt,
-  recordOfEnd,
-} from '../../health/history/ended-histories.ts';
-import type { HistoryStore } from '../../health/history/history-store.ts';
-import { readMember } from '../../health/survey/read-member.ts';
-import type { OwnStray } from '../../recovery/start-guard/own-stray.ts';
+import { quorumOfMember } from '../assessment/member-quorum.ts';
+import { historiesAfter, mergeEnded, originToAdopt, recordOfEnd } from '../history/ended-histories.ts';
+import type { LineageStore } from '../history/lineage-store.ts';
+import { readMember } from '../survey/read-member.ts';
 
 interface WatchParts {
   readonly walDir: string;
   readonly archive: LogArchive | undefined;
   readonly catalog: Catalog;
-  readonly history: HistoryStore;
+  readonly history: LineageStore;
   readonly etcd: Pick<EtcdClient, 'status' | 'range'>;
-  readonly stray: Pick<OwnStray, 'isStray'>;
+  readonly stray: { isStray(signal: AbortSignal): Promise<boolean> };
   readonly clock: Clock;
   readonly log: Log;
 }

@@ -1,13 +1,22 @@
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import { hasSameName } from '../../backup/archive/piece-names.ts';
+import type { Catalog } from '../../backup/catalog/catalog.ts';
 import { isReceived } from '../../backup/catalog/ranking.ts';
 import { asAgentError } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import { withOwnSignal } from '../../base/time-limit.ts';
 import { compareHistories, type CommittedEnd } from '../../formats/history.ts';
-import type { AgentParts } from '../parts/agent-parts.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { Mesh } from '../../mesh/mesh.ts';
+import type { HistoryWatch } from './history-watch.ts';
 
-type Parts = Pick<AgentParts, 'archive' | 'catalog' | 'histories' | 'mesh' | 'call'>;
+interface Parts {
+  readonly archive: LogArchive | undefined;
+  readonly catalog: Catalog;
+  readonly histories: HistoryWatch;
+  readonly mesh: Pick<Mesh, 'links'>;
+  readonly call: CallAgent;
+}
 
 const PEER_TIMEOUT_MS = 5000;
 

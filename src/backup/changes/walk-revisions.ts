@@ -14,7 +14,7 @@ import { readLoggedSpans } from './logged-changes.ts';
 import type { ChangeBatch, ChangesToRead, Compacted } from './read-changes.ts';
 
 /** A file with all changes after `compactRevision`, up to `revision`. */
-export interface HistoryFile {
+export interface FileToWalk {
   readonly name: string;
   readonly path: string;
   /** The ID of the snapshot, if the file is in the catalog. */
@@ -31,9 +31,9 @@ export interface RouteToReplay {
   readonly revisionAtMost: number;
 }
 
-export interface HistoryToWalk {
+export interface RevisionsToWalk {
   /** The databases to read. If several have a change, it is read from the first. */
-  readonly files: readonly HistoryFile[];
+  readonly files: readonly FileToWalk[];
   readonly replays: readonly RouteToReplay[];
   readonly afterRevision: number;
   readonly lastRevision: number;
@@ -59,16 +59,16 @@ export function replaysOf(routes: readonly Route<Piece>[]): RouteToReplay[] {
  * Reports the changes of keys in the order of their revisions, and the revisions that no source has. Where
  * all files are compacted, it reads the log, and replays the entries whose effect depends on the data.
  */
-export class HistoryWalk {
+export class RevisionWalk {
   readonly #context: PointContext;
-  readonly #history: HistoryToWalk;
+  readonly #history: RevisionsToWalk;
   readonly #signal: AbortSignal;
-  #files: readonly HistoryFile[];
+  #files: readonly FileToWalk[];
   #replays: readonly RouteToReplay[];
   #next: ChangePlace;
   #shownTenths = -1;
 
-  constructor(context: PointContext, history: HistoryToWalk, signal: AbortSignal) {
+  constructor(context: PointContext, history: RevisionsToWalk, signal: AbortSignal) {
     this.#context = context;
     this.#history = history;
     this.#signal = signal;
@@ -88,7 +88,7 @@ export class HistoryWalk {
     }
   }
 
-  async #readFile(file: HistoryFile): Promise<void> {
+  async #readFile(file: FileToWalk): Promise<void> {
     const compacted = await this.#attempt(file.name, async () => {
       using _lock = file.snapshot === undefined ? undefined : this.#context.catalog.use(file.snapshot);
       return await this.#read(file.path, file.revision);
