@@ -63,12 +63,14 @@ export async function returnToEnded(story: Story): Promise<void> {
     aims.findIndex((aim) => aim.era === era && aim.by === 'now'),
     1,
   );
-  await replaceHistory(story, async () => {
+  const putBack = async (): Promise<void> => {
     for (const host of site.lab.hosts) {
       await rm(host.dataDir, { recursive: true });
       await rename(endedDataOf(host), host.dataDir);
     }
-  });
+  };
+  // Only a history without an origin gets a new base.
+  await replaceHistory(story, putBack, { needsBase: era.hasOrigin === false });
 }
 
 /** One member goes on alone, with data that lacks the last writes. */
@@ -136,7 +138,11 @@ async function copyDisks(
 }
 
 /** Writes what the repair throws away, stops the hosts for it, and begins the record of the next history. */
-async function replaceHistory(story: Story, repair: () => Promise<void>): Promise<void> {
+async function replaceHistory(
+  story: Story,
+  repair: () => Promise<void>,
+  { needsBase = true } = {},
+): Promise<void> {
   const { site } = story;
   const { run, random } = story.parts;
   await story.writeAndAim();
@@ -145,7 +151,7 @@ async function replaceHistory(story: Story, repair: () => Promise<void>): Promis
   await story.untilStored();
   story.aims.push(story.here('now'));
   await story.endEra();
-  await story.disturb(async () => {
+  const replace = async (): Promise<void> => {
     await stopHosts(site);
     const fromMs = Date.now();
     await repair();
@@ -154,7 +160,8 @@ async function replaceHistory(story: Story, repair: () => Promise<void>): Promis
     story.isUndecided = true;
     if (story.isQuiet) await story.rest(story.host);
     await story.writeAndAim();
-  });
+  };
+  await (needsBase ? story.disturb(replace) : replace());
   await story.expect('the status has the problem `history-ended`', () => showsEnd(story));
   story.isUndecided = random.chance(0.5);
   if (story.isUndecided) return;

@@ -30,6 +30,7 @@ export interface Era {
   readonly fromMs: number;
   /** The product's name for it, since it has ended. */
   id?: string;
+  hasOrigin?: boolean;
   /** The hosts were put back, so only the store has all of it. */
   isOnlyInStore?: boolean;
 }
@@ -112,7 +113,9 @@ export class Story implements AsyncDisposable {
     await this.era.writers.catchUp();
     await this[Symbol.asyncDispose]();
     const text = await readFile(join(this.host.directory, 'state', 'lineage.json'), 'utf8');
-    this.era.id = historyIdOf((JSON.parse(text) as LineageRecord).histories?.present ?? {});
+    const { present } = (JSON.parse(text) as LineageRecord).histories ?? {};
+    this.era.id = historyIdOf(present ?? {});
+    this.era.hasOrigin = present?.origin !== undefined;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
