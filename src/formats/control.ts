@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { AgentError } from '../base/agent-error.ts';
 import { auditHead, restoreKeysNote } from './audit-record.ts';
 import { CHANGES_METHODS } from './changes.ts';
 import { clusterStatus } from './cluster-status.ts';
@@ -435,3 +436,13 @@ export const controlLine = z.discriminatedUnion('type', [
   }),
 ]);
 export type ControlLine = z.infer<typeof controlLine>;
+
+/** @throws {AgentError} `USAGE` with the first problems. */
+export function parseBody<T>(method: ControlMethod, schema: z.ZodType<T>, body: unknown): T {
+  const parsed = schema.safeParse(body);
+  if (parsed.success) return parsed.data;
+  const problems = parsed.error.issues.map(
+    (issue) => `${['params', ...issue.path.map(String)].join('.')}: ${issue.message}`,
+  );
+  throw new AgentError('USAGE', `${method}: ${problems.slice(0, 5).join('; ')}`);
+}

@@ -10,7 +10,7 @@ export const FILE_ROUTE = '/file';
 export const METHODS_WITH_FILE: readonly string[] = ['snapshot.import', 'restore.plan'];
 
 /** Describes the bytes: first the database, then each segment of the log. */
-export const sentFile = z.strictObject({
+const sentFile = z.strictObject({
   /** The size of the database. Missing for a pipe. */
   sizeBytes: sizeBytes.optional(),
   /** Its mtime, in milliseconds since 1970. Missing for a pipe. */
@@ -31,6 +31,8 @@ export const sentFile = z.strictObject({
 });
 export type SentFile = z.infer<typeof sentFile>;
 
+export const fileRequest = z.strictObject({ params: z.unknown(), file: sentFile });
+
 /** A snapshot file, or a copy of a data directory, that is open for reading. */
 export interface GivenFile {
   readonly file: SentFile;
@@ -42,3 +44,6 @@ export function totalBytesOf({ sizeBytes: databaseBytes, segments = [] }: SentFi
   if (databaseBytes === undefined) return undefined;
   return segments.reduce((sum, segment) => sum + segment.sizeBytes, databaseBytes);
 }
+
+/** A plan has this text in `lossUnknown` if no member of its file was in the cluster. */
+export const LOSS_OF_OTHER_FILE = 'the file shares no member with this cluster';

@@ -1,17 +1,16 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { finished } from 'node:stream/promises';
-import * as z from 'zod';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { ByteReader } from '../../base/files/byte-reader.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { Log } from '../../base/log/log.ts';
-import { CONTROL_METHODS, type ControlLine, type ControlMethod } from '../../formats/control.ts';
+import { CONTROL_METHODS, parseBody, type ControlLine, type ControlMethod } from '../../formats/control.ts';
 import { withTodaysFields } from '../../formats/former-fields.ts';
 import { FORMER_METHODS, FORMER_PARAMS } from '../../formats/former-names.ts';
 import { METHODS_WITH_PARTS, PARTS_HEADER, partsOf } from '../../formats/result-parts.ts';
-import { FILE_ROUTE, METHODS_WITH_FILE, sentFile } from '../../formats/sent-file.ts';
+import { FILE_ROUTE, METHODS_WITH_FILE, fileRequest } from '../../formats/sent-file.ts';
 import type { ControlContext, ControlHandlers } from './control-handlers.ts';
 import { openResponseLines } from './response-lines.ts';
 
@@ -74,8 +73,6 @@ function acceptsParts(request: IncomingMessage): boolean {
 
 type Call = (context: ControlContext) => Promise<unknown>;
 
-const fileRequest = z.strictObject({ params: z.unknown(), file: sentFile });
-
 async function prepareCall(
   request: IncomingMessage,
   handlers: ControlHandlers,
@@ -85,7 +82,7 @@ async function prepareCall(
   const bound = (params: unknown): Call =>
     bind(method, handlers, withTodaysFields(params, FORMER_PARAMS[method]));
   if (!hasFile(request)) return bound(await readJson(request, body.read()));
-  const { params, file } = parse(method, fileRequest, await readJson(request, body.readLine()));
+  const { params, file } = parseBody(method, fileRequest, await readJson(request, body.readLine()));
   const call = bound(params);
   return (context) => call({ ...context, given: { file, bytes: body.read() } });
 }
@@ -111,8 +108,8 @@ function isControlMethod(name: string): name is ControlMethod {
 }
 
 function bind(method: ControlMethod, handlers: ControlHandlers, body: unknown): Call {
-  const params = parse<unknown>(method, CONTROL_METHODS[method].params, body);
-  // `parse` returns the parameters of this method. TypeScript cannot infer that for a union.
+  const params = parseBody<unknown>(method, CONTROL_METHODS[method].params, body);
+  // `parseBody` returns the parameters of this method. TypeScript cannot infer that for a union.
   const handle = handlers[method] as (params: unknown, context: ControlContext) => Promise<unknown>;
   return (context) => handle(params, context);
 }
@@ -198,11 +195,3 @@ async function* chunksOf(request: IncomingMessage): AsyncGenerator<Buffer> {
 }
 
 /** Checks the parameters of a method. @throws {AgentError} `USAGE` with the invalid fields. */
-function parse<T>(method: ControlMethod, schema: z.ZodType<T>, body: unknown): T {
-  const parsed = schema.safeParse(body);
-  if (parsed.success) return parsed.data;
-  const problems = parsed.error.issues.map(
-    (issue) => `${['params', ...issue.path.map(String)].join('.')}: ${issue.message}`,
-  );
-  throw new AgentError('USAGE', `${method}: ${problems.slice(0, 5).join('; ')}`);
-}

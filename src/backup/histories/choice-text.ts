@@ -1,9 +1,9 @@
 import { momentText } from '../../base/moment-text.ts';
 import { commandText, type NextCommand } from '../../formats/next-command.ts';
 import type { HistoryChoice, Offer } from './choose-history.ts';
-import type { History, Standing } from './map-histories.ts';
+import type { History, HistoryStanding } from './map-histories.ts';
 
-const REMARKS: Partial<Record<Standing, string>> = {
+const REMARKS: Partial<Record<HistoryStanding, string>> = {
   displaced: ', ended',
   'given up': ', given up',
   discarded: ', discarded by a restore or an undo',

@@ -1,7 +1,7 @@
 import type { PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { rankCandidates, type Lineage } from '../catalog/ranking.ts';
-import type { History, HistoryFacts, HistoryMap, Standing, StoredCopy } from './map-histories.ts';
+import type { History, HistoryFacts, HistoryMap, HistoryStanding, StoredCopy } from './map-histories.ts';
 import { rankClusters } from './rank-clusters.ts';
 
 // Chooses the history that `latest`, `now`, a time and a revision mean. Pure.
@@ -126,7 +126,7 @@ function hasSnapshot({ snapshots }: History): boolean {
   return snapshots.length > 0;
 }
 
-const COUNTING: readonly Standing[] = ['present', 'ancestor', 'undecided', 'other'];
+const COUNTING: readonly HistoryStanding[] = ['present', 'ancestor', 'undecided', 'other'];
 
 interface Contest<P extends PieceSummary> {
   /** The histories that can stand for the cluster ID, the highest revision first. */

@@ -31,7 +31,7 @@ export interface HistoryFacts<P extends PieceSummary = PieceSummary> extends Fil
   /** How a revision of a cluster relates to the cluster of the hosts. See `snapshotRelation`. */
   readonly lineage: (position: SnapshotPosition) => Lineage;
   readonly records?: HostRecords | undefined;
-  readonly store?: StoreFacts | undefined;
+  readonly store?: KnownStore | undefined;
 }
 
 export interface HostRecords extends KnowsDisputes {
@@ -46,7 +46,7 @@ export interface HostRecords extends KnowsDisputes {
   readonly revision?: number | undefined;
 }
 
-export interface StoreFacts {
+export interface KnownStore {
   /** The usable copies. */
   readonly copies: readonly StoredCopy[];
   /** The right of the asking host to write. */
@@ -70,13 +70,13 @@ export interface StoredCopy {
  * - `discarded`: a restore or an undo discarded all its files.
  * - `other`: only its files tell of it.
  */
-export type Standing =
+export type HistoryStanding =
   'present' | 'ancestor' | 'undecided' | 'displaced' | 'given up' | 'discarded' | 'other';
 
 export interface History<P extends PieceSummary = PieceSummary> extends Chain<P> {
   /** What `--history` takes. */
   readonly id: string;
-  readonly standing: Standing;
+  readonly standing: HistoryStanding;
   /** An upper bound. 1 if nothing was ever written. */
   readonly highestRevision: number;
   /** The time of its newest file. */
@@ -123,7 +123,7 @@ export function mapHistories<P extends PieceSummary>(facts: HistoryFacts<P>): Hi
   );
   const recorded = chains.map((chain) => records && recordedStanding(chain, chains, facts.lineage, records));
   const givenUp = findGivenUp(chains);
-  const standingOf = (chain: Mapped<P>, at: number): Standing =>
+  const standingOf = (chain: Mapped<P>, at: number): HistoryStanding =>
     recorded[at] ??
     (isDiscarded(chain, facts.lineage) ? 'discarded' : givenUp.has(chain) ? 'given up' : 'other');
   return { facts, histories: chains.map((chain, at) => ({ ...chain, standing: standingOf(chain, at) })) };
@@ -141,7 +141,7 @@ function recordedStanding(
   chains: readonly Mapped[],
   lineage: HistoryFacts['lineage'],
   records: HostRecords,
-): Standing | undefined {
+): HistoryStanding | undefined {
   const source = findSource(chain.clusterId, chains, records);
   if (source !== undefined)
     return source !== chain ? 'given up' : isDiscarded(chain, lineage) ? 'discarded' : 'ancestor';

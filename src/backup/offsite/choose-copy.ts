@@ -9,7 +9,7 @@ import { hasAllOf } from '../catalog/state-beside-keys.ts';
 import type { UnusableSnapshot } from '../catalog/unusable-snapshots.ts';
 import { mustChooseText } from '../histories/choice-text.ts';
 import { chooseHistory, type HistoryChoice, type HistoryWish } from '../histories/choose-history.ts';
-import { mapHistories, type StoreFacts } from '../histories/map-histories.ts';
+import { mapHistories, type KnownStore } from '../histories/map-histories.ts';
 import { writerOf } from './clusters-in-store.ts';
 import { isForRecipients } from './copy-recipients.ts';
 import { isTrusted, isUsable, type OffsiteCopies } from './list-copies.ts';
@@ -29,7 +29,7 @@ type Listed = Pick<OffsiteCopies, 'copies' | 'unusable' | 'pieces'>;
 export function storeFactsOf(
   { copies }: Pick<Listed, 'copies'>,
   chooser: Pick<Chooser, 'claim' | 'alarms' | 'records'>,
-): StoreFacts {
+): KnownStore {
   const doubtOf = doubtAmong(copies, chooser);
   const usable = copies.filter((copy) => isUsable(copy) && doubtOf(copy.manifest) === undefined);
   return {

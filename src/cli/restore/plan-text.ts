@@ -11,10 +11,10 @@ import {
   type RestorePlan,
   type StepByHand,
 } from '../../formats/restore-plan.ts';
+import { LOSS_OF_OTHER_FILE } from '../../formats/sent-file.ts';
 import { runsPlan } from '../../health/advice/advice.ts';
 import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/layout.ts';
-import { LOSS_OF_OTHER_FILE } from '../../recovery/restore/plan/imported-file.ts';
 import { pointLines } from '../snapshot/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';

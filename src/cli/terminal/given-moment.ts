@@ -7,7 +7,7 @@ const FORMS = 'must be a time like 2026-12-26T16:59:57Z, 16:59:57 (local time) o
 const USE_UTC = 'Give the time in UTC, with Z';
 
 /** How far a time zone is ahead of UTC at a time, in milliseconds. NaN if unknown. */
-export type ZoneOffset = (timeMs: number) => number;
+type ZoneOffset = (timeMs: number) => number;
 
 function localOffsetMs(timeMs: number): number {
   const zone = localZoneAt(timeMs);

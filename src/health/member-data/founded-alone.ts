@@ -10,7 +10,7 @@ import type { StoredMember } from '../../formats/etcd-member.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import { findLogStart } from './refilled-log.ts';
 
-export interface OwnMember {
+export interface ConfiguredMember {
   readonly memberName: string;
   readonly peerUrls: readonly string[];
 }
@@ -22,7 +22,7 @@ export interface OwnMember {
  */
 export async function isFoundedAlone(
   files: MemberPaths,
-  own: OwnMember,
+  own: ConfiguredMember,
   signal: AbortSignal,
 ): Promise<boolean> {
   try {
@@ -59,7 +59,7 @@ export async function isFoundedAgain(
 }
 
 /** False for data that was copied from elsewhere. etcd can spell the host of its URL differently than the agent. */
-function mayBeOwn({ name, peerUrls }: StoredMember, own: OwnMember): boolean {
+function mayBeOwn({ name, peerUrls }: StoredMember, own: ConfiguredMember): boolean {
   const portOf = (url: string): string | undefined => /:(\d+)\/?$/.exec(url)?.[1];
   return own.peerUrls.some((ownUrl) =>
     peerUrls.some((url) => url === ownUrl || (name === own.memberName && portOf(url) === portOf(ownUrl))),

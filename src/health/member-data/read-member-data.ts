@@ -14,7 +14,7 @@ import { followWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
 import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
-import { isFoundedAlone, type OwnMember } from './founded-alone.ts';
+import { isFoundedAlone, type ConfiguredMember } from './founded-alone.ts';
 import { lastMembers } from './last-members.ts';
 import { readLiveFacts } from './read-live-facts.ts';
 
@@ -29,7 +29,7 @@ interface RunningMember {
 
 interface Source {
   readonly files: MemberPaths;
-  readonly own: OwnMember;
+  readonly own: ConfiguredMember;
   readonly verifier: Pick<Verifier, 'readFactsAndMembers'>;
   /** Missing if etcd is stopped or does not respond. */
   readonly running?: RunningMember | undefined;

@@ -11,7 +11,7 @@ import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.t
 import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
 import { chooseNewest } from '../../backup/points/choose-point.ts';
 import { chainsOf, highestRevisionOf } from '../../backup/histories/group-files.ts';
-import type { StoreFacts } from '../../backup/histories/map-histories.ts';
+import type { KnownStore } from '../../backup/histories/map-histories.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { withTimeLimit } from '../../base/time-limit.ts';
@@ -30,7 +30,7 @@ export interface StoreView {
   /** The copies in the store that are signed, verified and undisputed. */
   readonly copies: readonly SnapshotManifest[];
   /** The same copies, for the map of histories. */
-  readonly facts?: StoreFacts;
+  readonly facts?: KnownStore;
   /** Whether another history of the newest copy's cluster ID can be meant. */
   readonly hasChoice?: boolean;
   /** The copy with the newest data. After the loss of all hosts, it is of another cluster. */

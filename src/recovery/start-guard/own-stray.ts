@@ -7,10 +7,10 @@ import {
   isFoundedAgain,
   isFoundedAlone,
   keepFoundedCluster,
-  type OwnMember,
+  type ConfiguredMember,
 } from '../../health/member-data/founded-alone.ts';
 
-type OwnEtcd = DataDirectories & OwnMember;
+type OwnEtcd = DataDirectories & ConfiguredMember;
 
 /** Knows whether this host is a stray: see `find-strays.ts`. */
 export class OwnStray {

@@ -3,9 +3,6 @@ import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
 
 type Members = Pick<HostFacts, 'memberId' | 'etcd' | 'data' | 'knownMembers' | 'peerMembers' | 'generations'>;
 
-/** The loss of a plan has this reason if `isOfOtherMembers`. */
-export const LOSS_OF_OTHER_FILE = 'the file shares no member with this cluster';
-
 /**
  * Whether an imported file lists only members that this cluster and its ancestors never had. A shared
  * member proves nothing: etcd derives its ID from the token and the URLs, which another cluster can repeat.

@@ -1,9 +1,9 @@
 import { majorityOf } from '../../../base/majority.ts';
 import type { HostFacts } from '../../../formats/host-facts.ts';
 import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-plan.ts';
+import { LOSS_OF_OTHER_FILE } from '../../../formats/sent-file.ts';
 import { addAgentsText, membersWithoutAgent } from '../../../health/advice/missing-agents.ts';
 import { lossOf, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import type { Loss } from '../../../health/assessment/assess-loss.ts';
 import { runsLearner } from '../../../health/assessment/evidence.ts';
 import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
 import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
@@ -13,7 +13,7 @@ import { versionWarnings } from '../plan-versions.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
 import { disputedMemberWarnings } from './disputed-members.ts';
 import type { HostNeed } from './guards.ts';
-import { importedFileWarnings, isOfOtherMembers, LOSS_OF_OTHER_FILE } from './imported-file.ts';
+import { importedFileWarnings, isOfOtherMembers } from './imported-file.ts';
 import { loneClaimWarnings } from './lone-claim.ts';
 import type { PlanCircumstances } from './plan-request.ts';
 import { revisionWarnings } from './revisions.ts';
@@ -34,7 +34,9 @@ interface Measuring {
 export function measure({ seen, facts, chosen, needs, assessment, decided }: Measuring): PlanMeasurement {
   const { manifest } = chosen;
   const isOther = isOfOtherMembers(manifest, facts);
-  const loss: Loss = isOther ? { atMost: { unknown: LOSS_OF_OTHER_FILE } } : lossOf(assessment, manifest);
+  const loss: ReturnType<typeof lossOf> = isOther
+    ? { atMost: { unknown: LOSS_OF_OTHER_FILE } }
+    : lossOf(assessment, manifest);
   return {
     at: new Date(seen.nowMs).toISOString(),
     quorum: quorumText(assessment.quorum, facts),

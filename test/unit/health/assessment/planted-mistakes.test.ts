@@ -69,7 +69,7 @@ const MISTAKES: readonly (readonly [mistake: string, file: string, from: string,
   [
     'recommends a rejoin for a host that it could not ask',
     '../advice/recommend-actions.ts',
-    'problems.length > 0 || !isAsked',
+    'problems.length > 0 || !(isAsked || runsLearner(host))',
     'problems.length > 0',
   ],
   [
