@@ -26,7 +26,9 @@ export function disputesOf(hosts: readonly KnowsDisputes[]): MemberDispute[] {
   return [...outvoted, ...all.filter((each) => !each.isOutvoted && !isSettled(each))];
 }
 
-/** Returns the dispute about the data that a member has now, or `undefined` if no host knows one. */
+/**
+ * Returns the dispute about the data that a member has now, or `undefined` if no host knows one.
+ */
 export function disputeOfMember(hosts: readonly KnowsDisputes[], member: Member): MemberDispute | undefined {
   return disputesOf(hosts).find((each) => isAbout(each, member) && each.endedAt === undefined);
 }

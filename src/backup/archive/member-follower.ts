@@ -245,7 +245,10 @@ function endsTooEarly({ cursor, appender }: Following, status: MemberStatus | un
   );
 }
 
-/** Whether the cursor has read exactly what the member has. A snapshot raises only the committed index. */
+/**
+ * Whether the cursor has read exactly what the member has. A snapshot raises only the committed
+ * index.
+ */
 function isLevel({ cursor }: Following, status: MemberStatus | undefined): boolean {
   const { last, snapshotIndex } = cursor.entries;
   if (status === undefined || status.raftIndex !== last?.index) return false;

@@ -38,7 +38,10 @@ export class RevisionTrail {
     this.#checkpoints = [];
   }
 
-  /** Returns the bounds of the revision after an entry. `undefined` if the evidence contradicts itself. */
+  /**
+   * Returns the bounds of the revision after an entry. `undefined` if the evidence contradicts
+   * itself.
+   */
   boundsAt(index: number, live: RevisionSample): { atLeast: number; atMost: number } | undefined {
     const nearest = [
       this.#checkpoints.findLast((each) => each.index <= index),

@@ -3,7 +3,7 @@ import { spoilsEntries } from '../../formats/member-dispute.ts';
 import type { LogBlock } from './log-block.ts';
 import type { Piece } from './log-source.ts';
 
-// A disputed member has the right entries, but its agent has noted wrong revisions beside them. Pure.
+// A disputed member has the right entries, but its agent noted wrong revisions beside them. Pure.
 
 /**
  * Marks the pieces that can have such revisions, and gives them a bound that holds for all members.

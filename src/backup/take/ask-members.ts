@@ -27,8 +27,8 @@ export function answerTimeoutMs(sizeBytes: number): number {
 }
 
 /**
- * Compares a hash of this host with those of the other members. If members are behind, also compares
- * at their revision: a member that skipped a write is always behind.
+ * Compares a hash of this host with those of the other members. If members are behind, also
+ * compares at their revision: a member that skipped a write is always behind.
  *
  * @returns `undefined` if no other member has a hash for the same scope.
  */

@@ -52,7 +52,8 @@ function isAtIndex(
   newest: SnapshotManifest,
   { status, saved }: { readonly status: MemberStatus; readonly saved: SavedUpTo | undefined },
 ): boolean {
-  // etcd answers a client before it counts the entry as applied. It never counts a leader's snapshot.
+  // etcd answers a client before it counts the entry as applied. It never counts a leader's
+  // snapshot.
   if (status.raftIndex !== status.raftAppliedIndex) return false;
   const savedIndex = saved?.id === newest.id ? saved.raftAppliedIndex : undefined;
   return [savedIndex, newest.consistentIndex].includes(status.raftAppliedIndex);

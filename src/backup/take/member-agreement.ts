@@ -47,7 +47,9 @@ interface Connection {
 
 type Context = HashContext &
   Pick<BackupContext, 'catalog'> & {
-    /** Tells whether the member of a snapshot had another revision. No equal hash ends that dispute. */
+    /**
+     * Tells whether the member of a snapshot had another revision. No equal hash ends that dispute.
+     */
     readonly revisions?: { contradictionOf(manifest: SnapshotManifest): Contradiction };
   };
 type Contradiction = Parameters<typeof withContradiction>[1];

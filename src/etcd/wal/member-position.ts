@@ -7,11 +7,11 @@ interface Indices {
 }
 
 /**
- * Returns the entry at which a member stands. etcd does not raise the applied index of its status when
- * it installs a snapshot from the leader (etcd: server/etcdserver/server.go, applySnapshot).
+ * Returns the entry at which a member stands. etcd does not raise the applied index of its status
+ * when it installs a snapshot from the leader (etcd: server/etcdserver/server.go, applySnapshot).
  *
- * etcd writes the record before it has the data. So the position and the revision of a status are no
- * checkpoint. The applied index alone is always a lower bound of what the data has.
+ * etcd writes the record before it has the data. So the position and the revision of a status are
+ * no checkpoint. The applied index alone is always a lower bound of what the data has.
  *
  * @param snapshotIndex - The last snapshot record in the member's log, read after the status.
  */
@@ -28,8 +28,9 @@ interface Around {
 }
 
 /**
- * Returns an entry up to which a database surely has all effects. Reads the log only if the data has
- * changed although the member applied no entry, because it is then that of the leader's snapshot.
+ * Returns an entry up to which a database surely has all effects. Reads the log only if the data
+ * has changed although the member applied no entry, because it is then that of the leader's
+ * snapshot.
  *
  * @throws {AgentError} The errors of `followWal`.
  */

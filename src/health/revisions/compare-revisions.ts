@@ -14,8 +14,9 @@ export interface RevisionComparison {
 }
 
 /**
- * Whether two members can be from one history. Wiped hosts found a cluster with the old IDs, and an old
- * member can follow its leader. If its history has no name, only its higher revision shows that.
+ * Whether two members can be from one history. Wiped hosts found a cluster with the old IDs, and an
+ * old member can follow its leader. If its history has no name, only its higher revision shows
+ * that.
  */
 export function areComparable(one: MemberRevision, other: MemberRevision): boolean {
   if (one.origin === other.origin) return true;

@@ -51,7 +51,9 @@ const TIE_ATTEMPTS = 3;
 
 /** Finds the members that have another revision than the others after the same entry. */
 export class RevisionWatch {
-  /** The members whose revision the last comparison found equal to that of this one, and this one. */
+  /**
+   * The members whose revision the last comparison found equal to that of this one, and this one.
+   */
   equalIds: readonly string[] = [];
   /** Set when the mesh is open. */
   peers: Peers | undefined;
@@ -101,9 +103,9 @@ export class RevisionWatch {
   }
 
   /**
-   * After a linearizable read, a member has applied all that it had committed before. The applied index
-   * would not do: it is too low after a start, and after a snapshot from the leader. A learner and a
-   * member that is slow or has no quorum give no sample.
+   * After a linearizable read, a member has applied all that it had committed before. The applied
+   * index would not do: it is too low after a start, and after a snapshot from the leader. A
+   * learner and a member that is slow or has no quorum give no sample.
    */
   async #sample(closing: AbortSignal): Promise<Sample | undefined> {
     const { etcd } = this.#parts;

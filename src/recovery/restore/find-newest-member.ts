@@ -35,7 +35,11 @@ export async function findNewestMember(
   throw new AgentError('NO_SNAPSHOT', ['no host has the readable data of a member', ...problems].join('; '));
 }
 
-/** Returns the agent with the newest log that is not disputed. @throws {AgentError} `NO_SNAPSHOT` */
+/**
+ * Returns the agent with the newest log that is not disputed.
+ *
+ * @throws {AgentError} `NO_SNAPSHOT`
+ */
 function soundMember(newestAgent: string, { hosts, clusterId, newest }: ClusterAssessment): string {
   const logs = hosts.flatMap(({ agent, data }) =>
     data !== undefined && data.clusterId === clusterId && !newest?.wiped.includes(agent)

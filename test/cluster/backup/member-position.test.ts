@@ -51,7 +51,9 @@ async function readData(host: LabHost): ReturnType<typeof readMemberData> {
   });
 }
 
-/** Lets a member skip 20 writes. The compaction leaves no revision at which hashes can be compared. */
+/**
+ * Lets a member skip 20 writes. The compaction leaves no revision at which hashes can be compared.
+ */
 async function skipOn(scene: Scene, host: LabHost, other: LabHost): Promise<void> {
   const { lab } = scene;
   await putKeys(host, 1, 'first-');

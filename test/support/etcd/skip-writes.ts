@@ -5,8 +5,9 @@ import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
 const KEY = 'consistent_index';
 
 /**
- * Makes a stopped member skip all entries that its cluster has committed since its stop, as in etcd's
- * issue 13766: its database says that it has applied them. On etcd 3.4, it must have had a write.
+ * Makes a stopped member skip all entries that its cluster has committed since its stop, as in
+ * etcd's issue 13766: its database says that it has applied them. On etcd 3.4, it must have had a
+ * write.
  *
  * @param endpoint - The running member that took the writes. It must need no login.
  */

@@ -19,8 +19,8 @@ interface Follower {
 }
 
 /**
- * Makes a running follower get a snapshot from its leader, without a restart: it is frozen while the
- * leader takes writes. All members need `EARLY_SNAPSHOT_FLAGS`.
+ * Makes a running follower get a snapshot from its leader, without a restart: it is frozen while
+ * the leader takes writes. All members need `EARLY_SNAPSHOT_FLAGS`.
  *
  * @param write - Makes one entry. Default: a put of the key `filler`.
  * @returns The index of the snapshot. Its data can still be on the way into the database.

@@ -18,7 +18,10 @@ import { sampleManifest } from '../../../support/sample-manifest.ts';
 const at = '2026-11-23T15:00:00.000Z';
 const VITALS: HostVitals = { access: { endpoint: '' }, hasOffsiteStore: true };
 
-/** A revision, its bounds, or no answer, for h1, h2, … Each member has the name of its host as its ID. */
+/**
+ * A revision, its bounds, or no answer, for h1, h2, … Each member has the name of its host as its
+ * ID.
+ */
 type Answers = readonly (number | readonly [number, number] | undefined)[];
 
 function after(answers: Answers, known: readonly MemberDispute[] = []): MemberDispute[] {
