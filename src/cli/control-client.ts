@@ -100,7 +100,7 @@ async function exchangeFile<M extends ControlMethod>(
 async function sendBytes(outgoing: ClientRequest, bytes: AsyncIterable<Buffer>): Promise<void> {
   for await (const chunk of bytes) {
     if (outgoing.destroyed) return;
-    await new Promise((resolve) => outgoing.write(chunk, resolve));
+    await new Promise((resolve) => void outgoing.write(chunk, resolve));
     limitGarbage();
   }
   outgoing.end();

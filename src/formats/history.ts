@@ -129,13 +129,12 @@ export function compareHistories(
   one: HistoryClaim,
   other: HistoryClaim | EndedHistory,
 ): 'same' | 'other' | 'unknown' {
-  if (one.clusterId === undefined || other.clusterId === undefined) return 'unknown';
+  if ([one.clusterId, other.clusterId].includes(undefined)) return 'unknown';
   if (one.clusterId !== other.clusterId) return 'other';
   const [origin, otherOrigin] = [originOf(one), originOf(other)];
   if (origin !== undefined && otherOrigin !== undefined) return origin === otherOrigin ? 'same' : 'other';
   if (!('replacedAt' in other)) return 'unknown';
-  if (origin !== undefined) return origin.startsWith(ENDED_WITHOUT_ORIGIN) ? 'same' : 'other';
-  return isWithin(one, other) ? 'same' : 'other';
+  return (origin?.startsWith(ENDED_WITHOUT_ORIGIN) ?? isWithin(one, other)) ? 'same' : 'other';
 }
 
 function isWithin(

@@ -7,6 +7,7 @@ import { messageOf } from '../../base/agent-error.ts';
 import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { RepeatedJob } from '../../base/repeat.ts';
 import { withoutEnded } from '../../formats/history.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { isLearnerWithoutSnapshots, voterOf, type LearnerParts } from '../parts/learner.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
@@ -141,11 +142,12 @@ const FIRST_DOUBT_WAIT_MS = 5000;
 function renewDoubtedBase(parts: Parts, archive: Archive): RepeatedJob {
   const { clock, points } = parts;
   let last = { atMs: -Infinity, waitMs: 0 };
+  const listPresent = async (): Promise<SnapshotManifest[]> =>
+    withoutEnded(await points.catalog.list(), parts.histories.known?.ended ?? []);
   const step = async (signal: AbortSignal): Promise<void> => {
     const { chain, doubtedIndex: index = 0, renewedIndex = 0, isCurrent } = archive.state;
     if (isCurrent !== true || chain === undefined || index <= renewedIndex) return;
-    const present = withoutEnded(await points.catalog.list(), parts.histories.known?.ended ?? []);
-    if (present.some((each) => isBaseFrom(each, chain, index))) {
+    if ((await listPresent()).some((each) => isBaseFrom(each, chain, index))) {
       archive.noteRenewed(chain, index);
       return;
     }

@@ -54,13 +54,15 @@ async function listChanges(
   const onProblem = (problem: string): void => void problems.push(problem);
   const { clusterId, member, runningRevision }: Member =
     formerId === undefined ? await findMember(parts, points, onProblem, signal) : { clusterId: formerId };
-  const chain = await findListed(parts, { clusterId, isFormer: formerId !== undefined }, onProblem, signal);
-  const [pieces, snapshots] = [chain?.pieces ?? [], sinceLastEnd(chain?.snapshots ?? [])];
+  const own = await readChains(parts, clusterId, onProblem, signal);
+  const chains = chooseListed(parts, own, formerId === undefined ? clusterId : undefined);
+  const pieces = chains.flatMap((chain) => chain.pieces);
+  const snapshots = sinceLastEnd(chains.flatMap((chain) => chain.snapshots));
   for (const each of parts.history.openHistories)
     onProblem(`the list lacks the writes of ${endedText(each)}`);
   const stored = snapshots.map((manifest) => fileOf(parts, manifest));
   const files = member === undefined ? stored : [member, ...stored];
-  const replays = replaysOf(routesOf(chain ? [chain] : [], snapshots));
+  const replays = replaysOf(routesOf(chains, snapshots));
   const { afterRevision, lastRevision } = await chooseRevisions({ pieces, snapshots }, query, signal);
   const knownRevision = runningRevision ?? Math.max(0, ...files.map(({ revision }) => revision));
   const possibleRevision =
@@ -142,34 +144,42 @@ async function findMember(
   }
 }
 
-/** Returns the history of the member, or that of a former cluster which the restore replaced. */
-async function findListed(
+async function readChains(
   parts: AgentParts,
-  { clusterId, isFormer }: { readonly clusterId: string | undefined; readonly isFormer: boolean },
+  clusterId: string | undefined,
   onProblem: (problem: string) => void,
   signal: AbortSignal,
-): Promise<Chain<Piece> | undefined> {
+): Promise<Chain<Piece>[]> {
   const { archive, catalog, history } = parts;
   await archive?.lookNow(signal);
   const { pieces, silent } = await gatherLog(sourcesOf(parts), {}, signal);
   if (archive !== undefined)
     for (const { name, problem } of silent) onProblem(`cannot read the log of ${name}: ${problem}`);
   const snapshots = (await catalog.list()).filter(canBeLatest);
-  const own = chainsOf({ snapshots, pieces }, recordsOfHost(history.record)).filter(
+  return chainsOf({ snapshots, pieces }, recordsOfHost(history.record)).filter(
     (chain) => chain.clusterId === clusterId,
   );
-  const present = archive?.state.chain ?? history.record.histories?.present;
-  if (isFormer || present === undefined || present.clusterId !== clusterId)
-    return own.toSorted((a, b) => (lastTimeOf(b) ?? 0) - (lastTimeOf(a) ?? 0)).at(0);
-  const ended = history.record.histories?.ended ?? [];
-  return (
-    findHistory(own, historyIdOf(present)) ??
-    own.find(
-      (chain) =>
-        compareHistories(chain, present) === 'unknown' &&
-        !ended.some((each) => hasSameName(each, { ...present, origin: chain.origin })),
-    )
-  );
+}
+
+/**
+ * Returns the history of the member, or the last one of a former cluster. At most one.
+ *
+ * @param presentId - Missing for a former cluster.
+ */
+function chooseListed(
+  { archive, history }: AgentParts,
+  own: readonly Chain<Piece>[],
+  presentId: string | undefined,
+): Chain<Piece>[] {
+  const { present: recorded, ended = [] } = history.record.histories ?? {};
+  const present = archive?.state.chain ?? recorded;
+  if (present === undefined || present.clusterId !== presentId)
+    return own.toSorted((a, b) => (lastTimeOf(b) ?? 0) - (lastTimeOf(a) ?? 0)).slice(0, 1);
+  const canBePresent = (chain: Chain): boolean =>
+    compareHistories(chain, present) === 'unknown' &&
+    !ended.some((each) => hasSameName(each, { ...present, origin: chain.origin }));
+  const chain = findHistory(own, historyIdOf(present)) ?? own.find(canBePresent);
+  return chain === undefined ? [] : [chain];
 }
 
 function fileOf({ catalog }: AgentParts, manifest: SnapshotManifest): FileToWalk {

@@ -93,14 +93,12 @@ function hasFile({ url = '' }: IncomingMessage): boolean {
 
 /** @throws {AgentError} `METHOD_UNKNOWN` */
 function methodOf(request: IncomingMessage): ControlMethod {
-  const route = (request.url ?? '').slice(0, hasFile(request) ? -FILE_ROUTE.length : undefined);
+  const { url = '' } = request;
+  const route = url.slice(0, hasFile(request) ? -FILE_ROUTE.length : undefined);
   const named = /^\/v1\/([a-z.-]{1,64})$/.exec(route)?.[1] ?? '';
   const method = FORMER_METHODS.find(({ former }) => former === named)?.today ?? named;
   if (request.method === 'POST' && isControlMethod(method)) return method;
-  throw new AgentError(
-    'METHOD_UNKNOWN',
-    `unknown method: ${request.method ?? ''} ${(request.url ?? '').slice(0, 80)}`,
-  );
+  throw new AgentError('METHOD_UNKNOWN', `unknown method: ${request.method ?? ''} ${url.slice(0, 80)}`);
 }
 
 function isControlMethod(name: string): name is ControlMethod {
@@ -158,7 +156,7 @@ const JSON_TIMEOUT_MS = 10_000;
  *   incomplete.
  */
 async function readJson(request: IncomingMessage, bytes: AsyncIterable<Buffer>): Promise<unknown> {
-  const late = setTimeout(() => request.destroy(), JSON_TIMEOUT_MS);
+  const late = setTimeout(() => void request.destroy(), JSON_TIMEOUT_MS);
   const chunks: Buffer[] = [];
   let sizeBytes = 0;
   try {

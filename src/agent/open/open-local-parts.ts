@@ -56,9 +56,8 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
   opened.onClose('audit log', () => audit.close());
   opened.repeat(repeatWrite('the audit log', audit));
   const snapshots = await openSnapshots(config, { clock, log }, opened);
-  const verifications = new VerificationQueue(openVerifier(threadProgram), {
-    maxRunning: MAX_PARALLEL_VERIFICATIONS,
-  });
+  const limit = { maxRunning: MAX_PARALLEL_VERIFICATIONS };
+  const verifications = new VerificationQueue(openVerifier(threadProgram), limit);
   const verifier = verifications.routine;
   const history = await LineageStore.open(stateDir);
   const etcd = connectEtcd(etcdOptions(config));
@@ -88,21 +87,17 @@ export async function openLocalParts(options: AgentOptions, opened: ShutdownStac
   // An agent that must stop during a reload does not open the supervisor again.
   const mayLeaveEtcd = (ending: Ending): boolean => ending === 'reload' && !signal.aborted;
   opened.onClose('supervisor', (ending) => supervisor.close({ leaveEtcd: mayLeaveEtcd(ending) }));
-  const applyLog = logApplier({
-    ...replaySettings(config, supervisor, environment.path),
-    threadProgram,
-    clock,
-  });
+  const replay = replaySettings(config, supervisor, environment.path);
+  const applyLog = logApplier({ ...replay, threadProgram, clock });
   const ofLog = openArchive(options, { stray: start.stray, catalog, history, etcd, clock, reservedBytes });
   const taking = backupOf(options, { ...ofLog, catalog, history, etcd, verifier, applyLog, clock });
+  const verifying = { verifier, verifications, applyLog };
   return {
     ...start,
     audit,
     clock,
     joinStore,
-    verifier,
-    verifications,
-    applyLog,
+    ...verifying,
     alarmsOfMember,
     catalog,
     history,

@@ -22,22 +22,11 @@ type Parts = LocalParts &
 
 /** Opens the store of `snapshots.offsite`, and keeps a new copy in it. Returns `undefined` if none is configured. */
 export async function openOffsite(
-  {
-    config,
-    catalog,
-    clock,
-    etcd,
-    history,
-    alarmsOfMember,
-    operations,
-    agentList,
-    signerList,
-    call,
-    log,
-  }: Parts,
+  parts: Parts,
   { remoteProgram }: { readonly remoteProgram: ThreadProgram },
   opened: ShutdownStack,
 ): Promise<Offsite | undefined> {
+  const { config, catalog, clock, etcd, history, operations, agentList, signerList, call, log } = parts;
   const { agent, mesh, snapshots } = config;
   // Also without a store: only the first start can tell a new host from one that an earlier release ran on.
   const earlierClusterIds = clusterIdsOf(history.record);
@@ -63,7 +52,7 @@ export async function openOffsite(
     identity: { self: agent.name, ...mesh, signers: () => signerList.signers },
     lineage: (manifest) => history.relationOf(manifest),
     records: () => recordsOfHost(history.record),
-    alarmsOfMember,
+    alarmsOfMember: parts.alarmsOfMember,
     recipients: offsite.encryptTo,
     ...(offsite.throttle
       ? { openThrottle: (isUrgent) => throttleDuringWrites({ etcd, clock, isUrgent }) }

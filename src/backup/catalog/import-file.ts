@@ -86,8 +86,7 @@ export async function importFile(
     onProgress({ phase: `${phase} ${path}`, bytes, ...(totalBytes === undefined ? {} : { totalBytes }) });
   };
   const totalBytes = totalBytesOf(file);
-  // The database of a directory is on the disk twice, until the log is applied.
-  await context.requireSpace((totalBytes ?? 0) + (file.segments === undefined ? 0 : (file.sizeBytes ?? 0)));
+  await context.requireSpace(neededBytesOf(file));
   const receiving = { ...context, path, signal, onBytes: report('importing', totalBytes) };
   const ofLog =
     file.segments === undefined
@@ -125,6 +124,11 @@ export async function importFile(
       ...(request.isForPlan === true ? { plannedAt: at } : {}),
     },
   };
+}
+
+/** The database of a directory is on the disk twice, until the log is applied. */
+function neededBytesOf(file: GivenFile['file']): number {
+  return (totalBytesOf(file) ?? 0) + (file.segments === undefined ? 0 : (file.sizeBytes ?? 0));
 }
 
 type LogFacts = Pick<ImportFacts, 'directorySha256' | 'logWarning'>;

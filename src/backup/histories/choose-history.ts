@@ -182,16 +182,20 @@ function chooseCluster<P extends PieceSummary>(
   );
   const first = offers.find(({ snapshot }) => isOffered(snapshot, facts, wish));
   const { newest, beside, second } = findNewestStored(offers, map);
-  const isLost = first !== undefined && newest !== undefined && hasMoreData(newest, first, facts, wish);
-  const takesNewest = isLost && isOffered(newest.snapshot, facts, wish) && !isVouchedFor(first, facts);
-  const offer = takesNewest ? newest : first;
+  const { offer, higher } = preferOffer({ first, newest }, facts, wish);
   const others = second === undefined ? [] : [second.clusterId, newest?.snapshot.clusterId];
-  return {
-    offer,
-    beside,
-    secondClusterId: others.find((id) => id !== offer?.snapshot.clusterId),
-    higher: isLost && !takesNewest && wish.mayBeForeign ? newest.snapshot : undefined,
-  };
+  return { offer, beside, secondClusterId: others.find((id) => id !== offer?.snapshot.clusterId), higher };
+}
+
+function preferOffer<P extends PieceSummary>(
+  { first, newest }: Record<'first' | 'newest', Offer<P> | undefined>,
+  facts: HistoryFacts,
+  wish: HistoryWish,
+): Pick<ClusterChoice<P>, 'offer' | 'higher'> {
+  if (first === undefined || newest === undefined || !hasMoreData(newest, first, facts, wish))
+    return { offer: first };
+  if (isOffered(newest.snapshot, facts, wish) && !isVouchedFor(first, facts)) return { offer: newest };
+  return { offer: first, higher: wish.mayBeForeign ? newest.snapshot : undefined };
 }
 
 /** Looks at the store, and at the histories whose end the hosts saw under another cluster ID. */
@@ -307,13 +311,20 @@ interface Decided extends Omit<ClusterChoice<PieceSummary>, 'offer' | 'beside'> 
   readonly lineage: HistoryFacts['lineage'];
 }
 
-function isPassedOver(history: History, { best, secondClusterId, higher, lineage }: Decided): boolean {
-  const { standing, clusterId, lastMs } = history;
-  if (history === best?.history || !isWritten(history) || clusterId === undefined) return false;
-  if (standing === 'displaced' || standing === 'undecided') return true;
-  if (standing === 'present')
-    return clusterId === best?.history.clusterId && best.history.standing !== 'present';
-  if (standing !== 'other') return false;
+function isPassedOver(history: History, decided: Decided): boolean {
+  const { standing, clusterId } = history;
+  const taken = decided.best?.history;
+  if (history === taken || !isWritten(history) || clusterId === undefined) return false;
+  if (standing === 'other') return isNotable(history, decided);
+  if (standing === 'present') return clusterId === taken?.clusterId && taken.standing !== 'present';
+  return ['displaced', 'undecided'].includes(standing);
+}
+
+/** Whether a history that no host knows can be the one that the operator wants. */
+function isNotable(
+  { clusterId, lastMs }: History,
+  { best, secondClusterId, higher, lineage }: Decided,
+): boolean {
   if ([best?.history.clusterId, secondClusterId, higher?.clusterId].includes(clusterId)) return true;
   return lineage({ clusterId, revision: 0 }) !== 'own' && lastMs > (best?.history.lastMs ?? Infinity);
 }

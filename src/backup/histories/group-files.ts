@@ -116,13 +116,7 @@ function findHomes(
   const candidates = namedHistoriesOf(files, homes, begun).filter(
     ({ origin }) => !ended.some((record) => record.origin === origin),
   );
-  for (const [at, between] of splitAtBeginnings(left, candidates).entries()) {
-    const earlier = candidates.slice(0, Math.max(1, at)).toReversed();
-    const fits = (each: Named): boolean =>
-      canBeOne(between, each.files) && !(at === 0 && gaveUp(each, knownIds));
-    const origin = earlier.find(fits)?.origin;
-    for (const file of between) homes.set(file, origin);
-  }
+  for (const [file, origin] of guessHomes(left, candidates, knownIds)) homes.set(file, origin);
   const aliasesOf = (own: readonly File[]): string[] => [
     ...nameless.filter((record) => own.some((file) => isIn(file, record))).map(historyIdOf),
     ...own
@@ -131,6 +125,20 @@ function findHomes(
       .map(historyIdOf),
   ];
   return { homeOf: (file) => homes.get(file), aliasesOf };
+}
+
+/** Gives the files of which no record tells to the last history that they can continue. */
+function guessHomes(
+  files: readonly File[],
+  candidates: readonly Named[],
+  knownIds: ReadonlySet<string>,
+): (readonly [File, string | undefined])[] {
+  return splitAtBeginnings(files, candidates).flatMap((between, at) => {
+    const fits = (each: Named): boolean =>
+      canBeOne(between, each.files) && !(at === 0 && gaveUp(each, knownIds));
+    const origin = candidates.slice(0, Math.max(1, at)).findLast(fits)?.origin;
+    return between.map((file) => [file, origin] as const);
+  });
 }
 
 interface Named {
@@ -260,11 +268,13 @@ function contradicts(
   piece: PieceSummary,
   { manifest, index, takenAtMs }: Base & { readonly manifest: SnapshotManifest },
 ): boolean {
-  const { firstIndex, lastIndex, afterMs = 0, revisionAtMost, lastMs = Infinity } = piece;
+  const { firstIndex, lastIndex, afterMs = 0, revisionAtMost } = piece;
   if (firstIndex <= index && afterMs > takenAtMs + MAX_CLOCK_DIFFERENCE_MS) return true;
   if (revisionAtMost === undefined || lastIndex < index) return false;
   if (revisionAtMost < manifest.revision) return true;
-  const endedBefore =
-    undatedKind(manifest) === undefined && lastMs + MAX_CLOCK_DIFFERENCE_MS < timeOf(manifest);
-  return lastIndex > index && revisionAtMost > manifest.revision && endedBefore;
+  return lastIndex > index && revisionAtMost > manifest.revision && endedBefore(piece, manifest);
+}
+
+function endedBefore({ lastMs = Infinity }: PieceSummary, manifest: SnapshotManifest): boolean {
+  return undatedKind(manifest) === undefined && lastMs + MAX_CLOCK_DIFFERENCE_MS < timeOf(manifest);
 }

@@ -145,6 +145,15 @@ function recordedStanding(
   const source = findSource(chain.clusterId, chains, records);
   if (source !== undefined)
     return source !== chain ? 'given up' : isDiscarded(chain, lineage) ? 'discarded' : 'ancestor';
+  return standingByEnds(chain, chains, lineage, records);
+}
+
+function standingByEnds(
+  chain: Mapped,
+  chains: readonly Mapped[],
+  lineage: HistoryFacts['lineage'],
+  records: HostRecords,
+): HistoryStanding | undefined {
   const isNamedBy = (record: HistoryClaim): boolean =>
     record.clusterId === chain.clusterId && findHistory(chains, historyIdOf(record)) === chain;
   // A record without an origin ends only such a history, although a later one has files without one.

@@ -121,11 +121,15 @@ function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): s
     ['test restore', measured.byHand === undefined ? testRestoreText(decided) : undefined],
     ['sha256', snapshot.sha256],
     ['cluster', snapshot.clusterId ?? 'unknown'],
-    ['its members', measured.fileMembers?.map(({ id, name }) => name || id).join(', ') || undefined],
+    ['its members', fileMembersText(measured)],
     ['etcd', snapshot.etcdVersion ?? 'unknown'],
     ['stored on', hostsText(holders)],
     ['hash check', skipHashCheck ? `skipped, because: ${reason ?? '(no reason given)'}` : undefined],
   ]);
+}
+
+function fileMembersText({ fileMembers = [] }: RestorePlan['measured']): string | undefined {
+  return fileMembers.length === 0 ? undefined : fileMembers.map(({ id, name }) => name || id).join(', ');
 }
 
 /** The host that runs the test restore, or why there is none. */

@@ -98,15 +98,19 @@ function addKeeping(snapshot: Command, run: RunInSession): void {
 function printSaved(session: Session, result: SaveResult, verb: string): number {
   session.print(result, (saved) => saveText(saved, verb));
   const warn = warningPrinter(session.surroundings.terminal);
-  const logWarning = result.manifest?.imported?.logWarning;
-  if (logWarning !== undefined) warn(logWarning);
-  for (const { path, problem } of result.included?.problems ?? [])
-    warn(`the snapshot lacks ${path}: ${problem}`);
+  for (const warning of warningsOf(result)) warn(warning);
   if (result.postSnapshot?.ok !== false) return 0;
   const message = result.postSnapshot.failure?.message ?? 'unknown reason';
   const error = new AgentError('POST_SNAPSHOT_FAILED', message);
   session.noteError(error);
   return exitStatusOfError(error.code);
+}
+
+function warningsOf({ manifest, included }: SaveResult): string[] {
+  const ofFiles = (included?.problems ?? []).map(
+    ({ path, problem }) => `the snapshot lacks ${path}: ${problem}`,
+  );
+  return [manifest?.imported?.logWarning ?? [], ofFiles].flat();
 }
 
 function saveText(result: SaveResult, verb: string): string[] {

@@ -62,11 +62,10 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
     const isOnHost = found.holders.length > 0;
     if (!isOnHost) await bringHere(task, manifest, []);
     const point = describePoint(manifest, wanted, reading);
-    const ofUnread = wanted.by === 'now' ? unread().map((text) => `${text}.`) : [];
     const warnings = [
       ...found.warnings,
       ...point.warnings,
-      ...ofUnread,
+      ...sentencesForNow(wanted, unread()),
       ...warningsAbout(manifest, all),
       ...survey.notes,
     ];
@@ -93,6 +92,11 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...ofStore,
     ]);
   }
+}
+
+/** Any other point is reached, or refused. */
+function sentencesForNow({ by }: WantedPoint, unread: readonly string[]): string[] {
+  return by === 'now' ? unread.map((text) => `${text}.`) : [];
 }
 
 /** A file that could not be read is no gap. */

@@ -46,10 +46,21 @@ export function withinHistory(survey: PointSurvey, request: HistoryRequest): Cho
     return onlyHistory(survey, map.histories, wanted.history);
   const mayBeForeign = request.mayBeForeign || wanted.by !== 'now';
   const choice = chooseHistory(map, { by: 'point', mayBeForeign, isPlain });
-  const { best, mustChoose, byRevision, byTime } = choice;
+  const { best, byTime } = choice;
   if (wanted.by === 'time') return keeping(survey, byTime, best, notesOnTime(survey, choice, wanted.atMs));
   if (wanted.by === 'revision' && wanted.snapshot !== undefined)
     return keeping(survey, map.histories, best, []);
+  return withinChoice(survey, choice, { ...request, wanted, mayBeForeign });
+}
+
+/** For `now` and a revision, which several histories can have. */
+function withinChoice(
+  survey: PointSurvey,
+  choice: HistoryChoice<Piece>,
+  request: HistoryRequest & { readonly wanted: Exclude<WantedPoint, { by: 'time' }> },
+): ChosenSurvey {
+  const { wanted, mayBeForeign, isDefault: isPlain = false } = request;
+  const { best, mustChoose, byRevision, byTime } = choice;
   const commandFor = ({ id, snapshots }: History): NextCommand =>
     request.commandFor(
       { ...wanted, history: id },
@@ -68,7 +79,7 @@ export function withinHistory(survey: PointSurvey, request: HistoryRequest): Cho
     );
   const way = (history: History): string => `To use it, run \`${commandText(commandFor(history))}\``;
   if (wanted.by === 'revision') {
-    const others = map.histories.filter((each) => !byRevision.includes(each) && has(each));
+    const others = byTime.filter((each) => !byRevision.includes(each) && has(each));
     const notes = others.map(
       (each) => `Another history, ${each.id}, has a revision ${wanted.revision}. ${way(each)}`,
     );
@@ -150,5 +161,5 @@ export function historyIdIn(survey: PointSurvey, manifest: SnapshotManifest): st
     hosts: { ...survey.hosts, sound },
     snapshots: [...survey.snapshots, manifest],
   });
-  return histories.find(({ snapshots }) => snapshots.includes(manifest))?.id || undefined;
+  return histories.find(({ id, snapshots }) => id !== '' && snapshots.includes(manifest))?.id;
 }

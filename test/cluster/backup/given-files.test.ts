@@ -102,7 +102,7 @@ test('the file of another cluster is named, stored once, and removed after its p
   const host = lab.host(0);
   await putKeys(host, 500);
 
-  for (const _ of [1, 2])
+  for (let attempt = 0; attempt < 2; attempt += 1)
     expect((await refused(scene, host, 'restore', 'plan', '--file', foreign)).code).toBe(
       'GUARD_QUORUM_ALIVE',
     );
@@ -184,7 +184,9 @@ test('the command hands over standard input and pipes, and asks at the terminal'
     cwd: directory,
   });
   let shown = '';
-  atTerminal.stdout.on('data', (chunk: Buffer) => (shown += chunk.toString()));
+  atTerminal.stdout.on('data', (chunk: Buffer) => {
+    shown += chunk.toString();
+  });
   await expect.poll(() => shown, PATIENT).toMatch(/type the plan hash, \w+:/);
   atTerminal.stdin.write(`${/type the plan hash, (\w+):/.exec(shown)?.[1] ?? ''}\r`);
   await atTerminal;

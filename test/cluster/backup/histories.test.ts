@@ -1,5 +1,6 @@
 import { execa } from 'execa';
 import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { isRestoredBase } from '../../../src/backup/catalog/base-index.ts';
 import type { ControlResult } from '../../../src/formats/control.ts';
@@ -9,7 +10,6 @@ import type { LabHost } from '../../support/lab-cluster.ts';
 import { forceLaggingMember } from '../forced-cluster.ts';
 import {
   contentsOf,
-  loseMembers,
   openHealthyScene,
   PATIENT,
   plan,
@@ -144,6 +144,9 @@ test('after a difference, the plain restore offers the data of the member, and t
   await putKeys(h1, 1);
   const base = await save(scene, h1);
   skip(!/^3\.[456]\./.test(base.etcdVersion ?? ''), 'etcd 3.7 replays the reads of a transaction');
+  // The other member applies the transaction. Its agent would make that a dispute.
+  const otherPid = await lab.etcdPid(h2);
+  await lab.stopAgent(h2, 'SIGKILL');
   const success = [
     { request_put: { key: btoa('refused') } },
     { request_range: { key: btoa('a'), revision: 999 } },
@@ -159,7 +162,9 @@ test('after a difference, the plain restore offers the data of the member, and t
   await putKeys(h1, 300, '/later/');
   await lab.cli(h1, 'changes', '--since', 'now');
   const held = await contentsOf(scene, h1);
-  await loseMembers(scene, [h2]);
+  await rm(join(h2.dataDir, 'member'), { recursive: true });
+  process.kill(otherPid, 'SIGKILL');
+  await lab.startAgent(h2);
   await untilQuorumIsLost(scene, [h1]);
   for (const host of scene.hosts)
     for (const { id } of await later(host)) await lab.ask(host, 'snapshot.delete', { id, force: true });

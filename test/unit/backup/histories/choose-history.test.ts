@@ -98,7 +98,10 @@ function surveyOf(world: World, { record, snapshots, pieces, revision, claim }: 
     store: { copies, facts, highestRevision: 0 },
     snapshots: [...snapshots, ...copies.filter(({ id }) => !knownIds.has(id))],
     pieces: [...pieces, ...world.storedPieces],
-    ...{ silent: [], failedReads: [], generations, lineage: lineageOf(record) },
+    silent: [],
+    failedReads: [],
+    generations,
+    lineage: lineageOf(record),
   };
 }
 
@@ -109,7 +112,7 @@ interface Answer {
   readonly notes: string;
 }
 
-function answer(world: World, survey: PointSurvey, wanted: WantedPoint, isDefault = false): Answer {
+function answer(world: World, survey: PointSurvey, wanted: WantedPoint, isDefault?: boolean): Answer {
   const chosen = withinHistory(survey, {
     wanted,
     mayBeForeign: true,
@@ -118,12 +121,12 @@ function answer(world: World, survey: PointSurvey, wanted: WantedPoint, isDefaul
   });
   const source = chooseSource(chosen, { wanted, mayCut: false });
   const reach = source.from === 'newest' ? chooseReplay(chosen, source.snapshot).reach : undefined;
-  const route = 'route' in source ? source.route : reach?.route;
+  const { bases = [], pieces = [] } = ('route' in source ? source.route : reach?.route) ?? {};
   const snapshots = [
     ...('snapshot' in source ? [source.snapshot] : []),
-    ...(route?.bases.map(({ manifest }) => manifest) ?? []),
+    ...bases.map(({ manifest }) => manifest),
   ];
-  const names = [...snapshots.map(({ id }) => id), ...(route?.pieces.map(({ name }) => name) ?? [])];
+  const names = [...snapshots.map(({ id }) => id), ...pieces.map(({ name }) => name)];
   const lines = [...new Set(names.map((name) => world.lineOf.get(name)))];
   return { lines, revision: reach?.revisionAtMost, notes: chosen.notes.join(' ') };
 }
@@ -184,7 +187,7 @@ function checkAsker(world: World, asker: Asker): void {
   ]);
 }
 
-function check(world: World): void {
+function expectTrueAnswers(world: World): void {
   for (const asker of askersOf(world)) checkAsker(world, asker);
   const { record, snapshots, line } = world;
   const sorted = newestFirst(snapshots, { lineage: lineageOf(record) });
@@ -210,7 +213,7 @@ test('each answer is the true history, or a refusal with a command that gives it
     fc.property(start, fc.array(step, { maxLength: 8, size: 'max' }), ({ release, isOld }, steps) => {
       const world = new World(release, isOld);
       for (const each of steps) world.play(each);
-      check(world);
+      expectTrueAnswers(world);
     }),
     { numRuns: RUNS ?? 300, ...(RUNS === undefined && { seed: 1 }) },
   );
@@ -225,9 +228,7 @@ test.for([
 ] as const)('nobody must choose after the loss of all hosts: %s', ([, release, isOld, events]) => {
   const world = played(release, isOld, events);
   world.hasFaultByHand = false;
-  expect(() => {
-    check(world);
-  }).not.toThrow();
+  expectTrueAnswers(world);
 });
 
 test('a return that nobody accepted counts on the hosts, and new hosts get a command for each history', () => {

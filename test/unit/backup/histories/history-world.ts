@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
+import type { HistoryFacts } from '../../../../src/backup/histories/map-histories.ts';
 import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import type { Generation, LineageRecord } from '../../../../src/formats/generation.ts';
@@ -77,18 +78,23 @@ export class World {
   }
 
   play({ event, choice, writes, seconds }: Step): void {
-    const isNoticed = this.#release >= RELEASES.indexOf('0.3.0');
+    // An earlier release does not notice a fault by hand.
+    const isSkipped = ['by hand', 'return'].includes(event) && this.#release < RELEASES.indexOf('0.3.0');
     this.nowMs += 10_000;
-    if (event === 'upgrade') this.#release = Math.min(RELEASES.length - 1, this.#release + 1);
-    if (event === 'restore') this.#restore(this.#ownSnapshot(choice));
-    if (event === 'undo') this.#undo();
-    if (event === 'by hand' && isNoticed) this.#restoreByHand(this.#ownSnapshot(choice));
-    if (event === 'return' && isNoticed) this.#return(choice);
-    if (event === 'accept') this.#accept();
-    if (event === 'take-over') this.#takeOver(choice);
+    if (!isSkipped) this.#happen(event, choice);
     this.#observe();
     // Without a write, nothing tells the store that an earlier history goes on.
     this.#serve(Math.max(writes, ['undo', 'return', 'take-over'].includes(event) ? 1 : 0), seconds);
+  }
+
+  #happen(event: Step['event'], choice: number): void {
+    if (event === 'upgrade') this.#release = Math.min(RELEASES.length - 1, this.#release + 1);
+    if (event === 'restore') this.#restore(this.#ownSnapshot(choice));
+    if (event === 'undo') this.#undo();
+    if (event === 'by hand') this.#restoreByHand(this.#ownSnapshot(choice));
+    if (event === 'return') this.#return(choice);
+    if (event === 'accept') this.#accept();
+    if (event === 'take-over') this.#takeOver(choice);
   }
 
   #hex(length: number): string {
@@ -246,7 +252,12 @@ export class World {
     this.lineOf.set(id, line);
     const history = { origin, index, link: `${index}-00000000`, ...(replaces.length > 0 && { replaces }) };
     return sampleManifest({
-      ...{ id, clusterId, revision, compactRevision: revision, consistentIndex: index, takenAt: this.#at },
+      id,
+      clusterId,
+      revision,
+      compactRevision: revision,
+      consistentIndex: index,
+      takenAt: this.#at,
       ...(this.#release >= RELEASES.indexOf('0.3.0') && { history }),
     });
   }
@@ -258,7 +269,6 @@ export class World {
   }
 }
 
-export function lineageOf({ clusterId, generations }: LineageRecord) {
-  return (position: Parameters<typeof snapshotRelation>[0]) =>
-    snapshotRelation(position, clusterId, generations);
+export function lineageOf({ clusterId, generations }: LineageRecord): HistoryFacts['lineage'] {
+  return (position) => snapshotRelation(position, clusterId, generations);
 }
