@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { rename, rm } from 'node:fs/promises';
+import { rename, rm, stat } from 'node:fs/promises';
 import { AgentError } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
@@ -136,6 +136,8 @@ type LogFacts = Pick<ImportFacts, 'directorySha256' | 'logWarning'>;
 async function receiveUnpacked(given: GivenFile, to: string, receiving: Receiving): Promise<LogFacts> {
   const { path, signal } = receiving;
   await receiveFile(given, to, receiving);
+  if ((await stat(to)).size === 0)
+    throw new AgentError('SNAPSHOT_NOT_A_DATABASE', `${path} is empty`);
   const packing = await packingOf(to);
   if (packing === undefined) return {};
   if (packing !== 'gzip' && packing !== 'zstd') throw packedError(path, packing);

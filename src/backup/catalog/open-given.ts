@@ -53,7 +53,7 @@ async function openDirectory(path: string): Promise<GivenFile> {
 async function findMemberDir(path: string): Promise<string> {
   for (const member of [memberDirOf(path), path, ...(basename(path) === 'snap' ? [dirname(path)] : [])])
     if ((await ifPresent(stat(databaseIn(member)))) !== undefined) return member;
-  throw new Error('it is a directory without member/snap/db');
+  throw new Error('it is a directory without member/snap/db. Name a data directory, or a snapshot file');
 }
 
 async function readableFile(path: string): Promise<Part & Pick<Stats, 'mtimeMs'>> {
