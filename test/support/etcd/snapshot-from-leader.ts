@@ -1,6 +1,6 @@
 import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import { walDirOf } from '../../../src/etcd/data-directory/paths.ts';
-import { readWal } from '../../../src/etcd/wal/read-wal.ts';
+import { readWal, type WalFacts } from '../../../src/etcd/wal/read-wal.ts';
 import { freeze } from '../host/freeze-process.ts';
 import { until } from '../until.ts';
 
@@ -32,18 +32,25 @@ export async function sendSnapshotTo(
 ): Promise<number> {
   const leader = connectEtcd({ endpoint: leaderEndpoint, requestTimeoutMs: 30_000 });
   const writeOne = write ?? (() => leader.put({ key: 'filler', value: '' }, new AbortController().signal));
-  await freeze(follower.pid);
   try {
-    // A leader sends 512 messages without an answer, and the follower finds them when it goes on.
-    for (let count = 0; count < 520; count += 1) await writeOne();
-    for (let count = 0; count < KEPT_ENTRIES; count += WRITERS)
-      await Promise.all(Array.from({ length: WRITERS }, writeOne));
-    const { raftIndex } = await leader.status(signal);
-    process.kill(follower.pid, 'SIGCONT');
-    await until('the snapshot from the leader', async () => {
-      return (await readWal(walDirOf(follower), signal)).snapshotIndex >= raftIndex;
-    });
-    return (await readWal(walDirOf(follower), signal)).snapshotIndex;
+    // After an election, a leader can send its snapshot early, and entries follow it.
+    for (let attempt = 0; attempt < 4; attempt += 1) {
+      await freeze(follower.pid);
+      // A leader sends 512 messages without an answer, and the follower finds them when it goes on.
+      for (let count = 0; count < 520; count += 1) await writeOne();
+      for (let count = 0; count < KEPT_ENTRIES; count += WRITERS)
+        await Promise.all(Array.from({ length: WRITERS }, writeOne));
+      const { raftIndex } = await leader.status(signal);
+      process.kill(follower.pid, 'SIGCONT');
+      const read = (): Promise<WalFacts> => readWal(walDirOf(follower), signal);
+      await until('the follower catches up', async () => {
+        const { snapshotIndex, lastIndex } = await read();
+        return Math.max(snapshotIndex, lastIndex) >= raftIndex;
+      });
+      const { snapshotIndex } = await read();
+      if (snapshotIndex >= raftIndex) return snapshotIndex;
+    }
+    throw new Error('the leader sent entries each time');
   } finally {
     process.kill(follower.pid, 'SIGCONT');
     leader.close();
