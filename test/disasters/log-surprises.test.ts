@@ -5,7 +5,11 @@ import { logScenarioOf } from './generate.ts';
 import { SEEDS_OF_ROUND } from './log/surprises/choices.ts';
 import { expectNoFailure, play } from './play.ts';
 
-for (let seed = 1; seed <= SEEDS_OF_ROUND * (RUNS_ALL ? 2 : 1); seed += 1) {
+/** An old cluster returns to its ended history, whose log no longer has the end of the pieces. */
+const OLD_RETURN_SEED = 20;
+const SEEDS = Array.from({ length: SEEDS_OF_ROUND * (RUNS_ALL ? 2 : 1) }, (_, index) => index + 1);
+
+for (const seed of [...SEEDS, OLD_RETURN_SEED]) {
   const scenario = logScenarioOf(seed, 'surprises');
   test(`seed ${seed} has no wrong point, and refuses only disturbed ones: ${scenario.choices.join(', ')}`, async () => {
     expectNoFailure(await play(scenario, { program: LIFEBOAT }));

@@ -10,7 +10,7 @@ import { linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { AskedMember, type AskVoter, type MemberAccess } from './ask-member.ts';
 import { ClockSteps } from './clock-steps.ts';
 import type { ArchiveState, LogArchive } from './log-archive.ts';
-import { AFTER_SNAPSHOT, MemberFollower } from './member-follower.ts';
+import { AFTER_SNAPSHOT, MemberFollower, type FollowerParts } from './member-follower.ts';
 import { PieceKeeper, type KeeperOptions } from './piece-keeper.ts';
 import { chainName } from './piece-names.ts';
 import { PieceWriter } from './piece-writer.ts';
@@ -19,6 +19,7 @@ import type { StoredPieces } from './stored-pieces.ts';
 export interface ArchiveOptions extends KeeperOptions, MemberAccess {
   readonly walDir: string;
   readonly isStray: (signal: AbortSignal) => Promise<boolean>;
+  readonly snapshots?: FollowerParts['snapshots'];
   readonly isOnlyMember?: () => boolean;
   readonly isDisputed?: (member: LogIdentity) => boolean;
   readonly pass: PassPoint;
@@ -68,6 +69,7 @@ export class Archive implements LogArchive {
       walDir,
       clock,
       bases,
+      snapshots: options.snapshots ?? (() => Promise.resolve([])),
       isStray,
       isOnlyMember: () => options.isOnlyMember?.() ?? false,
       isDisputed: (member) => options.isDisputed?.(member) ?? false,

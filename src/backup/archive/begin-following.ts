@@ -3,17 +3,19 @@ import type { MemberStatus } from '../../etcd/client/maintenance.ts';
 import { readOrigin } from '../../etcd/wal/read-beginning.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
 import type { LogIdentity } from '../../etcd/wal/record-data.ts';
-import { listSegments } from '../../etcd/wal/segments.ts';
+import { listSegments, type Segment } from '../../etcd/wal/segments.ts';
 import { WalCursor } from '../../etcd/wal/wal-cursor.ts';
 import type { LineageRecord, Generation } from '../../formats/generation.ts';
-import { ENDED_WITHOUT_ORIGIN } from '../../formats/history.ts';
+import { ENDED_WITHOUT_ORIGIN, findEnd, type HistoryClaim } from '../../formats/history.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { damagedLog, indexOfLink, linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { isOfLog } from './ask-member.ts';
 import { ChainAppender, type AppenderParts, type ChainStart } from './chain-appender.ts';
 import { chainToContinue, firstIndexOf, newChain, type LogExtent } from './choose-start.ts';
+import { hasRequestOf } from './find-request.ts';
 import { chainOf, hasSameName, madeUpOrigin } from './piece-names.ts';
-import { endMsOf, type LocalBase } from './piece-retention.ts';
+import { chainsIn, endMsOf, type LocalBase } from './piece-retention.ts';
 
 /** A position in the member's log, and the chain of pieces that gets the entries from there. */
 export interface Following {
@@ -25,6 +27,7 @@ export interface Following {
 export interface BeginParts extends AppenderParts {
   readonly walDir: string;
   readonly bases: () => Promise<LocalBase[]>;
+  readonly snapshots: () => Promise<readonly SnapshotManifest[]>;
   readonly lineage: () => Pick<LineageRecord, 'generations' | 'histories'>;
 }
 
@@ -51,11 +54,45 @@ export async function beginFollowing(
   const stored = chainToContinue(await parts.pieces.list(), log);
   const last = stored?.at(-1);
   const start =
-    last === undefined || hasSameName(last, ended)
+    last === undefined || hasSameName(last, ended) || (await continuesEnded(parts, last, segments, signal))
       ? await startChain(parts, { log, status, segments: segments.map(({ firstIndex }) => firstIndex) }, last)
       : await continueChain(parts, last, signal);
   const cursor = new WalCursor(walDir, segments, start.fromIndex);
   return { identity, cursor, appender: new ChainAppender(parts, start) };
+}
+
+/**
+ * Whether the log is that of an ended history, whose data was put back. If etcd has purged the entries
+ * at which the present pieces end, that would look like a gap.
+ */
+async function continuesEnded(
+  parts: BeginParts,
+  last: PieceSummary,
+  segments: readonly Segment[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (last.lastIndex >= (segments[0]?.firstIndex ?? 0)) return false;
+  // A record without data can be a former name of the present history.
+  const ended = (parts.lineage().histories?.ended ?? []).filter(({ revision }) => revision > 1);
+  const hasEnded = (file: HistoryClaim): boolean =>
+    file.clusterId === last.clusterId && findEnd(file, ended) !== undefined;
+  const links = (await parts.snapshots()).filter(hasEnded).map(({ history }) => history?.link);
+  for (const chain of chainsIn((await parts.pieces.list()).filter(hasEnded))) {
+    const block = await lastBlockOf(parts, chain.at(-1) ?? last, signal);
+    links.push(block && linkIn(block));
+  }
+  const later = links.filter((link): link is string => (indexOfLink(link) ?? 0) > last.lastIndex);
+  return await hasRequestOf(later, { walDir: parts.walDir, segments }, signal);
+}
+
+async function lastBlockOf(
+  { pieces }: BeginParts,
+  piece: PieceSummary,
+  signal: AbortSignal,
+): Promise<LogBlock | undefined> {
+  let block: LogBlock | undefined;
+  for await (const each of pieces.blocksOf(piece, signal)) block = each;
+  return block;
 }
 
 interface Start extends ChainStart {
@@ -93,14 +130,10 @@ function extentOf(segments: readonly number[], status: MemberStatus | undefined)
 }
 
 /** Returns the end of the last piece, or of its undamaged part. The agent follows from there. */
-async function continueChain(
-  { pieces, writer }: BeginParts,
-  last: PieceSummary,
-  signal: AbortSignal,
-): Promise<Start> {
+async function continueChain(parts: BeginParts, last: PieceSummary, signal: AbortSignal): Promise<Start> {
+  const { pieces, writer } = parts;
   const chain = chainOf(last);
-  let block: LogBlock | undefined;
-  for await (const each of pieces.blocksOf(last, signal)) block = each;
+  const block = await lastBlockOf(parts, last, signal);
   if (block === undefined) {
     await writer.remove((await pieces.find()).closed.filter(({ name }) => name === last.name));
     throw damagedLog(`the piece ${last.name} had no good block, and was removed`);
