@@ -10,6 +10,8 @@ import type { Site } from './site.ts';
 const FIRST_WAL_FILE = '0000000000000000-0000000000000000.wal';
 /** etcd begins a new file of its log after 64 MB. */
 const BALLAST = { count: 66, bytes: 1_000_000 };
+/** The purged file has more entries than a later history of the run, as in a real cluster. */
+const EARLY_ENTRIES = 400;
 /** etcd purges a file only when it has a raft snapshot after it. */
 const AGING_FLAGS = ['--max-wals=1', '--snapshot-count=10', '--quota-backend-bytes=100000000'];
 
@@ -48,6 +50,8 @@ export async function growOld(site: Site): Promise<void> {
   const ballast = { failure: [{ request_put: { key, value: base64('v'.repeat(BALLAST.bytes)) } }] };
   for (const host of lab.hosts) await network.open(host);
   await runMembers(site, AGING_FLAGS, async () => {
+    for (let count = 0; count < EARLY_ENTRIES; count += 50)
+      await Promise.all(Array.from({ length: 50 }, () => client.ask('kv/deleterange', { key })));
     for (let count = 0; count < BALLAST.count; count += 1) await client.ask('kv/txn', ballast);
     for (let count = 0; count < 30; count += 1) await client.ask('kv/put', { key });
     await client.ask('kv/deleterange', { key });
