@@ -137,7 +137,7 @@ function answersOf<T>(world: World, ask: (choice?: string) => T, commands: RegEx
     return [ask()];
   } catch (error) {
     const { message } = asAgentError(error);
-    expect(world.hasFaultByHand, `refused without a fault by hand: ${message}`).toBe(true);
+    expect(world.needsChoice, `refused although nobody must choose: ${message}`).toBe(true);
     return [...message.matchAll(commands)].map(([, choice]) => ask(choice));
   }
 }
@@ -154,7 +154,7 @@ function checkAsker(world: World, asker: Asker): void {
   const plain = answer(world, survey, { by: 'now' }, true);
   const named = [...plain.notes.matchAll(HISTORY_OPTION)].map(([, history]) => now(history));
   expect(
-    world.hasFaultByHand ? [plain, ...named] : [plain],
+    world.needsChoice ? [plain, ...named] : [plain],
     `the plain restore on ${asker.name}`,
   ).toContainEqual(newest);
 
@@ -227,7 +227,6 @@ test.for([
   ['an undo', '0.4.0', false, ['restore', 'undo']],
 ] as const)('nobody must choose after the loss of all hosts: %s', ([, release, isOld, events]) => {
   const world = played(release, isOld, events);
-  world.hasFaultByHand = false;
   expectTrueAnswers(world);
 });
 

@@ -52,7 +52,8 @@ export const START_MS = Date.parse('2026-01-01T00:00:00Z');
 export class World {
   line: Line;
   record: LineageRecord;
-  hasFaultByHand = false;
+  /** Whether a fault by hand has happened since the last accept. */
+  needsChoice = false;
   nowMs = START_MS;
   readonly snapshots: SnapshotManifest[] = [];
   readonly copies: OffsiteCopy[] = [];
@@ -166,7 +167,7 @@ export class World {
   }
 
   #leave(): void {
-    this.hasFaultByHand = true;
+    this.needsChoice = true;
     this.#ended.push(this.line);
     this.#undoable = undefined;
     const beginning = RELEASES[this.#release] === '0.3.0' ? `${MADE_UP_ORIGIN}1` : ENDED_WITHOUT_ORIGIN;
@@ -179,6 +180,7 @@ export class World {
   #accept(): void {
     const { histories } = this.record;
     if (histories === undefined) return;
+    this.needsChoice = false;
     const ended = histories.ended.map((each) => ({ ...each, isAccepted: true }));
     this.record = { ...this.record, histories: { ...histories, ended } };
   }
