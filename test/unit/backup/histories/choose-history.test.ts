@@ -23,6 +23,13 @@ import { EVENTS, lineageOf, RELEASES, START_MS, World, type Line, type Step } fr
 /** With a number here, each run of the test plays other stories. */
 const RUNS = Number(process.env['LIFEBOAT_HISTORY_RUNS']) || undefined;
 
+const EPISODES: readonly (readonly Step['event'][])[] = [
+  ['restore', 'undo'],
+  ['by hand', 'accept'],
+  ['by hand', 'accept', 'return'],
+  ['by hand', 'accept', 'return', 'accept'],
+];
+
 /** Who asks: the hosts of the cluster, or new ones after all were lost. */
 interface Asker {
   readonly name: string;
@@ -202,20 +209,25 @@ function played(release: (typeof RELEASES)[number], isOld: boolean, events: read
 }
 
 test('each answer is the true history, or a refusal with a command that gives it', () => {
-  const step = fc.record({
-    event: fc.constantFrom(...EVENTS),
-    choice: fc.nat(5),
-    writes: fc.constantFrom(0, 1, 7, 400),
-    seconds: fc.constantFrom(5, 100, 3000),
-  });
+  const stepOf = (event: Step['event']): fc.Arbitrary<Step> =>
+    fc.record({
+      event: fc.constant(event),
+      choice: fc.nat(5),
+      writes: fc.constantFrom(0, 1, 7, 400),
+      seconds: fc.constantFrom(5, 100, 3000),
+    });
+  // Single events seldom come in the order in which they affect each other.
+  const episode = fc.oneof(
+    ...[...EVENTS.map((event) => [event]), ...EPISODES].map((events) => fc.tuple(...events.map(stepOf))),
+  );
   const start = fc.record({ release: fc.constantFrom(3, 2, 1, 0, 3, 2), isOld: fc.boolean() });
   fc.assert(
-    fc.property(start, fc.array(step, { maxLength: 8, size: 'max' }), ({ release, isOld }, steps) => {
+    fc.property(start, fc.array(episode, { maxLength: 5, size: 'max' }), ({ release, isOld }, steps) => {
       const world = new World(release, isOld);
-      for (const each of steps) world.play(each);
+      for (const each of steps.flat()) world.play(each);
       expectTrueAnswers(world);
     }),
-    { numRuns: RUNS ?? 300, ...(RUNS === undefined && { seed: 1 }) },
+    { numRuns: RUNS ?? 200, ...(RUNS === undefined && { seed: 1 }) },
   );
 }, 600_000);
 
