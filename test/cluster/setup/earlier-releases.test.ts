@@ -211,7 +211,9 @@ test.each(PEERS)("agents of %s and of this release make points from each other's
     expect(point.madeFrom).toContain('and the log');
     warnings.push(point.warnings);
   }
-  expect(warnings).toEqual([[expect.stringContaining('not checked in full')], []]);
+  // The pieces of 0.2.0 have no checkpoints.
+  const ofEarlier: unknown[] = commit === '9e1c9d9' ? [expect.stringContaining('not checked in full')] : [];
+  expect(warnings).toEqual([ofEarlier, []]);
 });
 
 test.each([...STRICT, ...PEERS])(
