@@ -116,6 +116,7 @@ const PURE = {
     'epochs',
     'decide-clean',
     'expected-cluster',
+    'gate/gate-deadline',
     'hooks/hook-record',
     'layout',
     'phases',

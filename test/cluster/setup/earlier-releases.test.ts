@@ -212,8 +212,8 @@ test.each(PEERS)("agents of %s and of this release make points from each other's
     warnings.push(point.warnings);
   }
   // The pieces of 0.2.0 have no checkpoints.
-  const ofEarlier: unknown[] = commit === '9e1c9d9' ? [expect.stringContaining('not checked in full')] : [];
-  expect(warnings).toEqual([ofEarlier, []]);
+  const areUnchecked = warnings.map((each) => each.map((text) => text.includes('not checked in full')));
+  expect(areUnchecked).toEqual([commit === '9e1c9d9' ? [true] : [], []]);
 });
 
 test.each([...STRICT, ...PEERS])(

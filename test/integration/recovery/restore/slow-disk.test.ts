@@ -17,7 +17,7 @@ const why = tracing.exitCode === 0 ? '' : ' (skipped: strace does not work here)
 test.skipIf(why !== '')(
   `a member whose syncs take longer than a request passes the checks, if the gate has the time${why}`,
   async () => {
-    await using member = await startEtcd();
+    await using member = await startEtcd({ flags: ['--unsafe-no-fsync=false'] });
     const etcd = connectEtcd({ endpoint: member.endpoint, requestTimeoutMs: SYNC_MS - 200 });
     const alarms = { action: 'tolerate' as const, carried: [] };
     const probe = async (withinMs: number): Promise<GateFacts> => {
