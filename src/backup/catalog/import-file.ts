@@ -136,8 +136,7 @@ type LogFacts = Pick<ImportFacts, 'directorySha256' | 'logWarning'>;
 async function receiveUnpacked(given: GivenFile, to: string, receiving: Receiving): Promise<LogFacts> {
   const { path, signal } = receiving;
   await receiveFile(given, to, receiving);
-  if ((await stat(to)).size === 0)
-    throw new AgentError('SNAPSHOT_NOT_A_DATABASE', `${path} is empty`);
+  if ((await stat(to)).size === 0) throw new AgentError('SNAPSHOT_NOT_A_DATABASE', `${path} is empty`);
   const packing = await packingOf(to);
   if (packing === undefined) return {};
   if (packing !== 'gzip' && packing !== 'zstd') throw packedError(path, packing);
