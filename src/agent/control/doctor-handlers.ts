@@ -1,7 +1,6 @@
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import { messageOf } from '../../base/agent-error.ts';
-import { isUnanswered } from '../../base/within-time.ts';
-import { unlessLate } from '../../base/within-time.ts';
+import { isUnanswered, unlessLate } from '../../base/within-time.ts';
 import { reportOf, type HostReport } from '../../formats/doctor-report.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
@@ -21,7 +20,7 @@ type PeerMethod = (peer: string, params: unknown, signal: AbortSignal) => Promis
 
 /** Longer than the time limit of the checks on the peer. */
 const PEER_CHECK_TIMEOUT_MS = 90_000;
-/** After this time, the check shows the result of the comparison before. */
+/** After this time, the check shows the result of the previous comparison. */
 const COMPARISON_WAIT_MS = 3000;
 const CLOCK_TIMEOUT_MS = 5000;
 

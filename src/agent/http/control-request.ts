@@ -191,5 +191,3 @@ async function* chunksOf(request: IncomingMessage): AsyncGenerator<Buffer> {
     });
   }
 }
-
-/** Checks the parameters of a method. @throws {AgentError} `USAGE` with the invalid fields. */

@@ -28,7 +28,7 @@ export interface Monitor {
   earlyProblems(): Promise<readonly DoctorCheck[]>;
   /** As `EtcdClient.quotaBytes`. */
   quotaBytes(): Promise<number | undefined>;
-  /** What the store lacks, and what the log covers. `reading` is `undefined` if the member does not respond. */
+  /** What the store lacks, and what the log covers. */
   protection(own: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>>;
   /** Stops the programs that a check has started. */
   close(): void;

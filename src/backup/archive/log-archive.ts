@@ -16,7 +16,7 @@ export interface ArchiveState {
   readonly lookedAtMs?: number | undefined;
   /** Why the last look failed. Missing after a good look. */
   readonly problem?: string | undefined;
-  /** Whether that is a snapshot from the leader. Nothing is broken: the next entry ends it. */
+  /** True if `problem` is only a snapshot from the leader. The next entry ends it. */
   readonly awaitsEntry?: boolean | undefined;
   readonly etcdVersion?: string | undefined;
   /** Whether the last look found that the member's log continues `chain`. */

@@ -345,8 +345,8 @@ export class Catalog {
   }
 
   /**
-   * Decides about each file that only a plan has imported. `kept` is for good. A pinned file and one
-   * in use are not removed.
+   * Decides about each file that only a plan has imported. A `kept` file is not asked about
+   * again. A pinned file and one in use are not removed.
    *
    * @returns The removed IDs.
    */

@@ -10,10 +10,15 @@ export type Alarms = readonly SnapshotManifest['alarms'][number][];
 /** Returns why a snapshot can have wrong keys, as a clause. */
 export type DoubtOf = (manifest: SnapshotManifest) => string | undefined;
 
+export function namedCorruptText({ memberId = '' }: SnapshotManifest): string {
+  return `the alarm CORRUPT has named its member ${memberId} since`;
+}
+
 /**
- * Doubts all snapshots of a member that the alarm CORRUPT names, because its damage is older than the
- * alarm. Without the alarms of a member, the newest snapshot of each cluster tells. Also doubts those
- * that the host knows to be from a disputed member.
+ * Doubts the snapshots of a disputed member, and of a member that the alarm CORRUPT names. The
+ * damage is older than the alarm, so earlier snapshots count too.
+ *
+ * @param ofMembers - The present alarms. Default: those in the newest snapshot of each cluster.
  */
 export function corruptionTest(
   snapshots: readonly SnapshotManifest[],
@@ -28,7 +33,7 @@ export function corruptionTest(
     (ofMembers ?? newest.get(manifest.clusterId) ?? []).some(
       (each) => each.alarm === 'CORRUPT' && each.memberId === manifest.memberId,
     )
-      ? `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`
+      ? namedCorruptText(manifest)
       : doubtFromDispute([host], manifest);
 }
 

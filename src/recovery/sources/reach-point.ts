@@ -94,7 +94,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
   }
 }
 
-/** Any other point is reached, or refused. */
+/** Only `now` warns of an unread source. A time or a revision is reached exactly, or refused. */
 function sentencesForNow({ by }: WantedPoint, unread: readonly string[]): string[] {
   return by === 'now' ? unread.map((text) => `${text}.`) : [];
 }

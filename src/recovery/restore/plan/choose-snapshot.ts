@@ -1,4 +1,4 @@
-import { onlyDisputed } from '../../../backup/catalog/find-latest.ts';
+import { namedCorruptText, onlyDisputed } from '../../../backup/catalog/find-latest.ts';
 import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
 import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
 import { AgentError } from '../../../base/agent-error.ts';
@@ -148,7 +148,7 @@ export function historyWarnings(
 
 /** Returns why a snapshot can have wrong keys, as a clause. */
 export function doubtOf(facts: readonly HostFacts[], manifest: SnapshotManifest): string | undefined {
-  const named = `the alarm CORRUPT has named its member ${manifest.memberId ?? ''} since`;
+  const named = namedCorruptText(manifest);
   const ofMember = doubtFromDispute(facts, manifest);
   return disputeOf(manifest) ?? ofMember ?? (isNamedCorrupt(facts, manifest.memberId) ? named : undefined);
 }
