@@ -1,12 +1,15 @@
 import { committedRevisionOf } from '../../formats/committed-revision.ts';
 import type { HostFacts } from '../../formats/host-facts.ts';
 import type { SnapshotPosition } from '../../backup/histories/ancestry.ts';
+import { isPointSnapshot } from '../../formats/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { quorumOfMember } from './member-quorum.ts';
 
 type Data = NonNullable<HostFacts['data']>;
 /** The data of a member, with the agent that read it. */
 export type MemberLog = Data & { readonly agent: string };
-export type SnapshotSeen = SnapshotPosition & { readonly memberId?: string; readonly grade?: string };
+export type SnapshotSeen = SnapshotPosition &
+  Partial<Pick<SnapshotManifest, 'memberId' | 'verifications'>> & { readonly grade?: string };
 type Position = Pick<MemberLog, 'lastTerm' | 'lastIndex'>;
 
 /**
@@ -37,14 +40,16 @@ export function isBlank({ lastTerm, revisionAtMost }: Data): boolean {
  * Returns the logs that do not have the history of their cluster. etcd derives its IDs from token and URLs, so a wiped
  * member starts with its old IDs and a new log. The log with the most committed writes has the real history.
  *
- * @param snapshots - Of the same cluster. A member is never behind its own snapshot.
+ * @param snapshots - Of the same cluster. A member is never behind its own snapshot. It can be
+ *   behind a point in time, which has the member ID of its base and the entries of any member.
  */
 export function findWiped(logs: readonly MemberLog[], snapshots: readonly SnapshotSeen[]): MemberLog[] {
   const [real] = logs
     .filter(({ isNewLog }) => isNewLog !== true)
     .sort((a, b) => (b.committedRevision ?? 0) - (a.committedRevision ?? 0));
+  const taken = snapshots.filter(({ verifications = [] }) => !isPointSnapshot({ verifications }));
   const wentBack = ({ memberId, revisionAtMost }: MemberLog): boolean =>
-    snapshots.some(
+    taken.some(
       (snapshot) => snapshot.memberId === memberId && committedRevisionOf(snapshot) > revisionAtMost,
     );
   return logs.filter(

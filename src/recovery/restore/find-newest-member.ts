@@ -46,7 +46,7 @@ function soundMember(newestAgent: string, { hosts, clusterId, newest }: ClusterA
       ? [{ ...data, agent }]
       : [],
   );
-  const dispute = disputeOfMember(hosts, logs.find(({ agent }) => agent === newestAgent) ?? {});
+  const dispute = disputeOfMember(hosts, hosts.find(({ agent }) => agent === newestAgent)?.data ?? {});
   if (dispute === undefined) return newestAgent;
   const sound = rankLogs(logs).find((log) => disputeOfMember(hosts, log) === undefined);
   if (sound !== undefined) return sound.agent;

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { describeLoss } from '../../../../src/cli/restore/plan-text.ts';
 import type { HostFacts } from '../../../../src/formats/host-facts.ts';
+import { MADE_FOR_POINT } from '../../../../src/formats/point-snapshot.ts';
 import { recommendActions } from '../../../../src/health/advice/recommend-actions.ts';
 import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
 import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/find-strays.ts';
@@ -203,6 +204,13 @@ test('a member that is behind its own snapshot was wiped, and the finished resto
   expect(actionsOf([alone])).toEqual(['restore']);
   const old = { clusterId: CLUSTER, hosts: [alone], generations: [] };
   expect(lossOfStoppedCluster(old, planOf([alone]))).toHaveProperty('lossUnknown');
+});
+
+test('a member that is behind a point in time from its snapshot was not wiped', () => {
+  const verifications = [{ grade: 'hashed' as const, at: SNAPSHOT.takenAt, by: `${MADE_FOR_POINT}the log` }];
+  const snapshots = [{ ...SNAPSHOT, memberId: '0000000000000001', verifications }];
+  const hosts = [{ ...stopped(1, 90), snapshots }];
+  expect(assessCluster({ hosts, silent: [], openUrls: [], declaredDead: [] }).newest?.wiped).toEqual([]);
 });
 
 test('the survivor keeps its data after the cluster that wiped hosts founded has overtaken it', () => {
