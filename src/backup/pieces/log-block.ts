@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { constants, deflateRawSync, inflateRawSync } from 'node:zlib';
 import { AgentError } from '../../base/agent-error.ts';
 import { blockNote, type BlockNote } from '../../formats/log-piece.ts';
 
@@ -159,7 +159,9 @@ export function parseBlock(bytes: Buffer): LogBlock {
 export function entriesOf({ bytes, firstIndex, lastIndex, contentBytes }: LogBlock): LogEntry[] {
   const entries: LogEntry[] = [];
   try {
-    const content = inflateRawSync(bytes.subarray(BLOCK_HEAD_BYTES), { maxOutputLength: contentBytes });
+    // With room for all of it, zlib does not join small chunks in a second buffer.
+    const sizes = { maxOutputLength: contentBytes, chunkSize: contentBytes + constants.Z_MIN_CHUNK };
+    const content = inflateRawSync(bytes.subarray(BLOCK_HEAD_BYTES), sizes);
     for (let at = 0; at < content.length;) {
       const start = at + ENTRY_HEAD_BYTES;
       const end = start + content.readUInt32BE(start - 4);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
 import { changedText } from '../../base/messages/hash-mismatch.ts';
+import { formatCount, formatDuration } from '../../base/units.ts';
 import { isPointSnapshot } from '../../formats/point-snapshot.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { replayEntries } from '../../host/temporary-etcd/replay-entries.ts';
@@ -11,7 +12,9 @@ import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 import { logStartOf } from '../catalog/base-index.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
 
-export interface LogReplay extends Omit<ReplayOptions, 'onIndex'> {
+export interface LogReplay extends Omit<ReplayOptions, 'onState'> {
+  /** Where the entries are expected to end, if the target does not tell. For the time left. */
+  readonly lastIndex?: number | undefined;
   /** A verified snapshot in the catalog of this host. */
   readonly base: SnapshotManifest;
   readonly onProgress?: OnPointProgress | undefined;
@@ -32,7 +35,7 @@ export interface ReplayedDatabase extends Replayed, AsyncDisposable {
  */
 export async function replayLog(
   context: PointContext,
-  { base, onProgress = () => undefined, ...options }: LogReplay,
+  { base, lastIndex, onProgress = () => undefined, ...options }: LogReplay,
   signal: AbortSignal,
 ): Promise<ReplayedDatabase> {
   const { catalog } = context;
@@ -55,9 +58,7 @@ export async function replayLog(
         scratchRoot: root,
         etcdVersion: await context.runningVersion(signal),
         requireSpace: (bytes) => catalog.requireSpace(bytes),
-        onIndex: (index) => {
-          onProgress({ phase: replayPhase(logStartOf(base).afterIndex, options, index) });
-        },
+        onState: replayProgress(context, { base, target: options.target, lastIndex, onProgress }),
       },
       signal,
     );
@@ -103,7 +104,26 @@ export async function copyBase(
   throw await catalog.markFailed(base.id, new AgentError('SNAPSHOT_HASH_MISMATCH', problem));
 }
 
-function replayPhase(afterIndex: number, { target }: Pick<LogReplay, 'target'>, index: number): string {
-  const total = target !== 'end' && 'index' in target ? ` of ${target.index - afterIndex}` : '';
-  return `replaying the log: ${index - afterIndex}${total} entries`;
+/** A pipe gets a line for each report. */
+const REPORT_EVERY_MS = 2000;
+
+function replayProgress(
+  { clock }: PointContext,
+  { base, target, lastIndex, onProgress }: Pick<LogReplay, 'base' | 'target' | 'lastIndex' | 'onProgress'>,
+): (state: Replayed) => void {
+  const [startedMs, { afterIndex }] = [clock.now(), logStartOf(base)];
+  const end = target === 'end' ? { index: lastIndex ?? NaN } : target;
+  let reportedMs = -Infinity;
+  return ({ index, revision }) => {
+    if (clock.now() - reportedMs < REPORT_EVERY_MS) return;
+    reportedMs = clock.now();
+    const [done, total, unit] =
+      'index' in end
+        ? [index - afterIndex, end.index - afterIndex, 'entries']
+        : [revision - base.revision, end.revision - base.revision, 'revisions'];
+    const leftMs = ((reportedMs - startedMs) * (total - done)) / done;
+    const left = leftMs > 0 && Number.isFinite(leftMs) ? `, ${formatDuration(leftMs)} left` : '';
+    const ofTotal = total >= done ? ` of ${formatCount(total)}` : '';
+    onProgress?.({ phase: `replaying the log: ${formatCount(done)}${ofTotal} ${unit}${left}` });
+  };
 }

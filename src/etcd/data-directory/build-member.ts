@@ -9,7 +9,6 @@ import { writeChanges } from '../bbolt/write-changes.ts';
 import { readKeyspaceFacts, type KeyspaceFacts } from '../mvcc/keyspace-facts.ts';
 import { readLeases } from '../mvcc/stored-leases.ts';
 import { encodeRaftSnapshot, raftSnapshotName } from '../wal/raft-snapshot.ts';
-import { readRequests } from '../wal/request-file.ts';
 import { writeLog } from '../wal/write-log.ts';
 import { changeDatabase, type RestoredContent } from './change-database.ts';
 import { cutDatabase } from './cut-database.ts';
@@ -27,11 +26,9 @@ export interface MemberToBuild {
   readonly cluster: NewCluster;
   /** See `RestoredContent`. */
   readonly raiseRevisionTo?: number | undefined;
-  /** A file for `readRequests`. At its first start, etcd applies the first `committed` of them. */
-  readonly requests?: { readonly path: string; readonly committed: number } | undefined;
 }
 
-/** Facts about the new database. They do not include `MemberToBuild.requests`. */
+/** Facts about the new database. */
 export type BuiltMember = KeyspaceFacts;
 
 /**
@@ -50,7 +47,6 @@ async function buildMember({
   name,
   cluster,
   raiseRevisionTo,
-  requests,
 }: MemberToBuild): Promise<BuiltMember> {
   const { clusterId, members } = identifyCluster(cluster);
   const memberId = members.find((member) => member.name === name)?.id;
@@ -63,11 +59,7 @@ async function buildMember({
     file.writeFile(encodeRaftSnapshot(members)),
   );
   await mkdir(walDir, { recursive: true, mode: 0o700 });
-  await writeLog(walDir, { memberId, clusterId, members, committed: requests?.committed }, async (add) => {
-    let position = 0;
-    for await (const payloads of requests === undefined ? [] : readRequests(requests.path))
-      for (const payload of payloads) add({ position: (position += 1), payload });
-  });
+  await writeLog(walDir, { memberId, clusterId, members });
   for (const directory of [memberDirOf(dataDir), dataDir]) await syncDirectory(directory);
   using restored = openPageFile(database);
   return readKeyspaceFacts(restored);

@@ -8,8 +8,7 @@ export type BuildMember = (member: MemberToBuild, signal: AbortSignal) => Promis
 /** An abort ends the thread at any point. The same call can then complete the work. */
 export function memberBuilder(program: ThreadProgram): BuildMember {
   return async (member, signal) => {
-    // The requests of a replay can be many.
-    const job = { job: 'build-member', params: member, isUrgent: member.requests === undefined };
+    const job = { job: 'build-member', params: member, isUrgent: true };
     return (await runInThread(program, job, { signal })) as BuiltMember;
   };
 }

@@ -3,7 +3,6 @@ import type { LogFollower } from './log-summary.ts';
 import { followWal } from './read-wal.ts';
 import type { LogPosition, RaftEntry, SnapshotMark } from './record-data.ts';
 import { requestForNewCluster } from './request-for-new-cluster.ts';
-import type { AddRequests } from './write-log.ts';
 
 /** The entries of a log that a database does not contain. */
 export interface UnappliedEntries {
@@ -12,6 +11,12 @@ export interface UnappliedEntries {
   /** The last raft index that the database contains. */
   readonly afterIndex: number;
 }
+
+type AddRequest = (request: {
+  /** From 1 on. A repeated position replaces the request there and all requests after it. */
+  readonly position: number;
+  readonly payload: Buffer | undefined;
+}) => void;
 
 /**
  * Copies the requests at the end of a log, committed or not: a member often learns of the last commits only with the next
@@ -22,7 +27,7 @@ export interface UnappliedEntries {
  */
 export async function copyRequests(
   { directory, afterIndex }: UnappliedEntries,
-  add: Parameters<AddRequests>[0],
+  add: AddRequest,
   signal: AbortSignal,
 ): Promise<LogPosition> {
   const open = (): RequestCopy => new RequestCopy(afterIndex, add);
@@ -41,9 +46,9 @@ class RequestCopy implements LogFollower {
   missingIndex: number | undefined;
   #lastIndex: number;
   readonly #afterIndex: number;
-  readonly #add: Parameters<AddRequests>[0];
+  readonly #add: AddRequest;
 
-  constructor(afterIndex: number, add: Parameters<AddRequests>[0]) {
+  constructor(afterIndex: number, add: AddRequest) {
     this.#afterIndex = afterIndex;
     this.#lastIndex = afterIndex;
     this.#add = add;
@@ -57,7 +62,7 @@ class RequestCopy implements LogFollower {
   }
 
   discardFrom(index: number): void {
-    // In the new log, a repeated position replaces the same entries.
+    // In the copy, a repeated position replaces the same entries.
     this.#lastIndex = Math.min(this.#lastIndex, Math.max(this.#afterIndex, index - 1));
   }
 

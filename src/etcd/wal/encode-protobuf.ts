@@ -8,23 +8,53 @@ export function bytesField(field: number, value: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from([...varint((field << 3) | 2), ...varint(value.length)]), value]);
 }
 
-/**
- * Encodes a message whose fields are numbers from field 1 on, and then bytes. Allocates only once, because
- * a replay needs two such messages for each entry.
- */
+/** Encodes a message whose fields are numbers from field 1 on, and then bytes. */
 export function numbersThenBytes(numbers: readonly number[], bytes: Buffer | undefined): Buffer {
-  const message = Buffer.allocUnsafe((numbers.length + 1) * MAX_FIELD_BYTES + (bytes?.length ?? 0));
-  let [at, field] = [0, 1];
-  for (const value of numbers) {
-    at = writeVarint(message, writeVarint(message, at, field << 3), value);
-    field += 1;
-  }
-  if (bytes === undefined) return message.subarray(0, at);
-  at = writeVarint(message, writeVarint(message, at, (field << 3) | 2), bytes.length);
-  message.set(bytes, at);
-  return message.subarray(0, at + bytes.length);
+  const message = Buffer.allocUnsafe(maxBytesOf(numbers.length, bytes));
+  return message.subarray(0, writeMessage(message, 0, numbers, bytes));
 }
 
+/** Returns the space for such a message, also as a field of another one. */
+export function maxBytesOf(numberCount: number, bytes: Buffer | undefined): number {
+  return (numberCount + 2) * MAX_FIELD_BYTES + (bytes?.length ?? 0);
+}
+
+/** Writes such a message as a field. Allocates nothing, because a replay has one for each entry. */
+export function writeMessageField(
+  into: Buffer,
+  { at, field }: { readonly at: number; readonly field: number },
+  numbers: readonly number[],
+  bytes: Buffer | undefined,
+): number {
+  const start = writeVarint(into, at, (field << 3) | 2) + LENGTH_BYTES;
+  const end = writeMessage(into, start, numbers, bytes);
+  // The length is known only now. It has a fixed width, because a varint may have leading zeros.
+  for (let place = 0; place < LENGTH_BYTES; place += 1) {
+    const goesOn = place < LENGTH_BYTES - 1 ? 0x80 : 0;
+    into[start - LENGTH_BYTES + place] = (((end - start) >>> (7 * place)) & 0x7f) | goesOn;
+  }
+  return end;
+}
+
+function writeMessage(
+  into: Buffer,
+  start: number,
+  numbers: readonly number[],
+  bytes: Buffer | undefined,
+): number {
+  let [at, field] = [start, 1];
+  for (const value of numbers) {
+    at = writeVarint(into, writeVarint(into, at, field << 3), value);
+    field += 1;
+  }
+  if (bytes === undefined) return at;
+  at = writeVarint(into, writeVarint(into, at, (field << 3) | 2), bytes.length);
+  into.set(bytes, at);
+  return at + bytes.length;
+}
+
+/** Enough for a message of 256 MiB. */
+const LENGTH_BYTES = 4;
 /** A tag, and a number below 2^53. */
 const MAX_FIELD_BYTES = 9;
 

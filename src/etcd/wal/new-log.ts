@@ -20,27 +20,18 @@ export interface FirstMember {
 export interface NewLog extends LogIdentity {
   /** Sorted by ID. */
   readonly members: readonly FirstMember[];
-  /** The position of the last committed request. Default: that of the last one. */
-  readonly committed?: number | undefined;
-}
-
-/** A request that etcd applies to the database at its first start. */
-export interface NewRequest {
-  /** From 1 on. A repeated position replaces the request there and all requests after it. */
-  readonly position: number;
-  /** etcd skips a request without a payload. */
-  readonly payload: Buffer | undefined;
 }
 
 /** The term of all entries in a new log. */
 export const FIRST_TERM = 1;
 
 /**
- * Returns the first records of a new log, as etcd's restore tool writes them. The first entries add the members. The
+ * Returns the records of a new log, as etcd's restore tool writes them. The entries add the members. The
  * database contains them already, so its `consistent_index` is the number of members (etcd: etcdutl/snapshot/v3_snapshot.go,
  * saveWALAndSnap).
  */
-export function firstRecords({ members, ...identity }: NewLog): NewRecord[] {
+export function recordsOf({ members, ...identity }: NewLog): NewRecord[] {
+  const [ids, commitIndex] = [members.map(({ id }) => id), members.length];
   return [
     { type: 'crc' },
     { type: 'metadata', data: encodeMetadata(identity) },
@@ -50,23 +41,6 @@ export function firstRecords({ members, ...identity }: NewLog): NewRecord[] {
       const entry = { changesMembers: true, term: FIRST_TERM, index: position + 1, payload };
       return { type: 'entry', data: encodeEntry(entry) };
     }),
-  ];
-}
-
-export function requestRecord({ members }: Pick<NewLog, 'members'>, request: NewRequest): NewRecord {
-  const { position, payload } = request;
-  const entry = { changesMembers: false, term: FIRST_TERM, index: members.length + position, payload };
-  return { type: 'entry', data: encodeEntry(entry) };
-}
-
-/** Returns the records at the end of a new log. They commit the entries. */
-export function lastRecords(
-  { members, committed }: Pick<NewLog, 'members' | 'committed'>,
-  requests: number,
-): NewRecord[] {
-  const ids = members.map(({ id }) => id);
-  const commitIndex = members.length + (committed ?? requests);
-  return [
     { type: 'state', data: encodeState({ term: FIRST_TERM, votedFor: ids[0] ?? '', commitIndex }) },
     { type: 'snapshot', data: encodeSnapshotMark({ index: members.length, term: FIRST_TERM }, ids) },
   ];

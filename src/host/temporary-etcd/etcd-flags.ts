@@ -51,9 +51,13 @@ export function etcdFlags(
 export function replayFlags(version: string, bcryptCost: number | undefined): string[] {
   const release = parseRelease(version);
   const canSkipSync = release !== undefined && (isAtLeast(release, 3, 5) || release.patch >= 16);
+  const hasStableNames = release !== undefined && isAtLeast(release, 3, 6);
   return [
-    // See `driveEtcd`.
+    // See `storedIndex` and `removeStoredSegments`.
     '--snapshot-count=1',
+    '--max-wals=0',
+    // etcd pauses after each batch, for the sake of clients that a replay does not have.
+    `--${hasStableNames ? '' : 'experimental-'}compaction-batch-limit=10000`,
     '--heartbeat-interval=50',
     // etcd's default. It also decides the shortest time to live that a new lease gets.
     '--election-timeout=1000',

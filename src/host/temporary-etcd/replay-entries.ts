@@ -1,4 +1,4 @@
-import { open } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
@@ -7,7 +7,7 @@ import { membershipKeeper } from '../../etcd/data-directory/member-builder.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import { compactionRequest } from '../../etcd/wal/encode-request.ts';
 import { isKnownTo } from '../../etcd/wal/replay-risks.ts';
-import { encodeRequests } from '../../etcd/wal/request-file.ts';
+import { RequestWriter, type Requests } from '../../etcd/wal/request-file.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import type { Checkpoint } from '../../formats/log-piece.ts';
 import { newerVersion, parseRelease } from '../discovery/etcd-release.ts';
@@ -23,8 +23,8 @@ import type {
   CountedCheckpoint,
   ReplayRun,
 } from './replay-types.ts';
+import { ReplayingEtcd } from './replaying-etcd.ts';
 import { RunReader } from './run-reader.ts';
-import { runRound } from './run-round.ts';
 import { openScratch } from './scratch.ts';
 
 export interface Replay extends ReplayOptions {
@@ -40,11 +40,10 @@ export interface Replay extends ReplayOptions {
   readonly requireSpace?: (bytes: number) => Promise<unknown>;
 }
 
-/**
- * The size of a round. etcd needs about five times as much memory. A large database gets larger
- * rounds, because each round starts etcd, which then takes longer.
- */
-const ROUND_BYTES = { min: 32 << 20, max: 128 << 20, shareOfDatabase: 1 / 8 } as const;
+/** etcd has a round in its memory until it has applied it, and needs several times its size. */
+const ROUND_BYTES = 16 << 20;
+/** With `onRound`, each round starts etcd. That takes longer for a large database. */
+const STARTED_ROUND_BYTES = { min: 32 << 20, max: 128 << 20, shareOfDatabase: 1 / 8 } as const;
 /** The disk space for each byte of a round: for the new log, and for half-full database pages. */
 const SPACE_PER_BYTE = 3;
 
@@ -53,17 +52,16 @@ const SPACE_PER_BYTE = 3;
  * database, and a new log.
  */
 export function recoveryBytesOf(databaseBytes: number): number {
-  return Math.ceil(2 * databaseBytes + WAL_BYTES + SPACE_PER_BYTE * roundBytesOf(databaseBytes));
+  return Math.ceil(2 * databaseBytes + WAL_BYTES + SPACE_PER_BYTE * startedRoundBytesOf(databaseBytes));
 }
 
-function roundBytesOf(databaseBytes: number): number {
-  const { min, max, shareOfDatabase } = ROUND_BYTES;
+function startedRoundBytesOf(databaseBytes: number): number {
+  const { min, max, shareOfDatabase } = STARTED_ROUND_BYTES;
   return Math.min(max, Math.max(min, databaseBytes * shareOfDatabase));
 }
 
 /**
  * Applies entries to a database in a temporary etcd, because only etcd knows the effect of each request.
- * etcd keeps its whole log in memory, so it gets the entries in rounds.
  *
  * @throws {AgentError} `TEST_RESTORE_UNAVAILABLE` if etcd cannot run; `POINT_UNAVAILABLE`;
  *   `REPLAY_MISMATCH`; the errors of `runs` and `BuildMember`. Then `database` is missing or incomplete.
@@ -78,25 +76,24 @@ export async function replayEntries(
   const base = (await runInThread(context.threadProgram, job, { signal })) as Base;
   let state = stateOfBase(base, replay);
   await using runs = new RunReader(replay.runs, state.checked, target);
-  await using scratch = await openScratch(replay.scratchRoot, WAL_BYTES);
-  const maxBytes = replay.roundBytes ?? roundBytesOf(base.sizeBytes);
-  let programs: EtcdPrograms | undefined;
-  while (distanceTo(target, state) > 0 && (await runs.peek()) !== undefined) {
-    const skipped = await skipEmptyRun({ replay, runs }, state);
-    if (skipped !== undefined) {
-      state = skipped;
-      continue;
-    }
-    programs ??= await findPrograms(context.launch, replay.etcdVersion, signal);
+  let next = await nextRun(runs, target, state);
+  for (; next !== undefined && isSkipped(replay, next); next = await nextRun(runs, target, state)) {
+    state = afterEmptyRun(state, next);
+    runs.take();
+  }
+  if (next !== undefined) {
+    await using scratch = await openScratch(replay.scratchRoot, WAL_BYTES);
+    const programs = await findPrograms(context.launch, replay.etcdVersion, signal);
     requireKnownStorage(base, programs.etcd.version);
-    const afterRevision = state.revision;
-    state = await applyRound(
-      { context, replay, programs, runs, maxBytes, scratch: scratch.path },
-      state,
-      signal,
-    );
-    replay.onIndex?.(state.index);
-    await replay.onRound?.({ database, afterRevision, revision: state.revision, index: state.index });
+    const maxBytes = replay.onRound === undefined ? ROUND_BYTES : startedRoundBytesOf(base.sizeBytes);
+    const replaying = {
+      replay,
+      programs,
+      runs,
+      maxBytes: replay.roundBytes ?? maxBytes,
+      scratch: scratch.path,
+    };
+    state = await applyRounds(context, replaying, state, signal);
   }
   signal.throwIfAborted();
   requireTarget(target, state, runs);
@@ -114,29 +111,32 @@ function stateOfBase(
   return { index, term, revision, checked: { index, revision, count: 0 } };
 }
 
+async function nextRun(
+  runs: RunReader,
+  target: ReplayTarget,
+  state: Replayed,
+): Promise<ReplayRun | undefined> {
+  return distanceTo(target, state) > 0 ? await runs.peek() : undefined;
+}
+
 /**
- * Skips the next entries if they are from the end of a member's log and have no request, as after
- * an election. etcd would load the whole database for nothing.
- *
- * @returns The state after the entries, if they were skipped.
+ * Whether the entries are from the end of a member's log and have no request, as after an election.
+ * etcd would load the whole database for nothing.
  */
-async function skipEmptyRun(
-  { replay, runs }: Pick<Replaying, 'replay' | 'runs'>,
-  before: Replayed,
-): Promise<Replayed | undefined> {
-  if (replay.onRound !== undefined) return undefined;
-  const run = await runs.peek();
-  if (run?.mayBeUncommitted !== true) return undefined;
-  const { entries, atMs = before.atMs } = run;
-  const last = entries.at(-1);
-  if (last === undefined || entries.some(({ request }) => request !== undefined)) return undefined;
-  runs.take();
-  const { revision, committedRevision = revision } = before;
-  return { ...before, index: last.index, term: last.term, atMs, committedRevision };
+function isSkipped({ onRound }: Replay, { mayBeUncommitted, entries }: ReplayRun): boolean {
+  return (
+    onRound === undefined &&
+    mayBeUncommitted === true &&
+    entries.every(({ request }) => request === undefined)
+  );
+}
+
+function afterEmptyRun(before: Replayed, { entries, atMs = before.atMs }: ReplayRun): Replayed {
+  const { index, term } = entries.at(-1) ?? before;
+  return { ...before, index, term, atMs, committedRevision: before.committedRevision ?? before.revision };
 }
 
 interface Replaying {
-  readonly context: ReplayContext;
   readonly replay: Replay;
   readonly programs: EtcdPrograms;
   readonly runs: RunReader;
@@ -144,38 +144,62 @@ interface Replaying {
   readonly scratch: string;
 }
 
-async function applyRound(replaying: Replaying, before: Replayed, signal: AbortSignal): Promise<Replayed> {
-  const { context, replay, programs, runs, scratch } = replaying;
-  const { database, target } = replay;
-  const mayBeUncommitted = (await runs.peek())?.mayBeUncommitted === true;
-  const requestFile = join(scratch, 'requests');
-  const round = await collect(
-    replaying,
-    { requestFile, mayBeUncommitted, revision: before.revision },
-    signal,
-  );
-  const wanted = targetRevision(target);
-  if (runs.failure !== undefined && wanted === undefined) throw runs.failure.error;
-  await replay.requireSpace?.(WAL_BYTES + SPACE_PER_BYTE * round.sizeBytes);
+/** Collects the next round while etcd applies the present one. */
+async function applyRounds(
+  context: ReplayContext,
+  replaying: Replaying,
+  first: Replayed,
+  signal: AbortSignal,
+): Promise<Replayed> {
+  const { database, target, onRound, onState } = replaying.replay;
+  await using etcd = new ReplayingEtcd(context, { ...replaying, database });
+  const ended = new AbortController();
+  const collecting = AbortSignal.any([signal, ended.signal]);
+  let [state, ahead]: [Replayed, Promise<Collected | undefined> | undefined] = [first, undefined];
+  try {
+    while (distanceTo(target, state) > 0) {
+      const afterRevision = state.revision;
+      const collected: Collected | undefined = await (ahead ?? collect(replaying, afterRevision, collecting));
+      if (collected === undefined) break;
+      const goesOn: boolean = onRound === undefined && !collected.round.mayReachTarget;
+      ahead = goesOn ? collect(replaying, afterRevision, collecting) : undefined;
+      // Its failure counts only if its round is needed.
+      ahead?.catch(() => undefined);
+      state = await applyRound({ ...replaying, etcd }, collected, state, signal);
+      onState?.(state);
+      if (onRound === undefined) continue;
+      await etcd.stop({ finishesCompaction: true }, signal);
+      await onRound({ database, afterRevision, revision: state.revision, index: state.index });
+    }
+  } finally {
+    ended.abort();
+    await ahead?.catch(() => undefined);
+  }
+  // A cluster waits for the end of the log, and its members can finish the compaction.
+  await etcd.stop({ finishesCompaction: target !== 'end' }, signal);
+  return state;
+}
+
+async function applyRound(
+  { replay: { target, requireSpace }, programs, etcd }: Replaying & { readonly etcd: ReplayingEtcd },
+  { round, requestFile, mayBeUncommitted }: Collected,
+  before: Replayed,
+  signal: AbortSignal,
+): Promise<Replayed> {
+  await requireSpace?.(WAL_BYTES + SPACE_PER_BYTE * round.sizeBytes);
   const { stops, jumps } = round;
   const course = { jumps, checkpoints: stops.map(({ checkpoint }) => checkpoint) };
-  const driven = await runRound(
-    context,
+  const driven = await etcd.apply(
     {
-      programs,
-      scratch,
-      database,
-      requestFile,
-      revision: wanted,
-      positions: stops.map(({ position }) => position),
       ...course,
+      requestFile,
+      revision: targetRevision(target),
+      positions: stops.map(({ position }) => position),
       firstStop: nextStop(course, -1, distanceTo(target, before)),
-      // etcd finishes its compaction, or its next start would load all that is left. The round at
-      // the end of the log skips this, because a cluster waits for its restore.
-      finishesCompaction: round.isFull || target !== 'end',
     },
     signal,
   );
+  await rm(requestFile);
   const { index, term, atMs = before.atMs, ...stop } = requireEqual(stops, driven, before.checked);
   const logged = newerVersion(before.etcdVersion, stop.etcdVersion);
   const { version } = programs.etcd;
@@ -192,42 +216,59 @@ async function applyRound(replaying: Replaying, before: Replayed, signal: AbortS
   };
 }
 
-interface RoundToCollect {
+interface Collected {
+  readonly round: Round;
   readonly requestFile: string;
-  /**
-   * Whether the entries may be uncommitted. A round never mixes both kinds, so that the last
-   * committed revision is known.
-   */
+  /** A round never mixes both kinds of entries, so that the last committed revision is known. */
   readonly mayBeUncommitted: boolean;
-  /** The revision of the database before the round. */
-  readonly revision: number;
 }
 
-/** Writes the requests of the next round to a file. */
+/**
+ * Writes the requests of the next round to a file. Returns `undefined` after the last entry.
+ *
+ * @param revision - The revision of the database. With `onRound`, the round compacts it.
+ */
 async function collect(
-  { replay: { target, onRound }, runs, maxBytes, programs }: Replaying,
-  { requestFile, mayBeUncommitted, revision }: RoundToCollect,
+  replaying: Replaying,
+  revision: number,
   signal: AbortSignal,
-): Promise<Round> {
-  const round = new Round({ target, maxBytes, skipsCompactions: onRound !== undefined });
+): Promise<Collected | undefined> {
+  const { replay, runs, maxBytes, scratch } = replaying;
+  const { target, onRound } = replay;
+  const first = await runs.peek();
+  if (first === undefined) return undefined;
+  const collected = {
+    round: new Round({ target, maxBytes, skipsCompactions: onRound !== undefined }),
+    requestFile: join(scratch, `requests-${first.entries[0]?.index ?? 0}`),
+    mayBeUncommitted: first.mayBeUncommitted === true,
+  };
   try {
-    await using file = await open(requestFile, 'ax', 0o600);
-    if (onRound !== undefined)
-      await file.appendFile(encodeRequests(round.addOwn(compactionRequest(revision))));
-    while (!round.isFull) {
-      signal.throwIfAborted();
-      const run = await runs.peek();
-      if (run === undefined || (run.mayBeUncommitted === true) !== mayBeUncommitted) break;
-      runs.take();
-      requireKnownRequests(run, programs.etcd.version);
-      await file.appendFile(encodeRequests(round.add(run)));
-      limitGarbage();
-    }
-    await file.appendFile(encodeRequests(round.addStop()));
-    return round;
+    await using file = await open(collected.requestFile, 'ax', 0o600);
+    const writer = new RequestWriter(file);
+    if (onRound !== undefined) await writer.append(collected.round.addOwn(compactionRequest(revision)));
+    for await (const requests of fillRound(replaying, collected, signal)) await writer.append(requests);
   } catch (error) {
     throw withFileSystemCode(error);
   }
+  if (runs.failure !== undefined && targetRevision(target) === undefined) throw runs.failure.error;
+  return collected;
+}
+
+async function* fillRound(
+  { runs, programs }: Replaying,
+  { round, mayBeUncommitted }: Collected,
+  signal: AbortSignal,
+): AsyncGenerator<Requests> {
+  while (!round.isFull) {
+    signal.throwIfAborted();
+    const run = await runs.peek();
+    if (run === undefined || (run.mayBeUncommitted === true) !== mayBeUncommitted) break;
+    runs.take();
+    requireKnownRequests(run, programs.etcd.version);
+    yield round.add(run);
+    limitGarbage();
+  }
+  yield round.addStop();
 }
 
 /** Returns how many revisions or entries are missing. Negative after the target. */

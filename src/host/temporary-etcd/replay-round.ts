@@ -6,7 +6,7 @@ import { newerVersion } from '../discovery/etcd-release.ts';
 import { withoutHiddenWrites, type DueCheckpoint, type CheckedRun } from './checkpoints.ts';
 import type { ReplayEntry, ReplayRun, ReplayTarget } from './replay-types.ts';
 
-// Decides which entries one start of the temporary etcd gets, and where it can stop. Pure.
+// Decides which entries the temporary etcd gets at a time, and where it can stop. Pure.
 
 /** An entry after which the replay can stop. An empty entry follows it: see `driveEtcd`. */
 export interface Stop extends Pick<ReplayRun, 'atMs' | 'revisionAtMost'>, Omit<ReplayEntry, 'request'> {
@@ -47,6 +47,11 @@ export class Round {
 
   get isFull(): boolean {
     return this.sizeBytes >= this.#rules.maxBytes || this.#runsPastTarget >= MAX_RUNS_PAST_TARGET;
+  }
+
+  /** Whether the target revision can be among these entries. */
+  get mayReachTarget(): boolean {
+    return this.jumps < this.stops.length;
   }
 
   /** Adds a request that is not in the log, and that does not raise the revision. */

@@ -56,14 +56,14 @@ export interface ReplayOptions {
   readonly target: ReplayTarget;
   /** The last entry in the database. Default: the one that it names, which can lag on etcd 3.4. */
   readonly afterIndex?: number | undefined;
-  /** Called after each round with the last entry that was applied. */
-  readonly onIndex?: ((index: number) => void) | undefined;
+  /** Called after each round with what the database has then. */
+  readonly onState?: ((state: Replayed) => void) | undefined;
   /**
    * Called after each round. With this hook, each round compacts the earlier rounds, in place of the
    * compactions of the log. So the result is of no use as a snapshot.
    */
   readonly onRound?: ((round: ReplayedRound) => Promise<void>) | undefined;
-  /** The size of the entries of one round. Default: by the size of the database. */
+  /** The size of the entries of one round. Tests make it small. */
   readonly roundBytes?: number | undefined;
 }
 

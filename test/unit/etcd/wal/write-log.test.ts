@@ -41,20 +41,6 @@ test('a new log contains the members, and commits them', async () => {
   });
 });
 
-test('requests follow the members, and are committed as well', async () => {
-  await using directory = await temporaryDirectory();
-  await writeLog(directory.path, { ...IDENTITY, members: MEMBERS }, (add) => {
-    add({ position: 1, payload: undefined });
-    for (let position = 2; position <= 3001; position += 1)
-      add({ position, payload: Buffer.from(`request ${position}`.padEnd(1000)) });
-    return Promise.resolve();
-  });
-  const { facts, entries } = await readLog(directory.path);
-  expect(facts).toMatchObject({ lastIndex: 3003, commitIndex: 3003, snapshotIndex: 2 });
-  expect(entries.slice(2, 5)).toEqual(['3 1 ', '4 1 request 2 ', '5 1 request 3 ']);
-  expect(entries).toHaveLength(3003);
-});
-
 test('a log replaces what an interrupted write left', async () => {
   await using directory = await temporaryDirectory();
   await writeFile(join(directory.path, `${'0'.repeat(16)}-${'0'.repeat(16)}.wal.partial`), 'x'.repeat(9999));
