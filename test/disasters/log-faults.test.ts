@@ -3,7 +3,7 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
-import { RUNS_ALL } from '../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../support/all-cases.ts';
 import { LIFEBOAT, type LabHost } from '../support/lab-cluster.ts';
 import { QUICK_NODE } from '../support/quick-node/quick-node.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
@@ -165,7 +165,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     await expectEqual(undone, inBucket, 'now');
   });
 
-  test('shows the gap of a purged segment with both ends, and goes on after it', async () => {
+  variant('shows the gap of a purged segment with both ends, and goes on after it', async () => {
     const { run, bucket, inBucket, onHost, writers } = await begin();
     const host = run.site.lab.host(0);
     const before = await writeAndStore(run, writers);
@@ -219,7 +219,7 @@ describe.skipIf(noServer !== undefined)(`the log of three members${REASON}`, () 
     }
   });
 
-  test('has a gap on a follower that received a raft snapshot, which the other hosts fill', async () => {
+  variant('has a gap on a follower that received a raft snapshot, which the other hosts fill', async () => {
     const { run, inBucket, onHost, writers } = await begin();
     const { site } = run;
     const [follower = site.lab.host(0)] = othersOf(site, await leaderOf(site));

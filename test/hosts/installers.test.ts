@@ -146,7 +146,7 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
     expect((await autobase.try('ls', HELPER)).exitCode).toBe(2);
   });
 
-  test('a new host of Autobase replaces the member', async () => {
+  variant('a new host of Autobase replaces the member', async () => {
     members = [spare, kubespray, debian];
     await prepare(spare, AUTOBASE);
     const [command = 'false'] = joinCommandsIn(

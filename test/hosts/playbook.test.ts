@@ -8,7 +8,7 @@ import { shellCommand } from '../../src/base/shell-word.ts';
 import { buildRelease } from '../../tools/release/build-release.ts';
 import { etcdDirectory } from '../kubernetes/kubernetes-lab.ts';
 import { VERSION } from '../package/package-files.ts';
-import { variant } from '../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../support/all-cases.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { quickPackage } from './agent-on-host.ts';
@@ -33,7 +33,7 @@ const ANSIBLE = '/usr/bin/ansible-playbook';
 const reason = whyNoHosts() ?? whyNoS3Server() ?? (existsSync(ANSIBLE) ? undefined : 'needs ansible-core');
 
 describe.skipIf(reason !== undefined)(`the playbook${inBrackets(reason)}`, () => {
-  test('sets up three hosts with a bucket, shows no secret, and then changes nothing', async () => {
+  test('sets up three hosts with a bucket, shows no secret, and in the matrix then changes nothing', async () => {
     const scene = await startCluster();
     const bucket = await openLabBucket(scene.lab, untilTestEnds);
     const { path } = untilTestEnds(await temporaryDirectory());
@@ -58,6 +58,8 @@ describe.skipIf(reason !== undefined)(`the playbook${inBrackets(reason)}`, () =>
     expect(shown.includes(/secret_access_key *= *(\S+)/.exec(bucket.credentials)?.[1] ?? '')).toBe(false);
     await scene.hosts[0].shell('test -f "$(sed -n "1s/.*schema=//p" /etc/etcd-lifeboat/config.yaml)"');
 
+    // A second run takes as long as the first.
+    if (!RUNS_ALL) return;
     const again = await play(scene, variables);
     expect(again.match(/^changed: \S+| changed=\d+/gm)).toEqual([' changed=0', ' changed=0', ' changed=0']);
   });

@@ -201,7 +201,7 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     }
   });
 
-  test('an upgrade in the middle of a restore does not hurt it', async () => {
+  variant('an upgrade in the middle of a restore does not hurt it', async () => {
     const [host1, host2, host3] = scene.hosts;
     const { plan, before } = await planBackInTime(scene);
     await host2.run('touch', STOP_WAITS);

@@ -55,6 +55,8 @@ const UPGRADE = 'test/integration/etcd/data-directory/upgrade.test.ts';
 const RESTORE = 'test/scenes/lost-quorum.test.ts';
 
 const CLUSTER_FILES_IN_JOB = 4;
+/** As in `test/integration/backup/offsite`. A job also has the folders below. */
+const FOLDER_DEPTH = 4;
 
 /** The job for the files in which `npm test` skipped a test, because a program was missing. */
 export const SKIPPED_BY_NPM_TEST = 'skipped by npm test';
@@ -123,11 +125,12 @@ function tests(stage: Stage, name: string, files: readonly string[]): Job {
 
 /** Small files share a process, because it takes seconds to import the source. */
 function eachFolder(stage: Stage, files: readonly string[]): Job[] {
-  return [...new Set(files.map((path) => dirname(path)))].map((folder) =>
+  const folderOf = (path: string): string => dirname(path).split('/').slice(0, FOLDER_DEPTH).join('/');
+  return [...new Set(files.map(folderOf))].map((folder) =>
     tests(
       stage,
       folder,
-      files.filter((path) => dirname(path) === folder),
+      files.filter((path) => folderOf(path) === folder),
     ),
   );
 }

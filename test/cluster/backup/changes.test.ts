@@ -1,6 +1,7 @@
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { connectEtcd, type EtcdClient } from '../../../src/etcd/client/client.ts';
+import { variant } from '../../support/all-cases.ts';
 import { applyChanges, DELETION, OBJECTS } from '../../support/kubernetes/recorded-objects.ts';
 import { LIFEBOAT } from '../../support/lab-cluster.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
@@ -85,7 +86,7 @@ test('with the log, compacted writes are listed with their times, the last line 
   expect((await restored.range({ ...APP, countOnly: true }, signal)).count).toBe(200);
 });
 
-test('the log alone, and a replay among its puts, give the same list as the database did', async () => {
+variant('the log alone, and a replay among its puts, give the same list as the database did', async () => {
   await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });
   using etcd = clientOf(scene);
   const host = scene.lab.host(0);

@@ -144,60 +144,63 @@ test('with own keys, a distrust reaches new hosts and the recovery file, and spa
   await expectTrust(site, h1, { ...wanted, [early]: DISTRUSTED });
 });
 
-test('with a CA, a removed host stays trusted and cannot connect, and a distrust can be corrected', async () => {
-  await using keys = await temporaryDirectory();
-  const { caFile, certs } = await makeCertificates(keys.path, ['h1', 'h2', 'h3']);
-  const site = await openSite({
-    configure: ({ mesh = {}, ...config }, { name }) => ({
-      ...config,
-      mesh: {
-        listen: mesh['listen'],
-        peers: (mesh['peers'] as MeshSection['peers']).map((peer) => ({
-          ...peer,
-          url: peer.url.replace('ws://', 'wss://'),
-        })),
-        tls: { caFile, ...certs[name] },
-      },
-    }),
-  });
-  const { lab } = site;
-  const [h1, h2, h3] = threeOf(site);
-  await untilLinked(lab);
-  const id = await storeCopy(site, h3, 1);
-  const withoutH3 = ({ peers }: MeshSection) => ({ peers: peers.filter(({ name }) => name !== 'h3') });
+variant(
+  'with a CA, a removed host stays trusted and cannot connect, and a distrust can be corrected',
+  async () => {
+    await using keys = await temporaryDirectory();
+    const { caFile, certs } = await makeCertificates(keys.path, ['h1', 'h2', 'h3']);
+    const site = await openSite({
+      configure: ({ mesh = {}, ...config }, { name }) => ({
+        ...config,
+        mesh: {
+          listen: mesh['listen'],
+          peers: (mesh['peers'] as MeshSection['peers']).map((peer) => ({
+            ...peer,
+            url: peer.url.replace('ws://', 'wss://'),
+          })),
+          tls: { caFile, ...certs[name] },
+        },
+      }),
+    });
+    const { lab } = site;
+    const [h1, h2, h3] = threeOf(site);
+    await untilLinked(lab);
+    const id = await storeCopy(site, h3, 1);
+    const withoutH3 = ({ peers }: MeshSection) => ({ peers: peers.filter(({ name }) => name !== 'h3') });
 
-  // h2 never knew h3, and h3 made the marker.
-  await lab.stopAgent(h1, 'SIGTERM');
-  await forgetState(site, h2, 'signers.json');
-  await restartWith(site, h2, withoutH3);
-  await expectTrust(site, h2, { [id]: expect.stringContaining('add it to `mesh.formerPeers`') as string });
-  await restartWith(site, h2, () => ({ formerPeers: ['h3'] }));
-  await expectTrust(site, h2, { [id]: 'trusted' });
-  await expect.poll(() => lab.agentLog(h2), PATIENT).toContain('contains no peer of this agent: DNS:h3');
-  await restartWith(site, h2, () => ({ formerPeers: [] }));
-  await restartWith(site, h1, withoutH3);
-  for (const host of [h1, h2]) await expectTrust(site, host, { [id]: 'trusted' });
+    // h2 never knew h3, and h3 made the marker.
+    await lab.stopAgent(h1, 'SIGTERM');
+    await forgetState(site, h2, 'signers.json');
+    await restartWith(site, h2, withoutH3);
+    await expectTrust(site, h2, { [id]: expect.stringContaining('add it to `mesh.formerPeers`') as string });
+    await restartWith(site, h2, () => ({ formerPeers: ['h3'] }));
+    await expectTrust(site, h2, { [id]: 'trusted' });
+    await expect.poll(() => lab.agentLog(h2), PATIENT).toContain('contains no peer of this agent: DNS:h3');
+    await restartWith(site, h2, () => ({ formerPeers: [] }));
+    await restartWith(site, h1, withoutH3);
+    for (const host of [h1, h2]) await expectTrust(site, host, { [id]: 'trusted' });
 
-  const forget = ['member', 'forget', '--yes'];
-  for (const [words, message] of [
-    [['h33', '--distrust', 'now'], 'h33 is no present or former agent. This host knows: h1, h2, h3'],
-    [['h3', '--distrust'], '--distrust needs the last time'],
-    [['h3', '--distrust', '2206-01-01'], 'is in the future'],
-    [['h1', '--distrust', 'now'], 'h1 is this host'],
-  ] as const) {
-    expect((await refused(site, h1, ...forget, ...words)).message).toContain(message);
-  }
-  await lab.stopAgent(h2, 'SIGTERM');
-  const { stdout } = await lab.cli(h1, ...forget, 'h3', '--distrust', '2020-01-02T03:00+02:00');
-  expect(stdout).toMatch(/after 2020-01-02T01:00:00.000Z\nh2 +does not answer/);
-  await restartWith(site, h1, () => ({}));
-  await lab.startAgent(h2);
-  await expectTrust(site, h2, { [id]: DISTRUSTED });
-  expect(await lab.json(h2, ...forget, 'h3', '--distrust', 'never')).toMatchObject({
-    hosts: [{ name: 'h1', state: 'stored' }],
-  });
-  await expectTrust(site, h1, { [id]: 'trusted' });
-});
+    const forget = ['member', 'forget', '--yes'];
+    for (const [words, message] of [
+      [['h33', '--distrust', 'now'], 'h33 is no present or former agent. This host knows: h1, h2, h3'],
+      [['h3', '--distrust'], '--distrust needs the last time'],
+      [['h3', '--distrust', '2206-01-01'], 'is in the future'],
+      [['h1', '--distrust', 'now'], 'h1 is this host'],
+    ] as const) {
+      expect((await refused(site, h1, ...forget, ...words)).message).toContain(message);
+    }
+    await lab.stopAgent(h2, 'SIGTERM');
+    const { stdout } = await lab.cli(h1, ...forget, 'h3', '--distrust', '2020-01-02T03:00+02:00');
+    expect(stdout).toMatch(/after 2020-01-02T01:00:00.000Z\nh2 +does not answer/);
+    await restartWith(site, h1, () => ({}));
+    await lab.startAgent(h2);
+    await expectTrust(site, h2, { [id]: DISTRUSTED });
+    expect(await lab.json(h2, ...forget, 'h3', '--distrust', 'never')).toMatchObject({
+      hosts: [{ name: 'h1', state: 'stored' }],
+    });
+    await expectTrust(site, h1, { [id]: 'trusted' });
+  },
+);
 
 variant(
   'with a secret, a distrust names the host with an earlier release, which can read the audit log',

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { freeze } from '../../support/host/freeze-process.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { loseMembers, openHealthyScene, PATIENT, plan, refused, save, threeOf } from '../restore-scene.ts';
@@ -29,7 +30,7 @@ test('a working cluster that refuses the password of the agents is not reported 
   expect(made.measured.quorum).toBe('unknown');
 });
 
-test('an agent without peers does not restore while other members of its cluster run', async () => {
+variant('an agent without peers does not restore while other members of its cluster run', async () => {
   await using scene = await openHealthyScene({
     hosts: 3,
     configure: (config) => ({ ...config, mesh: { ...config['mesh'], peers: [] } }),

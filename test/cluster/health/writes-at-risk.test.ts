@@ -2,6 +2,7 @@ import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makeRecipients } from '../../support/age-recipients.ts';
+import { variant } from '../../support/all-cases.ts';
 import { accessibilityProblems, openBrowser, openWindow, whyNoBrowser } from '../../support/browser.ts';
 import { startHeartbeatServer } from '../../support/heartbeat-server.ts';
 import { scrape } from '../../support/scrape.ts';
@@ -63,7 +64,7 @@ test('an idle cluster loses 0, and the loss grows while the store is away', asyn
   expect([...window.problems, ...(await accessibilityProblems(window))]).toEqual([]);
 });
 
-test('without the log, a cluster loses 0 while the newest copy has its revision', async () => {
+variant('without the log, a cluster loses 0 while the newest copy has its revision', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
   await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { offsite } }) });

@@ -105,19 +105,22 @@ variant(
   TIMEOUT_MS,
 );
 
-test('with all logs, the loss is exact, although only etcd knows which deletions changed a key', async () => {
-  // The database gets none of the following writes before the kill.
-  const etcdFlags = ['--backend-batch-interval', '1h'];
-  await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail, etcdFlags });
-  const h1 = scene.lab.host(0);
-  await scene.lab.ctl(h1, 'put', 'a', 'b');
-  await save(scene, h1);
-  await putKeys(h1, 300);
-  for (const key of ['absent', 'absent too']) await scene.lab.ctl(h1, 'del', key);
-  await killForGood(scene);
+variant(
+  'with all logs, the loss is exact, although only etcd knows which deletions changed a key',
+  async () => {
+    // The database gets none of the following writes before the kill.
+    const etcdFlags = ['--backend-batch-interval', '1h'];
+    await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail, etcdFlags });
+    const h1 = scene.lab.host(0);
+    await scene.lab.ctl(h1, 'put', 'a', 'b');
+    await save(scene, h1);
+    await putKeys(h1, 300);
+    for (const key of ['absent', 'absent too']) await scene.lab.ctl(h1, 'del', key);
+    await killForGood(scene);
 
-  const made = await plan(scene, h1, '--no-test-restore');
+    const made = await plan(scene, h1, '--no-test-restore');
 
-  expect(made.measured).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
-  expect((await run(scene, h1, made)).view).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
-});
+    expect(made.measured).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
+    expect((await run(scene, h1, made)).view).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
+  },
+);

@@ -165,7 +165,7 @@ variant(
   },
 );
 
-test('an abort waits for an etcd that is still being stopped, and starts it again', async () => {
+variant('an abort waits for an etcd that is still being stopped, and starts it again', async () => {
   await using scene = await openLivingScene();
   const [h1, h2] = threeOf(scene);
   await save(scene, h1);

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { killForGood } from '../kill-for-good.ts';
 import { etcdThatMayFail } from '../obstacles.ts';
@@ -33,7 +34,7 @@ test('a restore that turns authentication off says so, and a copy of the member 
   expect(copied.measured.warnings.join()).not.toContain('Also lost');
 });
 
-test('a finished restore reports the users that it lost', async () => {
+variant('a finished restore reports the users that it lost', async () => {
   await using scene = await openHealthyScene({ hosts: 1 });
   const h1 = scene.lab.host(0);
   await save(scene, h1);

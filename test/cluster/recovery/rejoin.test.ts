@@ -251,7 +251,7 @@ variant('a member without data keeps its entry if etcd cannot start', async () =
   expect(await lab.ctl(h1, 'member', 'list')).toBe(before);
 });
 
-test('an etcd that hangs is stopped when the operator allows it, and its member rejoins', async () => {
+variant('an etcd that hangs is stopped when the operator allows it, and its member rejoins', async () => {
   await using scene = await openHealthyScene({
     hosts: 3,
     overrides: () => ({ supervisor: { stopTimeoutSeconds: 1 } }),
@@ -326,26 +326,29 @@ async function expectThreeMembers({ lab, hosts }: Scene, clusterId: string): Pro
   }
 }
 
-test('a rejoin is refused while etcd would not add the member, and the advice leads to a rejoin', async () => {
-  await using scene = await openHealthyScene({ hosts: 4 });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  const h4 = lab.host(3);
-  const members = async (): Promise<string[]> => (await lab.ctl(h1, 'member', 'list')).split('\n');
-  const idOf = async ({ name }: LabHost): Promise<string> =>
-    (await members()).find((line) => line.includes(`, ${name}, `))?.split(',')[0] ?? '';
-  await lab.ctl(h1, 'member', 'remove', await idOf(h4));
-  await lab.stopAgent(h3, 'SIGTERM');
-  await untilStopped(scene, h4);
+variant(
+  'a rejoin is refused while etcd would not add the member, and the advice leads to a rejoin',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 4 });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    const h4 = lab.host(3);
+    const members = async (): Promise<string[]> => (await lab.ctl(h1, 'member', 'list')).split('\n');
+    const idOf = async ({ name }: LabHost): Promise<string> =>
+      (await members()).find((line) => line.includes(`, ${name}, `))?.split(',')[0] ?? '';
+    await lab.ctl(h1, 'member', 'remove', await idOf(h4));
+    await lab.stopAgent(h3, 'SIGTERM');
+    await untilStopped(scene, h4);
 
-  // Two of three voters run. They are no majority of four.
-  const refusal = (): Promise<Refusal> => refused(scene, h4, 'member', 'rejoin');
-  await expect.poll(refusal, PATIENT).toMatchObject({ exitCode: 3, code: 'MEMBER_VOTER_DOWN' });
-  const advice = /`etcdctl (member remove \w+)`/.exec((await refusal()).message)?.[1] ?? '';
-  await lab.ctl(h2, ...advice.split(' '));
-  expect(await lab.cli(h4, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
-  expect(await members()).toHaveLength(3);
-});
+    // Two of three voters run. They are no majority of four.
+    const refusal = (): Promise<Refusal> => refused(scene, h4, 'member', 'rejoin');
+    await expect.poll(refusal, PATIENT).toMatchObject({ exitCode: 3, code: 'MEMBER_VOTER_DOWN' });
+    const advice = /`etcdctl (member remove \w+)`/.exec((await refusal()).message)?.[1] ?? '';
+    await lab.ctl(h2, ...advice.split(' '));
+    expect(await lab.cli(h4, 'member', 'rejoin', '--yes')).toMatchObject({ exitCode: 0 });
+    expect(await members()).toHaveLength(3);
+  },
+);
 
 variant('a host rejoins while a voter is down if etcd runs without its strict check', async () => {
   await using scene = await openHealthyScene({ hosts: 4, etcdFlags: ['--strict-reconfig-check=false'] });

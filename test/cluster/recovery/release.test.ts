@@ -94,27 +94,30 @@ test('all hosts are released when the old data does not start after a rollback, 
   expect(await run(scene, h2, again)).toMatchObject({ exitCode: 0, view: { phase: 'finished' } });
 });
 
-test('the last host of a cluster is released without its peers, and a returning coordinator cannot take it back', async () => {
-  await using scene = await openScene(3);
-  const [h1, h2, h3] = threeOf(scene);
-  const made = await plan(scene, h1, '--discard-current');
-  await flags.waitsOnNewData(h3).set();
-  runUnwatched(scene, h1, made);
-  await untilPhase(scene, h1, made, 'verifying');
-  for (const host of [h1, h3]) await scene.lab.stopAgent(host, 'SIGKILL');
+variant(
+  'the last host of a cluster is released without its peers, and a returning coordinator cannot take it back',
+  async () => {
+    await using scene = await openScene(3);
+    const [h1, h2, h3] = threeOf(scene);
+    const made = await plan(scene, h1, '--discard-current');
+    await flags.waitsOnNewData(h3).set();
+    runUnwatched(scene, h1, made);
+    await untilPhase(scene, h1, made, 'verifying');
+    for (const host of [h1, h3]) await scene.lab.stopAgent(host, 'SIGKILL');
 
-  const released = await scene.lab.json<Released>(h2, 'restore', 'release', '--yes');
-  expect(released.release).toMatchObject({ data: { holds: 'new' }, etcd: 'keeps running' });
-  await expectReleased(scene, h2, made.decided.operation);
+    const released = await scene.lab.json<Released>(h2, 'restore', 'release', '--yes');
+    expect(released.release).toMatchObject({ data: { holds: 'new' }, etcd: 'keeps running' });
+    await expectReleased(scene, h2, made.decided.operation);
 
-  await flags.waitsOnNewData(h3).clear();
-  for (const host of [h1, h3]) await scene.lab.startAgent(host);
-  // The coordinator continues with the majority that is left.
-  for (const host of [h1, h3]) await untilPhase(scene, host, made, 'finished');
-  await expectReleased(scene, h2, made.decided.operation);
-  await scene.lab.untilHealthy();
-  expect(await clusterIdAt(scene, h2)).toBe(await clusterIdAt(scene, h1));
-});
+    await flags.waitsOnNewData(h3).clear();
+    for (const host of [h1, h3]) await scene.lab.startAgent(host);
+    // The coordinator continues with the majority that is left.
+    for (const host of [h1, h3]) await untilPhase(scene, host, made, 'finished');
+    await expectReleased(scene, h2, made.decided.operation);
+    await scene.lab.untilHealthy();
+    expect(await clusterIdAt(scene, h2)).toBe(await clusterIdAt(scene, h1));
+  },
+);
 
 variant('a host with an unreadable journal is released, also after a restart of the agent', async () => {
   await using scene = await openScene(1);
@@ -171,36 +174,39 @@ async function expectCompletable(scene: Scene, host: LabHost, operation: string)
   await lab.untilHealthy();
 }
 
-test('etcd stays stopped on half swapped data, and starts after the old data was moved back by hand', async () => {
-  await using scene = await openScene(1, { LIFEBOAT_CRASH_AT: 'after committing/set-aside-member/done' });
-  const { lab } = scene;
-  const host = lab.host(0);
-  const held = await contentsOf(scene, host);
-  const made = await plan(scene, host, '--discard-current');
-  const { operation } = made.decided;
-  runUnwatched(scene, host, made);
-  const [member, before] = ['member', `member.before-${operation}`].map((name) => join(host.dataDir, name));
-  await expect.poll(() => lab.ask(host, 'status', {}).catch(() => undefined), PATIENT).toBeUndefined();
-  await damageJournal(host, operation);
-  await lab.startAgent(host);
+variant(
+  'etcd stays stopped on half swapped data, and starts after the old data was moved back by hand',
+  async () => {
+    await using scene = await openScene(1, { LIFEBOAT_CRASH_AT: 'after committing/set-aside-member/done' });
+    const { lab } = scene;
+    const host = lab.host(0);
+    const held = await contentsOf(scene, host);
+    const made = await plan(scene, host, '--discard-current');
+    const { operation } = made.decided;
+    runUnwatched(scene, host, made);
+    const [member, before] = ['member', `member.before-${operation}`].map((name) => join(host.dataDir, name));
+    await expect.poll(() => lab.ask(host, 'status', {}).catch(() => undefined), PATIENT).toBeUndefined();
+    await damageJournal(host, operation);
+    await lab.startAgent(host);
 
-  const { exitCode, stdout, stderr } = await lab.cli(host, 'restore', 'release', '--yes');
+    const { exitCode, stdout, stderr } = await lab.cli(host, 'restore', 'release', '--yes');
 
-  expect(exitCode).toBe(0);
-  expect(stderr).toContain(`kept      ${before}: the data from before the operation`);
-  expect(stdout).toContain(`etcd      stays stopped: ${member} has no complete data`);
-  expect(stdout).toContain(
-    `# if the cluster has quorum on the other hosts\n  ${advised(host, 'lifeboat member rejoin')}\n`,
-  );
-  expect(await lab.etcdPid(host)).toBe(0);
-  const move = `cd ${host.dataDir} && mv member.before-${operation} member`;
-  const [next = ''] = (await viewAt(scene, host, operation))?.next ?? [];
-  expect(next).toMatch(`${move} && lifeboat restore release ${operation}  # returns`);
-  await rename(before ?? '', member ?? '');
-  await lab.json(host, 'restore', 'release', operation, '--yes');
-  await lab.untilHealthy();
-  expect(await contentsOf(scene, host)).toEqual(held);
-});
+    expect(exitCode).toBe(0);
+    expect(stderr).toContain(`kept      ${before}: the data from before the operation`);
+    expect(stdout).toContain(`etcd      stays stopped: ${member} has no complete data`);
+    expect(stdout).toContain(
+      `# if the cluster has quorum on the other hosts\n  ${advised(host, 'lifeboat member rejoin')}\n`,
+    );
+    expect(await lab.etcdPid(host)).toBe(0);
+    const move = `cd ${host.dataDir} && mv member.before-${operation} member`;
+    const [next = ''] = (await viewAt(scene, host, operation))?.next ?? [];
+    expect(next).toMatch(`${move} && lifeboat restore release ${operation}  # returns`);
+    await rename(before ?? '', member ?? '');
+    await lab.json(host, 'restore', 'release', operation, '--yes');
+    await lab.untilHealthy();
+    expect(await contentsOf(scene, host)).toEqual(held);
+  },
+);
 
 variant('a host on which a rename always fails is released, and keeps all data', async () => {
   await using scene = await openScene(1);
@@ -221,7 +227,7 @@ variant('a host on which a rename always fails is released, and keeps all data',
   await expect.poll(async () => (await scene.lab.ask(host, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
 });
 
-test('a rejoin that cannot end is given up, and can be repeated later', async () => {
+variant('a rejoin that cannot end is given up, and can be repeated later', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const { lab } = scene;
   const [h1, h2, h3] = threeOf(scene);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { expectedRevision } from '../../../src/recovery/restore/expected-cluster.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
   contentsOf,
@@ -66,50 +67,56 @@ test('a watch from before the disaster is told "compacted", and takes no old val
   expect(expectedRevision(again.decided)).toBe(revision + writtenSince + STEP);
 });
 
-test('after several restores of one snapshot, each adds one step, and the loss is what clients wrote', async () => {
-  await using scene = await openHealthyScene({ hosts: 1 });
-  const h1 = scene.lab.host(0);
-  await putColours(scene, h1, 'red');
-  const { id, revision } = await save(scene, h1);
-  const flags = ['--snapshot', id, '--no-test-restore'];
-  for (const steps of [1, 2]) {
-    await run(scene, h1, await plan(scene, h1, '--discard-current', ...flags));
-    expect(await revisionOf(scene, h1)).toBe(revision + steps * STEP);
-  }
-  await putColours(scene, h1, 'green', 'yellow', 'blue');
+variant(
+  'after several restores of one snapshot, each adds one step, and the loss is what clients wrote',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 1 });
+    const h1 = scene.lab.host(0);
+    await putColours(scene, h1, 'red');
+    const { id, revision } = await save(scene, h1);
+    const flags = ['--snapshot', id, '--no-test-restore'];
+    for (const steps of [1, 2]) {
+      await run(scene, h1, await plan(scene, h1, '--discard-current', ...flags));
+      expect(await revisionOf(scene, h1)).toBe(revision + steps * STEP);
+    }
+    await putColours(scene, h1, 'green', 'yellow', 'blue');
 
-  const made = await plan(scene, h1, '--discard-current', ...flags);
+    const made = await plan(scene, h1, '--discard-current', ...flags);
 
-  const { decided, measured } = made;
-  expect(measured.lostRevisions).toBe(3);
-  expect((await run(scene, h1, made)).view).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
-  expect(expectedRevision(decided)).toBe(revision + 3 * STEP + 3);
-});
+    const { decided, measured } = made;
+    expect(measured.lostRevisions).toBe(3);
+    expect((await run(scene, h1, made)).view).toMatchObject({ lostRevisions: 3, lostAtMost: 3 });
+    expect(expectedRevision(decided)).toBe(revision + 3 * STEP + 3);
+  },
+);
 
-test('without the raise a watch goes on as if nothing had happened, and misses what was written', async () => {
-  await using scene = await openHealthyScene({ hosts: 1 });
-  const h1 = scene.lab.host(0);
-  await using watch = new ResumingWatch(h1.clientUrl, 'colour');
-  const namespace = '{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"default"}}';
-  await scene.lab.ctl(h1, 'put', '/registry/namespaces/default', namespace);
-  await scene.lab.ctl(h1, 'put', '/registry/masterleases/10.0.0.7', '');
-  await putColours(scene, h1, 'red');
-  await save(scene, h1);
-  await putColours(scene, h1, 'green', 'yellow');
-  await expect.poll(() => watch.values, PATIENT).toEqual(['red', 'green', 'yellow']);
+variant(
+  'without the raise a watch goes on as if nothing had happened, and misses what was written',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 1 });
+    const h1 = scene.lab.host(0);
+    await using watch = new ResumingWatch(h1.clientUrl, 'colour');
+    const namespace = '{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"default"}}';
+    await scene.lab.ctl(h1, 'put', '/registry/namespaces/default', namespace);
+    await scene.lab.ctl(h1, 'put', '/registry/masterleases/10.0.0.7', '');
+    await putColours(scene, h1, 'red');
+    await save(scene, h1);
+    await putColours(scene, h1, 'green', 'yellow');
+    await expect.poll(() => watch.values, PATIENT).toEqual(['red', 'green', 'yellow']);
 
-  const made = await plan(scene, h1, '--discard-current', '--no-bump-revision');
-  expect((await run(scene, h1, made)).exitCode).toBe(0);
-  expect(made.decided.revisions).toEqual({ action: 'keep' });
-  expect(made.measured.warnings.join()).toContain('Restart clients with watches and caches');
-  expect(made.measured.warnings.join()).toMatch(
-    /from Kubernetes.*last seen at 10\.0\.0\.7.*your task.*systemctl restart kubelet/,
-  );
+    const made = await plan(scene, h1, '--discard-current', '--no-bump-revision');
+    expect((await run(scene, h1, made)).exitCode).toBe(0);
+    expect(made.decided.revisions).toEqual({ action: 'keep' });
+    expect(made.measured.warnings.join()).toContain('Restart clients with watches and caches');
+    expect(made.measured.warnings.join()).toMatch(
+      /from Kubernetes.*last seen at 10\.0\.0\.7.*your task.*systemctl restart kubelet/,
+    );
 
-  await putColours(scene, h1, 'blue', 'black', 'white');
-  await expect.poll(() => watch.values, PATIENT).toEqual(['red', 'green', 'yellow', 'white']);
-  expect(watch.compactedAt).toBeUndefined();
-});
+    await putColours(scene, h1, 'blue', 'black', 'white');
+    await expect.poll(() => watch.values, PATIENT).toEqual(['red', 'green', 'yellow', 'white']);
+    expect(watch.compactedAt).toBeUndefined();
+  },
+);
 
 test('the operator says by how much, also for a copy without a hash that was compacted', async () => {
   await using scene = await openHealthyScene({ hosts: 1 });

@@ -109,7 +109,7 @@ const byScripts: NonNullable<LabOptions['configure']> = (config, { directory, da
   };
 };
 
-test('hosts that never ran a cluster are given one from a file that was made elsewhere', async () => {
+variant('hosts that never ran a cluster are given one from a file that was made elsewhere', async () => {
   await using elsewhere = await startEtcd();
   await elsewhere.ctl('put', 'made', 'elsewhere');
   await using scene = await openScene({ hosts: 3, configure: byScripts });

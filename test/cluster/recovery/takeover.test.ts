@@ -104,27 +104,30 @@ test('a restore whose coordinator vanishes before the decision is taken over by 
   await expectContentsEverywhere(scene, held);
 });
 
-test('a restore whose coordinator vanishes at the gate is taken over and accepted without it, and the host joins when it is back', async () => {
-  await using scene = await openScene(0);
-  const [h1, , h3] = threeOf(scene);
-  const held = await contentsOf(scene, h1);
-  const oldId = (await clusterIdAt(scene, h1)) ?? '';
-  const made = await leaveAtTheGate(scene);
+variant(
+  'a restore whose coordinator vanishes at the gate is taken over and accepted without it, and the host joins when it is back',
+  async () => {
+    await using scene = await openScene(0);
+    const [h1, , h3] = threeOf(scene);
+    const held = await contentsOf(scene, h1);
+    const oldId = (await clusterIdAt(scene, h1)) ?? '';
+    const made = await leaveAtTheGate(scene);
 
-  const takeover = steer(scene, h3, await offered(scene, h3, made, 'takeover'));
-  const accept = await offered(scene, h3, made, 'accept');
-  expect(accept).toEqual(['restore', 'accept', made.decided.operation, '--without', 'h1']);
-  const accepted = await steer(scene, h3, accept);
+    const takeover = steer(scene, h3, await offered(scene, h3, made, 'takeover'));
+    const accept = await offered(scene, h3, made, 'accept');
+    expect(accept).toEqual(['restore', 'accept', made.decided.operation, '--without', 'h1']);
+    const accepted = await steer(scene, h3, accept);
 
-  expect(accepted).toMatchObject({ exitCode: 0, view: { phase: 'finished', without: ['h1'], epoch: 2 } });
-  expect((await takeover).view).toMatchObject({ phase: 'finished', coordinator: 'h3' });
-  await scene.lab.startAgent(h1);
-  await expectPhaseEverywhere(scene, made, 'finished');
-  await scene.lab.untilHealthy();
-  await expectContentsEverywhere(scene, held);
-  await expectNewCluster(scene, made, oldId);
-  await expectTidy(scene);
-});
+    expect(accepted).toMatchObject({ exitCode: 0, view: { phase: 'finished', without: ['h1'], epoch: 2 } });
+    expect((await takeover).view).toMatchObject({ phase: 'finished', coordinator: 'h3' });
+    await scene.lab.startAgent(h1);
+    await expectPhaseEverywhere(scene, made, 'finished');
+    await scene.lab.untilHealthy();
+    await expectContentsEverywhere(scene, held);
+    await expectNewCluster(scene, made, oldId);
+    await expectTidy(scene);
+  },
+);
 
 variant(
   'a restore whose coordinator vanishes at the gate is taken over and rolled back without it, and the host follows when it is back',

@@ -134,27 +134,30 @@ variant(
   },
 );
 
-test('a new cluster of wiped hosts does not replace the data of the third member, which is stopped', async () => {
-  await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 3000);
-  await killForGood(scene);
-  for (const host of [h1, h2]) {
-    await rm(join(host.dataDir, 'member'), { recursive: true });
-    await flags.refusesOldData(host).clear();
-  }
-  await Promise.all(
-    [h1, h2].map((host) => lab.ask(host, 'member.start', { newCluster: true, requestedBy: 'test' })),
-  );
-  await expect.poll(async () => (await lab.ask(h1, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
+variant(
+  'a new cluster of wiped hosts does not replace the data of the third member, which is stopped',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3, etcdProgram: etcdThatMayFail });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, 3000);
+    await killForGood(scene);
+    for (const host of [h1, h2]) {
+      await rm(join(host.dataDir, 'member'), { recursive: true });
+      await flags.refusesOldData(host).clear();
+    }
+    await Promise.all(
+      [h1, h2].map((host) => lab.ask(host, 'member.start', { newCluster: true, requestedBy: 'test' })),
+    );
+    await expect.poll(async () => (await lab.ask(h1, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
 
-  const { exitCode, stderr } = await lab.cli(h1, 'restore', 'plan');
-  expect(exitCode).toBe(3);
-  expect(stderr).toMatch(/it is at revision 1, but the stopped member of h3 has revision \d+ of the same/);
-  expect(stderr).toContain(advised(h1, 'lifeboat restore plan --discard-current --from-member h3'));
-  expect(stderr).not.toContain('member rejoin');
-  const rejoined = await lab.cli(h3, 'member', 'rejoin');
-  expect(rejoined).toMatchObject({ exitCode: 3 });
-  expect(rejoined.stderr).toMatch(/this host has revision \d+ .* the running members have only 1\b/);
-});
+    const { exitCode, stderr } = await lab.cli(h1, 'restore', 'plan');
+    expect(exitCode).toBe(3);
+    expect(stderr).toMatch(/it is at revision 1, but the stopped member of h3 has revision \d+ of the same/);
+    expect(stderr).toContain(advised(h1, 'lifeboat restore plan --discard-current --from-member h3'));
+    expect(stderr).not.toContain('member rejoin');
+    const rejoined = await lab.cli(h3, 'member', 'rejoin');
+    expect(rejoined).toMatchObject({ exitCode: 3 });
+    expect(rejoined.stderr).toMatch(/this host has revision \d+ .* the running members have only 1\b/);
+  },
+);

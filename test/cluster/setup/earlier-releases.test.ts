@@ -9,7 +9,7 @@ import { buildRelease, programIn } from '../../../tools/release/build-release.ts
 import { recordedReleases } from '../../../tools/release/recorded-releases.ts';
 import { untilLinked } from '../../../tools/release/use-cluster.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../../support/all-cases.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
 import { lifeboat } from '../../support/lifeboat-command.ts';
@@ -65,24 +65,27 @@ async function restart({ lab }: Scene, host: LabHost): Promise<void> {
   await lab.startAgent(host);
 }
 
-test('after --force-new-cluster, a point has none of the lost writes that agents of 0.2.0 stored', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 3,
-    program: hostsWith('9e1c9d9', ['h1']).program,
-    overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
-  });
-  const { lab } = scene;
-  const [h1] = threeOf(scene);
-  await forceLaggingMember(scene);
-  await expect
-    .poll(async () => (await lab.ask(h1, 'status', {})).peers, PATIENT)
-    .toMatchObject([{ state: 'connected' }, { state: 'connected' }]);
-  await expect.poll(() => lab.ctl(h1, 'put', '/newer', '1'), PATIENT).toBe('OK');
+variant(
+  'after --force-new-cluster, a point has none of the lost writes that agents of 0.2.0 stored',
+  async () => {
+    await using scene = await openHealthyScene({
+      hosts: 3,
+      program: hostsWith('9e1c9d9', ['h1']).program,
+      overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
+    });
+    const { lab } = scene;
+    const [h1] = threeOf(scene);
+    await forceLaggingMember(scene);
+    await expect
+      .poll(async () => (await lab.ask(h1, 'status', {})).peers, PATIENT)
+      .toMatchObject([{ state: 'connected' }, { state: 'connected' }]);
+    await expect.poll(() => lab.ctl(h1, 'put', '/newer', '1'), PATIENT).toBe('OK');
 
-  const { manifest } = await lab.ask(h1, 'snapshot.point', { point: { by: 'now' }, identities: [] });
+    const { manifest } = await lab.ask(h1, 'snapshot.point', { point: { by: 'now' }, identities: [] });
 
-  expect(manifest.keyCount).toBe((await contentsOf(scene, h1)).length);
-});
+    expect(manifest.keyCount).toBe((await contentsOf(scene, h1)).length);
+  },
+);
 
 test.each(PEERS)(
   'agents of %s and of this release restore together, with either as the coordinator',
