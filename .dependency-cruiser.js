@@ -146,7 +146,7 @@ const PURE = {
   'backup/points': ['choose-point', 'compare-replayed', 'plan-proof', 'point-bases', 'point-manifest'],
   'cli/changes': ['count-activity', 'find-bursts', 'find-deletions', 'way-back'],
   'host/config': ['find-kit-gap'],
-  'recovery/sources': ['choose-source', 'find-unread'],
+  'recovery/sources': ['choose-source', 'choose-survivor', 'find-unread'],
   'recovery/rejoin': ['assess-etcd', 'decide-join', 'lost-hosts', 'may-add-member'],
   'recovery/release': ['decide-release'],
   'recovery/keys': ['decide-key', 'snapshot-problems', 'compare-history', 'planned-writes', 'selection'],

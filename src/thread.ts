@@ -1,5 +1,6 @@
 import { LEASE_JOBS } from './backup/changes/find-revived-keys.ts';
 import { CHANGE_JOBS } from './backup/changes/read-changes.ts';
+import { PROOF_JOBS } from './backup/points/wrong-keys.ts';
 import { COPY_JOBS } from './backup/take/copy-state.ts';
 import { FILE_JOBS } from './base/files/copy-in-thread.ts';
 import { serveThreadJob } from './base/threads/serve-thread-job.ts';
@@ -15,6 +16,7 @@ serveThreadJob(
     ...API_SERVER_JOBS,
     ...CHANGE_JOBS,
     ...LEASE_JOBS,
+    ...PROOF_JOBS,
     ...REPLAY_JOBS,
   },
   async () => (await import('./backup/catalog/verification-jobs.ts')).VERIFICATION_JOBS,

@@ -277,6 +277,16 @@ groups:
           description: 'Clients get different answers from different members. `lifeboat status --all` names the member, and prints the commands that replace its data.'
           runbook_url: docs/monitoring.md#lifeboatmembersdisagree
 
+      - alert: LifeboatRestoreDiffers
+        expr: etcd_lifeboat_problem{problem="restore-differs"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The agent on {{ $labels.instance }} found wrong values in the restored data'
+          description: 'Clients can read values that nobody wrote. `lifeboat status` names the keys, and prints the command that corrects them.'
+          runbook_url: docs/monitoring.md#lifeboatrestorediffers
+
       - alert: LifeboatClusterForked
         expr: etcd_lifeboat_problem{problem=~"fork|two-clusters"} == 1
         for: 2m

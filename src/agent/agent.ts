@@ -5,9 +5,11 @@ import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
 import { leaseMethods } from '../recovery/restore/ended-leases.ts';
+import { RestoreProofs } from '../recovery/sources/restore-proofs.ts';
 import { withoutStraySnapshots } from '../recovery/start-guard/own-stray.ts';
 import { RegularBackupCheck } from './background/check-backups.ts';
 import { followLog } from './background/follow-log.ts';
+import { proveRestores } from './background/prove-restores.ts';
 import { watchCluster } from './background/record-members.ts';
 import { repeatWrite } from './background/repeat-write.ts';
 import { scheduleSnapshots } from './background/scheduled-snapshots.ts';
@@ -130,6 +132,7 @@ async function open(
     ...offsiteMethods(parts),
     ...logUploadMethods(parts),
   });
+  opened.repeat(proveRestores(parts, points));
   const control = await openControl(options, { parts, points }, opened);
   const monitoring = await openMonitoring(parts, verifyStateWritable);
   opened.onClose('monitoring', () => monitoring.close());
@@ -202,6 +205,9 @@ async function openServices(
   opened.repeat(repeatWrite('the record of snapshots', opening.activity));
   const started = { ...opening, logUploads: openLogUploads({ ...base, ...opening }, options, opened) };
   opened.repeat(watchCluster({ ...base, config }));
+  // Retention must not remove the files of a proof that a restart has interrupted.
+  const proofs = new RestoreProofs({ ...base, log });
+  await proofs.read();
   const following = { ...base, ...started, points: pointContextOf(options, base) };
   const ofLog = { ...followLog(following, opened), backupCheck: new RegularBackupCheck(following) };
   opened.repeat(ofLog.backupCheck.job);
@@ -223,6 +229,7 @@ async function openServices(
     ...base,
     ...started,
     ...ofLog,
+    proofs,
     schedule,
     testRestoreSchedule,
     monitor,

@@ -5,6 +5,7 @@ import { atRisk, coveredList, recoveryVerdict } from './log-status.ts';
 import { operationView } from './operation-view.ts';
 import { problem } from './problem.ts';
 import { proposal } from './restore-plan.ts';
+import { restoreProof } from './restore-proof.ts';
 import { activity, timeline } from './timeline.ts';
 
 /** Result of `host.summary`: what a person wants to know first about one host. */
@@ -37,6 +38,8 @@ export const hostSummary = z.object({
   atRisk: atRisk.optional(),
   /** Missing from agents of earlier releases. */
   recovery: recoveryVerdict.optional(),
+  /** Only on the host whose database a restore took. Missing while it is among the problems. */
+  proof: restoreProof.optional(),
   /** From the log on this host. */
   covered: coveredList.optional(),
   /** The snapshots that this host took, by hour and day. */

@@ -31,6 +31,7 @@ import { problem } from './problem.ts';
 import { takeoverOrder } from './restore-journal.ts';
 import { operatorRequest } from './restore-messages.ts';
 import { restorePlan, undoPlan } from './restore-plan.ts';
+import { restoreProof } from './restore-proof.ts';
 import { runningMember } from './running-member.ts';
 import { snapshotManifest } from './snapshot-manifest.ts';
 import {
@@ -156,6 +157,8 @@ export const agentStatus = z.object({
   /** What would be lost if all disks failed now, as far as this host knows. */
   atRisk: atRisk.optional(),
   recovery: recoveryVerdict.optional(),
+  /** Only on the host whose database a restore took. */
+  proof: restoreProof.optional(),
   /** Missing without `snapshots.log`. */
   log: logStatus.optional(),
   schedule: scheduleStatus.optional(),

@@ -5,6 +5,7 @@ import { limitedRecord } from './limited-record.ts';
 import { atRisk, backupFindings, logStatus } from './log-status.ts';
 import { disagreement, memberDisputes } from './member-agreement.ts';
 import { storeFindings } from './offsite/store-claim.ts';
+import { restoreProof } from './restore-proof.ts';
 
 const path = z.string().max(4096);
 const text = z.string().max(8192);
@@ -86,6 +87,8 @@ export const hostVitals = z.object({
   offsite: storeFindings.optional(),
   atRisk: atRisk.optional(),
   backups: backupFindings.optional(),
+  /** Only on the host whose database a restore took. */
+  proof: restoreProof.optional(),
   /** Missing without `snapshots.log`. */
   log: logStatus.optional(),
 });

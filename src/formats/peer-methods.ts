@@ -31,7 +31,7 @@ import { agentList } from './new-host.ts';
 import { storedLogExchange } from './offsite/log-upload.ts';
 import { claimExchange } from './offsite/store-claim.ts';
 import { operationView } from './operation-view.ts';
-import { memberEndRequest } from './point.ts';
+import { memberEndRequest, survivorRequest } from './point.ts';
 import {
   advanceRequest,
   controlPlaneState,
@@ -96,6 +96,8 @@ export const PEER_METHODS = {
   'member.hash': { since: 2, params: hashScope, result: hashAnswer },
   'member.known': { since: 1, params: knownMemberRequest, result: knownMemberAnswer },
   'member.links': { since: 2, params: nothing, result: memberLinks },
+  /** Stores the database of the member, with all later entries, as a point on its host. */
+  'member.point': { since: 4, params: survivorRequest, result: snapshotManifest },
   'member.promote': { since: 0, params: memberChangeRequest, result: nothing },
   'member.remove': { since: 0, params: memberChangeRequest, result: nothing },
   /** The revision of the member after an entry. */

@@ -6,6 +6,9 @@ import type { SnapshotManifest } from './snapshot-manifest.ts';
  */
 export const MADE_FOR_POINT = 'made for a point in time: ';
 
+/** Follows `MADE_FOR_POINT` if the base is the database of a member. Never change it. */
+export const FROM_DATABASE = 'the database of ';
+
 type Verified = Pick<SnapshotManifest, 'verifications'>;
 
 /** Whether an agent made the snapshot from older data. It then says nothing about the cluster of today. */

@@ -33,6 +33,8 @@ export const reachedPoint = z.object({
   /** The source of the point, for example `snapshot ID and the log up to entry 120`. */
   madeFrom: z.string(),
   history: historyId.optional(),
+  /** The agent from whose member's database the point is. Its host proves the values after a restore. */
+  member: agentName.optional(),
   /** How the point was checked. `clock` names the agent whose marks gave the time. */
   check: replayCheck.extend({ clock: agentName.optional(), summary: z.string() }).optional(),
   /** The writes too near the time to be placed. The point lacks them, and `revision` has them. */
@@ -59,11 +61,21 @@ export const POINT_METHOD = {
   }),
 } as const;
 
+/** A snapshot, and the hosts that have it. None if only the store has it. */
+export const heldSnapshot = z.object({ base: snapshotManifest, holders: z.array(agentName).max(64) });
+export type HeldSnapshot = z.infer<typeof heldSnapshot>;
+
+/** The last entry that is known to be committed. The log of a member must not have another one. */
+const joint = z.object({ index: z.int().positive(), digest: z.string().max(64) });
+export type Joint = z.infer<typeof joint>;
+
 /** Parameters of `log.replay`, which stores the end of the member's own log as a snapshot on its host. */
-export const memberEndRequest = z.object({
-  base: snapshotManifest,
-  holders: z.array(agentName).max(64),
-  /** The last entry that is known to be committed. The log of the member must have it. */
-  joint: z.object({ index: z.int().positive(), digest: z.string().max(64) }).optional(),
-});
+export const memberEndRequest = heldSnapshot.extend({ joint: joint.optional() });
 export type MemberEndRequest = z.infer<typeof memberEndRequest>;
+
+/** Parameters of `member.point`. The proof begins with one of `bases`, of which the last is the newest. */
+export const survivorRequest = z.object({
+  bases: z.array(heldSnapshot).min(1).max(2),
+  joint: joint.optional(),
+});
+export type SurvivorRequest = z.infer<typeof survivorRequest>;

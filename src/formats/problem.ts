@@ -7,6 +7,7 @@ export const PROBLEM_IDS = [
   'alarm-nospace',
   'quota-full',
   'members-disagree',
+  'restore-differs',
   'fork',
   'two-clusters',
   'history-ended',
@@ -50,6 +51,8 @@ export const problem = z.object({
   title: z.string(),
   /** The finding, with its values. */
   found: z.string(),
+  /** The keys that it is about. The web page does not get them. */
+  keys: z.array(z.string()).optional(),
   /** The hosts that report it. */
   hosts: z.array(agentName),
   /** The repair, in order. */

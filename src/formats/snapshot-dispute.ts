@@ -6,6 +6,9 @@ import type { SnapshotManifest } from './snapshot-manifest.ts';
  */
 const CONTRADICTED = 'other members contradict it: ';
 
+/** The text of the verification that records an equal hash of other members. Never change it. */
+export const CONFIRMED = 'other members have the same HashKV';
+
 type Disputable = Pick<SnapshotManifest, 'verifications' | 'alarms' | 'memberId'>;
 
 /**
@@ -40,4 +43,9 @@ export function withContradiction(
   const { found, at } = contradiction;
   const grade = manifest.hasTrailer ? 'hashed' : 'raw';
   return { ...manifest, verifications: [...others, { grade, at, by: CONTRADICTED + found }] };
+}
+
+/** Whether other members had the same keys when the snapshot was taken. */
+export function isConfirmed({ verifications }: Pick<Disputable, 'verifications'>): boolean {
+  return verifications.some(({ by }) => by === CONFIRMED);
 }

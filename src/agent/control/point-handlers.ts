@@ -6,6 +6,8 @@ import { surveyHosts } from '../../recovery/restore/plan-operation.ts';
 import { replayOwnLog } from '../../recovery/sources/member-end.ts';
 import { bringHere } from '../../recovery/sources/point-survey.ts';
 import { adviceForStore, reachPoint } from '../../recovery/sources/reach-point.ts';
+import type { SourceTask } from '../../recovery/sources/source-task.ts';
+import { storeOwnDatabase } from '../../recovery/sources/survivor-point.ts';
 import { viewStore, type StoreView } from '../../recovery/sources/view-store.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -40,21 +42,18 @@ export function pointHandlers(
   };
 }
 
-/** The method for a peer that needs the end of this member's log. */
-export function pointMethods(parts: AgentParts, points: PointContext): Pick<PeerHandlers, 'log.replay'> {
+/** The methods for a peer that needs the data of this host's member. */
+export function pointMethods(
+  parts: AgentParts,
+  points: PointContext,
+): Pick<PeerHandlers, 'log.replay' | 'member.point'> {
+  const taskWith = (signal: AbortSignal): SourceTask => {
+    refuseDuringRestore(parts);
+    return { ...sourcesOf(parts), points, identities: [], without: [], onProgress: () => undefined, signal };
+  };
   return {
-    'log.replay': async (_peer, request, signal) => {
-      refuseDuringRestore(parts);
-      const task = {
-        ...sourcesOf(parts),
-        points,
-        identities: [],
-        without: [],
-        onProgress: () => undefined,
-        signal,
-      };
-      return await replayOwnLog(task, request);
-    },
+    'log.replay': async (_peer, request, signal) => await replayOwnLog(taskWith(signal), request),
+    'member.point': async (_peer, request, signal) => await storeOwnDatabase(taskWith(signal), request),
   };
 }
 

@@ -3,6 +3,7 @@ import { memoize } from '../../base/memoize.ts';
 import { repeat } from '../../base/repeat.ts';
 import { withTimeLimit } from '../../base/time-limit.ts';
 import { withinTime } from '../../base/within-time.ts';
+import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { ReadinessCheck } from '../../formats/control.ts';
 import type { MonitoringView } from '../http/monitoring-request.ts';
 import { openMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
@@ -43,7 +44,7 @@ export async function openMonitoring(
   if (listener === undefined) return { close: () => Promise.resolve() };
   const closing = new AbortController();
   const watch = new ClusterWatch({
-    readStatus: (signal) => readClusterStatus(parts, signal),
+    readStatus: async (signal) => withoutKeys(await readClusterStatus(parts, signal)),
     readFingerprints: (signal) => readFingerprints(parts, signal),
     readOperation: (signal) => readOperation(parts, signal),
     onOperation: (changed) => parts.operations.onChange(changed),
@@ -76,6 +77,11 @@ export async function openMonitoring(
       await server?.close();
     },
   };
+}
+
+/** The page has no login. */
+function withoutKeys({ problems, ...status }: ClusterStatus): ClusterStatus {
+  return { ...status, ...(problems && { problems: problems.map(({ keys: _, ...problem }) => problem) }) };
 }
 
 function probesOf(

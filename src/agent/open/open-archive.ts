@@ -42,6 +42,7 @@ function openPieces(
     windowMs: settings.windowHours * 3_600_000,
     maxSizeBytes: settings.maxSizeMiB * 1024 * 1024,
     bases: async () => localBasesOf(await catalog.list()),
+    isInUse: (id) => catalog.isInUse(id),
     snapshots: () => catalog.list(),
     recoveryBytes: async () => recoveryBytesOf((await catalog.newestVerified())?.sizeBytes ?? 0),
     lineage: () => history.record,

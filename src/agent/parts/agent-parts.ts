@@ -36,6 +36,7 @@ import type { TestRestores } from '../../recovery/test-restore/test-restores.ts'
 import type { ConfigInForce } from '../reload/config-in-force.ts';
 import type { ActivityLog } from './activity-log.ts';
 import type { HistoryWatch } from '../../health/forks/history-watch.ts';
+import type { RestoreProofs } from '../../recovery/sources/restore-proofs.ts';
 import type { ListenerState, Monitor } from './monitor-facts.ts';
 
 /** The check of the files that a recovery needs. */
@@ -106,6 +107,7 @@ export interface AgentParts {
   /** The log in the off-site store. `undefined` without a store, or without `snapshots.log`. */
   readonly logUploads: LogUploads | undefined;
   readonly backupCheck: BackupCheck;
+  readonly proofs: RestoreProofs;
   readonly schedule: Schedule | undefined;
   /** The schedule of the test restores. */
   readonly testRestoreSchedule: Schedule | undefined;

@@ -12,6 +12,7 @@ const RECORDED = new Set<PeerMethod>([
   'log.replay',
   'member.add',
   'member.copy',
+  'member.point',
   'member.promote',
   'member.remove',
   'snapshot.files',

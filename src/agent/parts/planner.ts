@@ -35,6 +35,7 @@ export function sourcesOf(parts: AgentParts): Sources {
     catchUp,
     planner: { ...planner(parts), localLog: parts.localLog },
     directories: parts.config.etcd,
+    memberName: parts.config.etcd.memberName,
     store: parts.offsite?.context,
   };
 }

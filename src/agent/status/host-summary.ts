@@ -27,6 +27,7 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
     ...protectionOf(vitals),
     recovery: status.recovery,
+    proof: vitals.proof?.repair === undefined ? vitals.proof : undefined,
     activity: [...parts.activity.periods],
     vitals,
   };

@@ -64,6 +64,7 @@ export async function readHost(
     atRisk: vitals.atRisk,
     recovery: judgeRecovery(vitals, problems, parts.offsite?.state.waiting?.problem),
     log: vitals.log,
+    proof: vitals.proof,
     ...schedulesStatus(parts),
     peers: peersStatus(parts),
     operations: operations.views().slice(0, 3),

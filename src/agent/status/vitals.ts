@@ -12,7 +12,20 @@ const AUDIT_TIMEOUT_MS = 1000;
 
 /** Collects the facts for `findProblems` from the parts of the agent. */
 export async function readOwnVitals(
-  { config, etcd, monitor, audit, agreement, revisions, fence, joins, offsite, history, clock }: AgentParts,
+  {
+    config,
+    etcd,
+    monitor,
+    audit,
+    agreement,
+    revisions,
+    fence,
+    joins,
+    offsite,
+    history,
+    proofs,
+    clock,
+  }: AgentParts,
   own: OwnMember,
   signal: AbortSignal,
 ): Promise<HostVitals> {
@@ -33,13 +46,15 @@ export async function readOwnVitals(
     fence: fenceStatusOf(fence.view, joins.unfinished),
   };
   const settings = config.snapshots.offsite;
-  const [vitals, protection] = await Promise.all([
+  const [vitals, protection, proof] = await Promise.all([
     readVitals(sources, own.reading, signal),
     monitor.protection(own),
+    proofs.read(),
   ]);
   return {
     ...vitals,
     ...protection,
+    proof,
     uncompared: uncomparedOf(history.record, revisions.equalIds, own),
     openHistories: history.openHistories,
     offsiteHashes: settings && offsiteHashes(settings),

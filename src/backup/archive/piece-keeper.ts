@@ -19,6 +19,7 @@ import type { StoredPieces } from './stored-pieces.ts';
 
 export interface KeeperOptions extends LogLimits {
   readonly bases: () => Promise<LocalBase[]>;
+  readonly isInUse?: (id: string) => boolean;
   readonly lineage: () => Pick<LineageRecord, 'generations' | 'histories'>;
   /** Returns the space that must stay free for etcd. */
   readonly reservedBytes: () => Promise<number>;
@@ -54,14 +55,14 @@ export class PieceKeeper {
 
   /** Returns which pieces and bases to keep now. Removes nothing. */
   async decide(known?: readonly LocalBase[]): Promise<PieceRetention> {
-    const { windowMs, maxSizeBytes, clock } = this.#options;
+    const { windowMs, maxSizeBytes, isInUse, clock } = this.#options;
     // The size limit leaves room for what the pieces grow between two cleanups.
     const limits = { windowMs, maxSizeBytes: maxSizeBytes - this.#stepBytes };
     const bases = known ?? (await this.#options.bases());
     const pieces = await this.#pieces.list();
     const newest = this.newest ?? chainsIn(pieces).at(-1)?.at(-1)?.name;
     const held = openHistories(this.#options.lineage().histories);
-    return decidePieceRetention({ ...limits, held, pieces, bases, newest, nowMs: clock.now() });
+    return decidePieceRetention({ ...limits, held, isInUse, pieces, bases, newest, nowMs: clock.now() });
   }
 
   makeDue(): void {

@@ -25,6 +25,8 @@ export interface RetentionFacts extends LogLimits {
   readonly newest: string | undefined;
   /** The histories whose end stays: the last base, and the pieces after it. */
   readonly held?: readonly EndedHistory[];
+  /** Whether a replay uses a base. The pieces after it stay, unless the log still continues them. */
+  readonly isInUse?: ((id: string) => boolean) | undefined;
   readonly nowMs: number;
 }
 
@@ -103,12 +105,14 @@ function stretchesIn(pieces: readonly PieceSummary[]): Stretch[] {
 function heldEndOf(chain: readonly PieceSummary[], facts: RetentionFacts): PieceSummary[] {
   const isHeld = (piece: PieceSummary): boolean =>
     (facts.held ?? []).some((ended) => compareHistories(piece, ended) === 'same');
-  if (!chain.some(isHeld)) return [];
-  const baseIndex = Math.max(
-    0,
-    ...stretchesOf(chain).flatMap((stretch) => basesIn(stretch, facts).map(({ index }) => index)),
+  const isGrowing = chain.some(({ name }) => name === facts.newest);
+  if (isGrowing && !chain.some(isHeld)) return [];
+  const bases = stretchesOf(chain).flatMap((stretch) => basesIn(stretch, facts));
+  const firstIndex = Math.min(
+    chain.some(isHeld) ? Math.max(0, ...bases.map(({ index }) => index)) : Infinity,
+    ...bases.filter(({ id }) => facts.isInUse?.(id)).map(({ index }) => index),
   );
-  return chain.filter(({ lastIndex }) => lastIndex >= baseIndex);
+  return chain.filter(({ lastIndex }) => lastIndex >= firstIndex);
 }
 
 function afterLastBase(stretch: Stretch, facts: RetentionFacts): PieceSummary[] {

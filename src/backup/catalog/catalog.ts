@@ -245,6 +245,10 @@ export class Catalog {
     return this.#readLocks.lock(id);
   }
 
+  isInUse(id: string): boolean {
+    return this.#readLocks.lockedIds().has(id);
+  }
+
   /** Creates an empty draft for a new snapshot. */
   async createDraft(): Promise<SnapshotDraft> {
     return await this.#snapshots.createDraft();
@@ -528,7 +532,7 @@ export class Catalog {
   async #removeUnused(ids: readonly string[]): Promise<string[]> {
     const removed: string[] = [];
     for (const id of ids) {
-      if (this.#readLocks.lockedIds().has(id)) continue;
+      if (this.isInUse(id)) continue;
       await this.#remove(id);
       removed.push(id);
     }

@@ -42,10 +42,23 @@ export function compareReplayed(
   expected: ComparedState,
   uncertain: Uncertain,
 ): string[] {
-  const differs = (what: string, valueOf: (state: ComparedState) => number): string[] =>
-    valueOf(replayed) === valueOf(expected)
-      ? []
-      : [`${what} is ${valueOf(replayed)}, expected ${valueOf(expected)}`];
+  const differs = comparing(replayed, expected);
+  return [
+    ...differs('the revision', ({ facts }) => facts.revision),
+    ...differs('the compacted revision', ({ facts }) => facts.compactRevision),
+    ...differs('the key count', ({ keyCount }) => keyCount),
+    // HashKV is ignored without live keys: it then covers what a compaction has yet to remove.
+    ...differs('HashKV', ({ keyCount, hashKv }) => (keyCount === 0 ? 0 : hashKv.hash)),
+    ...compareBesideKeys(replayed, expected, uncertain),
+  ];
+}
+
+/** Returns the differences in leases, users and roles. */
+export function compareBesideKeys(
+  replayed: ComparedState,
+  expected: ComparedState,
+  uncertain: Uncertain,
+): string[] {
   const lacking = (one: ComparedState, other: ComparedState): string[] => {
     const ids = new Set(one.leaseIds);
     return other.leaseIds.filter((id) => !ids.has(id) && !uncertain.leaseIds.has(id));
@@ -53,13 +66,15 @@ export function compareReplayed(
   const leases = lacking(replayed, expected).length + lacking(expected, replayed).length;
   const isSameAuth = uncertain.enablesAuth || replayed.facts.auth.digest === expected.facts.auth.digest;
   return [
-    ...differs('the revision', ({ facts }) => facts.revision),
-    ...differs('the compacted revision', ({ facts }) => facts.compactRevision),
-    ...differs('the key count', ({ keyCount }) => keyCount),
-    // HashKV is ignored without live keys: it then covers what a compaction has yet to remove.
-    ...differs('HashKV', ({ keyCount, hashKv }) => (keyCount === 0 ? 0 : hashKv.hash)),
     ...(leases === 0 ? [] : [`${leases} lease(s) differ`]),
-    ...differs('the auth revision', ({ facts }) => facts.auth.revision),
+    ...comparing(replayed, expected)('the auth revision', ({ facts }) => facts.auth.revision),
     ...(isSameAuth ? [] : ['users or roles differ']),
   ];
+}
+
+function comparing(replayed: ComparedState, expected: ComparedState) {
+  return (what: string, valueOf: (state: ComparedState) => number): string[] =>
+    valueOf(replayed) === valueOf(expected)
+      ? []
+      : [`${what} is ${valueOf(replayed)}, expected ${valueOf(expected)}`];
 }

@@ -13,13 +13,15 @@ interface FileToFinish {
   readonly expected?: Pick<SoundKeyspace, 'keyCount' | 'hashKv'> | undefined;
   readonly path: string;
   readonly baseBytes: number;
+  /** See `shrinkDatabase`. */
+  readonly isMemberFile?: boolean | undefined;
   readonly onProgress: OnPointProgress;
 }
 
 /** Verifies a written database, and appends its trailer. */
 export async function finishDatabase(
   context: PointContext,
-  { path, revision, expected, baseBytes, onProgress }: FileToFinish,
+  { path, revision, expected, onProgress, ...origin }: FileToFinish,
   signal: AbortSignal,
 ): Promise<Pick<MadePoint, 'sha256' | 'sizeBytes' | 'keyspace'>> {
   const { verifier, threadProgram, stallMs, clock } = context;
@@ -29,12 +31,12 @@ export async function finishDatabase(
   };
   const verify = async (wanted: FileToFinish['expected']): Promise<SoundKeyspace> => {
     const verification = await verifier.verifyKeyspace(path, { signal, onBytes: reporting('verifying') });
-    const sound = requireSound('the new snapshot', verification);
+    const sound = requireSound(origin.isMemberFile === true ? 'its copy' : 'the new snapshot', verification);
     requireExpected(sound, revision, wanted);
     return sound;
   };
   let keyspace = await verify(expected);
-  if (await shrinkDatabase(context, { path, keyspace, baseBytes }, signal)) keyspace = await verify(keyspace);
+  if (await shrinkDatabase(context, { ...origin, path, keyspace }, signal)) keyspace = await verify(keyspace);
   const hashing = { threadProgram, stallMs, clock, signal, onBytes: reporting('hashing'), isUrgent: true };
   const { sha256, sizeBytes } = await appendTrailer({ path, bodyBytes: keyspace.sizeBytes }, hashing);
   return { sha256, sizeBytes, keyspace };

@@ -24,6 +24,8 @@ export type PointToMake = {
   | {
       readonly runs: AsyncIterable<ReplayRun>;
       readonly target: ReplayTarget;
+      /** See `LogReplay`. */
+      readonly lastIndex?: number | undefined;
       /** Without it, the entries after the last checkpoint stay unchecked. */
       readonly runsAfter?: RunsAfter;
     }
@@ -32,12 +34,14 @@ export type PointToMake = {
 );
 
 /** A database without a trailer, and what is known about it. */
-interface Written extends Pick<
+export interface WrittenPoint extends Pick<
   MadePoint,
   'madeFrom' | 'atMs' | 'logEnd' | 'note' | 'replayCheck' | 'etcdVersion'
 > {
   readonly revision: number;
   readonly expected?: Pick<SoundKeyspace, 'keyCount' | 'hashKv'>;
+  /** The file is a copy of a member's own, not of a snapshot. */
+  readonly isMemberFile?: boolean;
 }
 
 /**
@@ -52,7 +56,6 @@ export async function makePointSnapshot(
   point: PointToMake,
   signal: AbortSignal,
 ): Promise<SnapshotManifest> {
-  const { catalog, agent, clock, log } = context;
   const { base, onProgress = () => undefined } = point;
   if (!isVerified(base))
     throw new AgentError(
@@ -65,22 +68,46 @@ export async function makePointSnapshot(
     unchecked: 'cutAt' in point ? undefined : 0,
   });
   if (known !== undefined) return known;
+  const writeTo = (to: string): Promise<WrittenPoint> => write(context, { ...point, onProgress }, to, signal);
+  return await storePoint(context, { base, write: writeTo, onProgress }, signal);
+}
+
+interface PointToStore {
+  /** The point gets its history, its member and its included files. */
+  readonly base: SnapshotManifest;
+  readonly write: (to: string) => Promise<WrittenPoint>;
+  readonly onProgress: OnPointProgress;
+}
+
+/**
+ * Verifies a database and stores it as a point, unless the same point is stored.
+ *
+ * @throws {AgentError} `REPLAY_MISMATCH`, `SNAPSHOT_DAMAGED`, and the errors of `write`. Nothing is stored then.
+ */
+export async function storePoint(
+  context: PointContext,
+  { base, write: writeTo, onProgress }: PointToStore,
+  signal: AbortSignal,
+): Promise<SnapshotManifest> {
+  const { catalog, agent, clock, log } = context;
   using _lock = catalog.use(base.id);
   const draft = await catalog.createDraft();
   try {
-    const { revision, expected, ...written } = await write(
-      context,
-      { ...point, onProgress },
-      draft.path,
-      signal,
-    );
+    const { revision, expected, isMemberFile, ...written } = await writeTo(draft.path);
     // Search for a stored point again, because the end of the log is known only after the replay.
     const stored = await findStored(context, base, {
       ...written,
       unchecked: written.replayCheck?.uncheckedEntries,
     });
     if (stored !== undefined) return stored;
-    const toFinish = { path: draft.path, revision, expected, baseBytes: base.sizeBytes, onProgress };
+    const toFinish = {
+      path: draft.path,
+      revision,
+      expected,
+      baseBytes: base.sizeBytes,
+      isMemberFile,
+      onProgress,
+    };
     const file = await finishDatabase(context, toFinish, signal);
     const manifest = pointManifest({
       ...written,
@@ -140,17 +167,17 @@ async function write(
   point: PointToMake & { readonly onProgress: OnPointProgress },
   to: string,
   signal: AbortSignal,
-): Promise<Written> {
+): Promise<WrittenPoint> {
   const { base, atMs, onProgress } = point;
   if ('cutAt' in point) {
     const revision = point.cutAt;
     const cut = await cutSnapshot(context, { base, revision, to, onProgress }, signal);
     return { ...cut, revision, atMs, madeFrom: cutText(base, revision) };
   }
-  const { target } = point;
+  const { target, lastIndex } = point;
   const recorded = { isFullyRecorded: base.history?.index !== undefined };
   const runs = noticingOldPieces(point.runs, recorded);
-  await using replayed = await replayLog(context, { base, runs, target, onProgress }, signal);
+  await using replayed = await replayLog(context, { base, runs, target, lastIndex, onProgress }, signal);
   const replayCheck = { ...(await countChecks(context, replayed, point.runsAfter, signal)), ...recorded };
   await rename(replayed.database, to);
   const { index, term, revision, committedRevision, etcdVersion } = replayed;

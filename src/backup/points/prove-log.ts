@@ -93,8 +93,8 @@ async function findDifferences(
   await using replayed = await replayLog(context, replay, signal);
   onProgress({ phase: 'comparing the replay with the snapshot' });
   return compareReplayed(
-    await readState(context, replayed.database, signal),
-    await readState(context, context.catalog.pathOf(tested.id), signal),
+    await readComparedState(context, replayed.database, signal),
+    await readComparedState(context, context.catalog.pathOf(tested.id), signal),
     uncertain,
   );
 }
@@ -132,7 +132,7 @@ async function findUncertain(
   return uncertain;
 }
 
-async function readState(
+export async function readComparedState(
   { verifier, threadProgram }: PointContext,
   path: string,
   signal: AbortSignal,

@@ -5,9 +5,9 @@ import { LATE, unlessLate, withinTime } from '../../base/within-time.ts';
 import type { MemberList } from '../../etcd/client/cluster.ts';
 import type { Disagreement } from '../../formats/member-agreement.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
+import { CONFIRMED, contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { canBeLatest } from '../catalog/grade.ts';
+import { canBeLatest, withVerification } from '../catalog/grade.ts';
 import { isReceived } from '../catalog/ranking.ts';
 import { answerTimeoutMs, askMembers, type Peers } from './ask-members.ts';
 import type { BackupContext, SnapshotJudge } from './backup-context.ts';
@@ -54,6 +54,7 @@ type Context = HashContext &
   };
 type Contradiction = Parameters<typeof withContradiction>[1];
 
+const CONFIRMATION = { grade: 'hashed', by: CONFIRMED } as const;
 /** How long a new snapshot waits for the other members. A later answer changes its stored manifest. */
 const SNAPSHOT_WAIT_MS = 3000;
 /** Pauses after the start, until a comparison had all members. Peers and etcd can start later. */
@@ -136,10 +137,11 @@ export class MemberAgreement implements SnapshotJudge {
       comparison === undefined || comparison === LATE
         ? await this.#inheritedContradiction(taken, stored)
         : this.#contradictionIn(comparison, taken);
-    const manifest = withContradiction(
-      taken,
-      contradiction ?? this.#context.revisions?.contradictionOf(taken),
-    );
+    const judged = withContradiction(taken, contradiction ?? this.#context.revisions?.contradictionOf(taken));
+    const manifest =
+      comparison !== LATE && comparison !== undefined && this.#confirms(comparison, taken)
+        ? withVerification(judged, { ...CONFIRMATION, at: comparison.at })
+        : judged;
     const storing = store(manifest);
     // In the same turn, so that nobody finds the snapshot before it is held back.
     if (comparison === LATE)
@@ -174,6 +176,8 @@ export class MemberAgreement implements SnapshotJudge {
       const comparison = await comparing;
       if (comparison !== undefined) await this.#mark(taken, this.#contradictionIn(comparison, taken));
       else if (contradictionOf(taken) === undefined) await this.#mark(taken, undefined);
+      if (comparison !== undefined && this.#confirms(comparison, taken))
+        await catalog.recordVerification(taken.id, CONFIRMATION);
     };
     const recording = record().catch((error: unknown) => {
       log.warn({ id: taken.id, err: error }, 'cannot record the comparison with the other members');
@@ -286,6 +290,12 @@ export class MemberAgreement implements SnapshotJudge {
     const contradiction = ofHashes ?? this.#context.revisions?.contradictionOf(manifest);
     if ((contradiction === undefined) === (contradictionOf(manifest) === undefined)) return;
     await this.#context.catalog.recordContradiction(manifest.id, contradiction);
+  }
+
+  #confirms(comparison: Comparison, taken: SnapshotManifest): boolean {
+    const prevailing = prevailingHash(comparison, this.state.disagreement);
+    const equal = comparison.hashes.filter(({ hash }) => hash === prevailing);
+    return equal.length > 1 && this.#contradictionIn(comparison, taken) === undefined;
   }
 
   /** A comparison at an earlier revision says something about the member, and so about its snapshot. */

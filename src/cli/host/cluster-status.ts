@@ -1,6 +1,7 @@
 import { levelOf, rankProblems } from '../../agent/page/level.ts';
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
 import { BY_HAND_TEXT } from '../../health/advice/commands.ts';
+import { proofText } from '../../health/advice/proof-problems.ts';
 import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
 import { fillTimeline } from '../../health/assessment/timeline.ts';
 import type { Paint } from '../terminal/colour.ts';
@@ -27,6 +28,7 @@ export function clusterStatusText(status: ClusterStatus, paint: Paint): string[]
     paint(COLOURS[levelOf(status)], status.headline),
     ...(status.doubt === undefined ? [] : [status.doubt]),
     status.offsite,
+    ...proofLines(status),
     ...(status.restoresByHand === true ? [`Backups only, so ${BY_HAND_TEXT}.`] : []),
     '',
     ...formatTable(COLUMNS, rows),
@@ -34,6 +36,14 @@ export function clusterStatusText(status: ClusterStatus, paint: Paint): string[]
     dayText(status),
     ...adviceText(status, paint),
   ];
+}
+
+export function proofLines({
+  hosts,
+}: {
+  readonly hosts: readonly Pick<HostSummary, 'agent' | 'proof'>[];
+}): string[] {
+  return hosts.flatMap(({ agent, proof }) => (proof && proofText(agent, proof)) ?? []);
 }
 
 function hostRow(

@@ -7,7 +7,7 @@ export function problemLines(problems: readonly StatusProblem[], paint: Paint): 
   return problems.flatMap((problem) => [
     '',
     problemTitle(problem, paint),
-    ...indent([`${problem.found}.`, ...stepLines(problem.steps, paint)]),
+    ...indent([`${problem.found}.`, ...indent(problem.keys ?? []), ...stepLines(problem.steps, paint)]),
   ]);
 }
 

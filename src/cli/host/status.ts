@@ -24,7 +24,7 @@ import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
 import { formatFields, formatTable, indent, type Field } from '../terminal/table.ts';
 import { formatSnapshotAge, formatTime } from '../terminal/times.ts';
-import { adviceText, clusterStatusText } from './cluster-status.ts';
+import { adviceText, clusterStatusText, proofLines } from './cluster-status.ts';
 import { problemLines, problemTitle } from './problem-text.ts';
 
 const CLUSTER_TIMEOUT_MS = 5000;
@@ -84,12 +84,14 @@ async function showHost(session: Session): Promise<void> {
     'unknown' in cluster
       ? [
           ...statusText(status, nowMs, withoutGreen(paint)),
+          ...proofLines({ hosts: [status] }).flatMap((line) => ['', line]),
           ...problemLines(status.problems ?? [], paint),
           ...unknownAdviceText(cluster.unknown, paint),
         ]
       : [
           ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
           ...(cluster.doubt === undefined ? [] : ['', cluster.headline, cluster.doubt]),
+          ...proofLines(cluster).flatMap((line) => ['', line]),
           ...adviceText(cluster, paint),
         ],
   );

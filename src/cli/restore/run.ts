@@ -67,7 +67,7 @@ function addPlanOptions(command: Command): Command {
       '--snapshot <id>',
       'restore this snapshot, from any host, or latest (the default without the log)',
     )
-    .option('--at <time>', `restore this point: ${TIME_FORMS} (the default with the log)`)
+    .option('--at <time>', `restore this point: ${TIME_FORMS} (replays the log)`)
     .option('--revision <n>', 'restore this revision, from the log or from inside a snapshot')
     .option('--history <id>', HISTORY_OPTION)
     .option('--skip-unreadable', SKIP_OPTION)

@@ -87,7 +87,7 @@ export function pointLines(
   { by, isDefault, at, revision, madeFrom, history, check }: ReachedPoint,
   nowMs: number,
 ): string[] {
-  const newest = `the newest point that can be proved ${isDefault ? '(--at now, the default with the log)' : 'in its history'}`;
+  const newest = `the newest point that can be proved ${isDefault ? '(the default with the log)' : 'in its history'}`;
   return formatFields([
     ['chosen', by === 'now' ? newest : undefined],
     [

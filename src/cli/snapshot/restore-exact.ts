@@ -114,6 +114,21 @@ function refuseWithoutUndo(cause: unknown): never {
   );
 }
 
+/** Reads the selected keys of one of two snapshots, with the hashes of their values. */
+export function hashedKeysOf(
+  { file, revision }: RestoreKeysSnapshot,
+  { selection, scratchDirectory }: ExactTask['input'],
+  signal: AbortSignal,
+): AsyncGenerator<LiveKey> {
+  const options = {
+    ranges: rangesOf(selection),
+    scratchDirectory,
+    hashValues: true,
+    budgetBytes: BUDGET_BYTES / 2,
+  };
+  return liveKeys(file, { ...options, revision }, signal);
+}
+
 /** @throws {AgentError} The errors of `planExact`. */
 export async function planExactly(
   task: ExactTask & { readonly kept: RestoreKeysSnapshot | undefined },
@@ -122,14 +137,7 @@ export async function planExactly(
 ): Promise<RestoreKeysPlan & Partial<GuardedPlan>> {
   const { input, etcd, snapshot, kept } = task;
   const ranges = rangesOf(input.selection);
-  const options = {
-    ranges,
-    scratchDirectory: input.scratchDirectory,
-    hashValues: true,
-    budgetBytes: BUDGET_BYTES / 2,
-  };
-  const keysOf = ({ file, revision }: RestoreKeysSnapshot): AsyncGenerator<LiveKey> =>
-    liveKeys(file, { ...options, revision }, signal);
+  const keysOf = (side: RestoreKeysSnapshot): AsyncGenerator<LiveKey> => hashedKeysOf(side, input, signal);
   const found = await Promise.all(
     [snapshot, kept ?? []].flat().map(({ file }) => findPrefixes(file, PAGES_SEARCHED, signal)),
   );

@@ -23,6 +23,7 @@ interface RestoreKeysOptions extends ObjectOptions, PointOptions {
   readonly overwrite?: boolean;
   readonly exact?: boolean;
   readonly continue?: string;
+  readonly insteadOf?: string;
   readonly leased?: boolean;
   readonly allowDamaged?: boolean;
   readonly allowUnchecked?: boolean;
@@ -56,6 +57,7 @@ export function addRestoreKeysCommand(snapshot: Command, run: RunInSession): voi
     .option('--overwrite', 'replace keys that have another value in the cluster')
     .option('--exact', 'make the selection what it was: overwrite, and delete newer keys; can be undone')
     .option('--continue <id>', 'with --exact: finish the interrupted run that has kept this snapshot')
+    .option('--instead-of <snapshot>', 'correct the keys that the cluster still has from this wrong snapshot')
     .option('--leased', 'also restore keys that had a lease; they get no lease and never expire')
     .option('--scratch <directory>', 'directory for temporary sort files (default: TMPDIR, then /tmp)')
     .option('--allow-damaged', 'restore the readable keys of a damaged snapshot')
@@ -103,7 +105,9 @@ function inputOf(
   keys: readonly string[],
   options: RestoreKeysOptions,
 ): RestoreKeysInput {
-  const { prefix = [], revision, scratch = tmpdir(), overwrite, leased, allowDamaged, dryRun, yes } = options;
+  const { insteadOf } = options;
+  const prefix = prefixesOf(keys, options);
+  const { revision, scratch = tmpdir(), overwrite, leased, allowDamaged, dryRun, yes } = options;
   const namespace = namespaceOf(options);
   requireOneSelection(keys.length + prefix.length > 0, namespace !== undefined);
   requireNoContradiction(options);
@@ -113,6 +117,7 @@ function inputOf(
     selection: { keys: keys.map(keyOfText), prefixes: prefix.map(keyOfText) },
     namespace,
     exact: exactOf(options),
+    insteadOf,
     ...(revision === undefined ? {} : { revision: parseRevision(revision) }),
     scratchDirectory: scratch,
     beforeDeletion: options.beforeDeletion === true,
@@ -123,6 +128,16 @@ function inputOf(
     dryRun: dryRun === true,
     yes: yes === true,
   };
+}
+
+/** `--instead-of` selects every key by default, and decides alone what to write. */
+function prefixesOf(keys: readonly string[], options: RestoreKeysOptions): readonly string[] {
+  const { insteadOf, prefix = [], exact, missing, overwrite, leased, namespace, beforeDeletion } = options;
+  if (insteadOf === undefined) return prefix;
+  const others = { exact, missing, overwrite, leased, namespace, 'before-deletion': beforeDeletion };
+  for (const [name, value] of Object.entries(others))
+    if (value !== undefined) throw new AgentError('USAGE', `use either --instead-of or --${name}`);
+  return keys.length + prefix.length === 0 ? [''] : prefix;
 }
 
 function exactOf(options: RestoreKeysOptions): RestoreKeysInput['exact'] {

@@ -138,6 +138,7 @@ interface RestoreKeysHeading {
     readonly selection: Selection;
     readonly namespace: { readonly name: string } | undefined;
     readonly exact: object | undefined;
+    readonly insteadOf?: string | undefined;
     readonly beforeDeletion: boolean;
     readonly dryRun: boolean;
   };
@@ -165,7 +166,9 @@ function planLines(view: RestoreKeysView, paint: Paint): string[] {
   const { counts } = plan;
   return [
     ...headingLines(heading, paint),
-    ...indent(formatFields(countFields(plan, heading.input.exact !== undefined))),
+    ...indent(
+      formatFields(countFields(plan, (heading.input.exact ?? heading.input.insteadOf) !== undefined)),
+    ),
     ...keyLines(view.toWrite, counts.create, ['CREATE', 'SNAPSHOT']),
     ...conflictLines(view.conflicts, counts.conflict + counts.overwrite, paint),
     ...keyLines(view.toDelete, counts.delete, ['DELETE', 'CLUSTER']),

@@ -14,6 +14,7 @@ import {
   type Comparability,
   type RunningCluster,
 } from '../../recovery/keys/compare-history.ts';
+import { planRepair } from '../../recovery/keys/plan-repair.ts';
 import {
   planRestoreKeys,
   type KeyPlan,
@@ -29,7 +30,14 @@ import type { Session } from '../session.ts';
 import { interruptedBy, SIGNAL_EXIT_STATUS } from '../stop-signals.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';
 import { snapshotFor } from './point-options.ts';
-import { openStateBefore, pinSource, planExactly, type ExactInput, type SourcePin } from './restore-exact.ts';
+import {
+  hashedKeysOf,
+  openStateBefore,
+  pinSource,
+  planExactly,
+  type ExactInput,
+  type SourcePin,
+} from './restore-exact.ts';
 import { openRestoreKeysOutput, type RestoreKeysOutput } from './restore-keys-output.ts';
 import {
   openRestoreKeysSnapshot,
@@ -45,6 +53,8 @@ export interface RestoreKeysInput {
   readonly selection: Selection;
   readonly namespace: NamespaceInput | undefined;
   readonly exact: ExactInput | undefined;
+  /** The snapshot with wrong values, from which the cluster was restored. */
+  readonly insteadOf?: string | undefined;
   readonly revision?: number;
   readonly scratchDirectory: string;
   readonly beforeDeletion: boolean;
@@ -114,7 +124,9 @@ async function planAndWrite(
   const which = await snapshotFor(session, input.which, { signal: signals.planning });
   const wanted = { ...input, which, ...(input.beforeDeletion ? { findDeletion } : {}) };
   using snapshot = await openRestoreKeysSnapshot(session, wanted, signals.planning);
-  const lineage = comparabilityOf(snapshot.origin, cluster);
+  // A repair compares no revisions, so it needs no warning about them.
+  const lineage: Comparability =
+    input.insteadOf === undefined ? comparabilityOf(snapshot.origin, cluster) : { comparable: true };
   const { endpoint } = config.etcd;
   const output = openRestoreKeysOutput(session, {
     input,
@@ -124,7 +136,7 @@ async function planAndWrite(
   });
   const opened = { session, input, etcd, snapshot, output, namespace, cluster };
   await using pin = await pinSource(opened);
-  using kept = await openStateBefore(opened, signals.planning);
+  using kept = await openOtherSide(opened, signals.planning);
   const task: Task = { ...opened, kept, pin };
   const plan = await showPlan(task, lineage, signals.planning);
   if (input.dryRun) return undefined;
@@ -139,6 +151,15 @@ async function planAndWrite(
   return report;
 }
 
+function openOtherSide(
+  task: Omit<Task, 'kept' | 'pin'>,
+  signal: AbortSignal,
+): Promise<RestoreKeysSnapshot | undefined> {
+  const { insteadOf: which, scratchDirectory, allowDamaged } = task.input;
+  if (which === undefined) return openStateBefore(task, signal);
+  return openRestoreKeysSnapshot(task.session, { which, scratchDirectory, allowDamaged }, signal);
+}
+
 /** Only the plan for a namespace has guards. */
 type Plan = RestoreKeysPlan & Partial<GuardedPlan>;
 
@@ -147,7 +168,7 @@ interface Task {
   readonly input: RestoreKeysInput;
   readonly etcd: EtcdClient;
   readonly snapshot: RestoreKeysSnapshot;
-  /** With `--exact`: the state before the writes. */
+  /** With `--exact`: the state before the writes. With `--instead-of`: that snapshot. */
   readonly kept: RestoreKeysSnapshot | undefined;
   readonly output: RestoreKeysOutput;
   readonly namespace: NamespaceRestore | undefined;
@@ -181,10 +202,14 @@ async function showPlan(task: Task, { comparable }: Comparability, signal: Abort
 }
 
 async function planAndCount(
-  { session, input, etcd, output }: Task,
+  { session, input, etcd, output, snapshot, kept }: Task,
   planning: Planning,
   signal: AbortSignal,
 ): Promise<Plan> {
+  if (kept !== undefined) {
+    const [right, wrong] = [hashedKeysOf(snapshot, input, signal), hashedKeysOf(kept, input, signal)];
+    return await planRepair({ ...planning, right, wrong, readWrong: kept.source.read }, signal);
+  }
   const newer = new NewerKeys(etcd, input.selection, signal);
   const onKey = (each: KeyPlan): Promise<void> => newer.pass(each.key).then(() => output.key(each));
   const plan = await planRestoreKeys(input.selection, { ...planning, onKey }, signal);
@@ -221,6 +246,7 @@ async function write(task: Task, plan: RestoreKeysPlan, signal: AbortSignal): Pr
   const writing = {
     source: snapshot.source,
     present: task.kept?.source,
+    keepsLeases: input.insteadOf !== undefined,
     etcd,
     onSkipped: output.leftAlone,
     onBytes: (bytes: number) => display?.show({ phase: 'writing', bytes, totalBytes: plan.valueBytes }),

@@ -36,6 +36,14 @@ export async function* diffKeys(
   }
 }
 
+/** Whether one write can undo a difference. It cannot bring a lease back, which may have ended. */
+export function isRepairable(difference: KeyDifference): boolean {
+  return (
+    difference.kind === 'added' ||
+    difference.before.lease === ('after' in difference ? difference.after.lease : 0n)
+  );
+}
+
 async function next(keys: AsyncGenerator<LiveKey>): Promise<LiveKey | undefined> {
   const result = await keys.next();
   return result.done === true ? undefined : result.value;

@@ -93,7 +93,8 @@ export function windowCutText({ by, until, limitBytes, neededBytes }: WindowCut)
 }
 
 /** With the others, the backups still hold the one true data, at least as snapshots. */
-const ABOUT_BACKUPS = /^(log-(?!stays-on-hosts)|offsite-|backups-|history-|fork|two-|members-|alarm-corrupt)/;
+const ABOUT_BACKUPS =
+  /^(log-(?!stays-on-hosts)|offsite-|backups-|history-|fork|two-|members-|restore-|alarm-corrupt)/;
 
 /** Says whether a recovery would work now. `copyProblem`: why the last upload of a copy failed. */
 export function judgeRecovery(

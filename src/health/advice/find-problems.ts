@@ -11,6 +11,7 @@ import { historyProblems } from './history-problems.ts';
 import { logProblems } from './log-problems.ts';
 import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
+import { proofProblems } from './proof-problems.ts';
 import { spaceProblems, unknownQuotas } from './space-problems.ts';
 
 const OTHER_CLUSTER = { '--discard-current': true, '--allow-foreign': true };
@@ -23,6 +24,7 @@ export function findProblems(facts: ProblemFacts): KnownProblem[] {
   return mostUrgentFirst([
     ...corruptAlarm(facts),
     ...disagreeingMembers(facts),
+    ...facts.hosts.flatMap(proofProblems),
     ...spaceProblems(facts),
     ...unknownQuotas(facts),
     ...fork(facts),

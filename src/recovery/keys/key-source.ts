@@ -19,6 +19,8 @@ export type SnapshotKey = Pick<LiveKey, 'key' | 'modRevision' | 'sub' | 'lease' 
 export interface KeyAndValue {
   readonly key: Buffer;
   readonly value: Buffer;
+  /** 0 without a lease. */
+  readonly lease?: bigint;
 }
 
 export interface KeySourceOptions {
@@ -41,6 +43,7 @@ export function keySourceOf(file: PageFile, options: KeySourceOptions): KeySourc
       return {
         key: bytes.subarray(head.keyStart, head.keyEnd),
         value: bytes.subarray(head.valueStart, head.valueEnd),
+        lease: head.lease,
       };
     },
   };

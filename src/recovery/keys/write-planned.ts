@@ -2,6 +2,7 @@ import { asAgentError, type AgentError } from '../../base/agent-error.ts';
 import type { OnBytes } from '../../base/hash-file.ts';
 import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { Transaction } from '../../etcd/client/transaction.ts';
+import { idToHex } from '../../etcd/client/wire-numbers.ts';
 import { batchesOf, requestBytes } from './batches.ts';
 import { compareKeys, keyOnlyRange, modRevisionsOf, type KeyClient } from './compare-keys.ts';
 import type { ClusterKey } from './decide-key.ts';
@@ -40,6 +41,8 @@ export interface Writing {
   readonly source: KeySource;
   /** Has the keys to delete. */
   readonly present?: KeySource | undefined;
+  /** Gives each key its lease. Default: none. */
+  readonly keepsLeases?: boolean;
   readonly etcd: KeyClient;
   readonly onSkipped?: (key: SkippedKey) => void;
   /** Called after each request with the total size of the processed values. */
@@ -77,9 +80,9 @@ export async function writePlanned(
 
 type Guarded = KeyAndValue & PlannedWrite;
 
-function* read(writes: PlannedWrites, { source, present }: Writing): Generator<Guarded> {
+function* read(writes: PlannedWrites, { source, present, keepsLeases = false }: Writing): Generator<Guarded> {
   for (const write of writes) {
-    if (!write.isDeletion) yield { ...write, ...source.read(write) };
+    if (!write.isDeletion) yield { ...write, ...source.read(write), ...(!keepsLeases && { lease: 0n }) };
     // The key is copied, because it would keep the whole value in memory.
     else if (present !== undefined)
       yield { ...write, key: Buffer.from(present.read(write).key), value: Buffer.of() };
@@ -209,8 +212,10 @@ function guardedWrites(batch: readonly Guarded[]): Transaction {
       is: 'equal',
       to: guardRevision,
     })),
-    success: batch.map(({ key, value, isDeletion }) =>
-      isDeletion ? { kind: 'deleteRange', key } : { kind: 'put', key, value },
+    success: batch.map(({ key, value, isDeletion, lease = 0n }) =>
+      isDeletion
+        ? { kind: 'deleteRange', key }
+        : { kind: 'put', key, value, ...(lease !== 0n && { lease: idToHex(lease) }) },
     ),
     failure: batch.map(({ key }) => keyOnlyRange(key)),
   };

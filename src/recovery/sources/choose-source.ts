@@ -93,7 +93,7 @@ export function chooseReplay(survey: ChosenSurvey, snapshot: SnapshotManifest): 
   return { reach, log: goesOn && !isInOtherHistory(survey, log, reach.base.manifest) ? log : undefined };
 }
 
-function isInOtherHistory({ hosts }: ChosenSurvey, log: MemberLog, base: SnapshotManifest): boolean {
+export function isInOtherHistory({ hosts }: ChosenSurvey, log: MemberLog, base: SnapshotManifest): boolean {
   const { histories } = hosts.assessment.hosts.find(({ agent }) => agent === log.agent) ?? {};
   if (histories === undefined) return false;
   return (
@@ -110,7 +110,7 @@ export function revisionAfter(survey: ChosenSurvey, manifest: SnapshotManifest |
 }
 
 /** Returns how far the pieces lead. `undefined` if the cluster has no base, or if a restore discarded its later entries. */
-function reachOf(survey: ChosenSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
+export function reachOf(survey: ChosenSurvey, { clusterId }: SnapshotManifest): Reach<Piece> | undefined {
   if (survey.lineage({ clusterId, revision: Infinity }) === 'discarded') return undefined;
   return chooseNewest(survey, clusterId, (base) => holdersOf(survey, base).length > 0);
 }

@@ -3,7 +3,7 @@ import { undatedKind } from '../../backup/catalog/dates.ts';
 import type { TimeReading } from '../../backup/points/read-marks.ts';
 import { AgentError } from '../../base/agent-error.ts';
 import { formatCount } from '../../base/units.ts';
-import { isPointSnapshot, pointRecordOf } from '../../formats/point-snapshot.ts';
+import { FROM_DATABASE, isPointSnapshot, pointRecordOf } from '../../formats/point-snapshot.ts';
 import type { WantedPoint, ReachedPoint } from '../../formats/point.ts';
 import type { SnapshotManifest, ReplayCheck } from '../../formats/snapshot-manifest.ts';
 import { SAVE_COMMAND } from '../../health/advice/commands.ts';
@@ -26,8 +26,13 @@ export function describePoint(
     ...(check.isFullyRecorded ? [] : [NOT_IN_FULL]),
     ...(unplaced === undefined ? [] : [unplacedText(unplaced, revision)]),
   ];
-  return { by: wanted.by, at, revision, madeFrom, check, unplaced, warnings };
+  const point = { by: wanted.by, at, revision, madeFrom, check, unplaced, warnings };
+  if (!madeFrom.startsWith(FROM_DATABASE)) return point;
+  return { ...point, member: manifest.agent, check: { ...check, summary: DATABASE_CHECK } };
 }
+
+const DATABASE_CHECK =
+  'the database is verified, and has the history and the revision that the agents recorded; its values are compared with a replay of the log after the restore';
 
 const NOT_IN_FULL =
   'This point was not checked in full. A snapshot or a piece lacks the facts for that, as those of release 0.2.0 do.';

@@ -2,16 +2,16 @@ import { logStartOf } from '../../backup/catalog/base-index.ts';
 import { chainsOf } from '../../backup/histories/group-files.ts';
 import { recordsOfHost } from '../../backup/histories/map-histories.ts';
 import { hasWrite } from '../../backup/pieces/entry-kinds.ts';
-import { digestOf } from '../../backup/pieces/log-block.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain } from '../../backup/pieces/read-chain.ts';
 import { chooseNewest, type Reach } from '../../backup/points/choose-point.ts';
+import { jointOf, readEntry, requireJoints } from '../../backup/points/joints.ts';
 import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
-import type { MemberEndRequest } from '../../formats/point.ts';
+import type { Joint, MemberEndRequest } from '../../formats/point.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import type { MemberLog } from '../../health/assessment/member-logs.ts';
 import { readMemberLog } from '../../host/temporary-etcd/read-member-log.ts';
@@ -25,10 +25,8 @@ import type { ChosenSurvey } from './within-history.ts';
 // The pieces have only entries that were known to be committed. When a cluster dies, its last acknowledged writes are only in
 // the logs of its members.
 
-type Joint = NonNullable<MemberEndRequest['joint']>;
-
 /** Limits a replay on a peer, which can take hours. The link detects a failed peer. */
-const REPLAY_TIMEOUT_MS = 24 * 3_600_000;
+export const REPLAY_TIMEOUT_MS = 24 * 3_600_000;
 
 /**
  * Lets the host of a member store the end of its log as a snapshot. Returns `undefined` if that log is from a leader whose
@@ -77,7 +75,11 @@ export async function replayOwnLog(task: SourceTask, request: MemberEndRequest):
   if (!(await hasWrite(runsToEnd(task, reach, joints)))) return base;
   const runs = runsToEnd(task, reach, joints);
   const atMs = reach.route && lastTimeOf(reach.route);
-  return await makePointSnapshot(points, { base, runs, target: 'end', atMs, onProgress }, signal);
+  return await makePointSnapshot(
+    points,
+    { base, runs, target: 'end', lastIndex: reach.lastIndex, atMs, onProgress },
+    signal,
+  );
 }
 
 /** Yields the entries of the pieces up to their end or damage, then those of the member's log. */
@@ -116,26 +118,7 @@ export async function lastEntryOf(
   { route, lastIndex }: Reach<Piece>,
   signal: AbortSignal,
 ): Promise<ReplayEntry | undefined> {
-  if (route === undefined) return undefined;
-  for await (const { entries } of readChain(route.pieces, { afterIndex: lastIndex - 1, lastIndex }, signal))
-    return entries[0];
-  return undefined;
-}
-
-/** Returns an entry's index and digest. It omits the term, as `readMemberLog` does not tell it. */
-function jointOf({ index, request }: ReplayEntry): Joint {
-  return { index, digest: digestOf({ index, term: 0, request }) };
-}
-
-function requireJoints(entries: readonly ReplayEntry[], joints: readonly Joint[]): void {
-  for (const { index, digest } of joints) {
-    const entry = entries[index - (entries[0]?.index ?? 0)];
-    if (entry !== undefined && jointOf(entry).digest !== digest)
-      throw new AgentError(
-        'REPLAY_MISMATCH',
-        `entry ${index} in the log of the member is not the committed one`,
-      );
-  }
+  return route && (await readEntry(route.pieces, lastIndex, signal))?.entries[0];
 }
 
 /** Throws unless the member's log surely continues the base. A cut-off leader's log may not. */

@@ -16,6 +16,7 @@ import { chooseReplay, type LongestReplay, type Source } from './choose-source.t
 import { lastEntryOf, reachMemberEnd } from './member-end.ts';
 import { bringHere, holdersOf } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
+import { reachSurvivor } from './survivor-point.ts';
 import { usingBase, withOtherSources } from './with-other-sources.ts';
 import type { ChosenSurvey } from './within-history.ts';
 
@@ -29,7 +30,7 @@ export interface Found {
 }
 
 /**
- * Makes the newest point that can be proved. If the log cannot be used, returns the newest snapshot, and says why.
+ * Makes the newest point that can be proved. A plain restore tries the database of a member first. If the log cannot be used, returns the newest snapshot, and says why.
  *
  * @throws {AgentError} `IDENTITY_REJECTED`; `REPLAY_MISMATCH` if the replay differs from the member.
  */
@@ -37,8 +38,11 @@ export async function reachNewest(
   task: SourceTask,
   survey: ChosenSurvey,
   { snapshot: newest, hasAllWrites }: Extract<Source, { from: 'newest' }>,
+  { isDefault = false }: { readonly isDefault?: boolean | undefined } = {},
 ): Promise<Found> {
-  const warnings: string[] = [];
+  const ofSurvivor = isDefault ? await reachSurvivor(task, survey, newest) : { warnings: [] };
+  if ('manifest' in ofSurvivor && !isBehind(ofSurvivor, newest)) return { ...ofSurvivor, warnings: [] };
+  const warnings = 'warnings' in ofSurvivor ? [...ofSurvivor.warnings] : [];
   const replaying = hasAllWrites ? undefined : replayPastDifference(task, survey, newest, warnings);
   const made = await replaying?.catch((error: unknown) => {
     task.signal.throwIfAborted();

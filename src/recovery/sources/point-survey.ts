@@ -69,7 +69,7 @@ export async function surveyPoints(
   return store.copies.length === 0 || isSilent || leadsTo(survey, wanted) ? survey : await surveyWith('all');
 }
 
-function storedPart({ log }: StoreView, part: 'near' | 'all'): LogSource | undefined {
+export function storedPart({ log }: StoreView, part: 'near' | 'all'): LogSource | undefined {
   if (log === undefined) return undefined;
   const { reader } = log;
   const [read, readAhead] = [reader.read.bind(reader), reader.readAhead.bind(reader)];

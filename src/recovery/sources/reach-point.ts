@@ -161,7 +161,7 @@ async function surveyAndCompare(
 async function reachIn(task: SourceTask, survey: ChosenSurvey, request: PointRequest): Promise<Found> {
   return await withOtherSources(task, survey, async (left, problems) => {
     const source = chooseSource(left, request);
-    if (source.from === 'newest') return await reachNewest(task, left, source);
+    if (source.from === 'newest') return await reachNewest(task, left, source, request);
     const failed = problems.map((problem) => `The first way to this point failed: ${problem}.`);
     if (source.from !== 'log to time')
       return {

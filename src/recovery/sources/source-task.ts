@@ -3,6 +3,7 @@ import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import type { PointContext, OnPointProgress } from '../../backup/points/point-context.ts';
+import type { AgreementState } from '../../backup/take/member-agreement.ts';
 import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
 import type { LineageRecord } from '../../formats/generation.ts';
 import type { GivenFile } from '../../formats/sent-file.ts';
@@ -14,6 +15,8 @@ export interface Sources {
   /** Makes plans and calls the peers. Its `coordinator` is this host. */
   readonly planner: Planner;
   readonly directories: DataDirectories;
+  readonly memberName: string;
+  readonly agreement: { readonly state: Readonly<AgreementState> };
   readonly catalog: Catalog;
   readonly history: { readonly record: LineageRecord };
   /** Records a new history or the first base after a restore, so that a survey finds them. */

@@ -6,6 +6,7 @@ import { isRestoredBase } from '../../../src/backup/catalog/base-index.ts';
 import type { ControlResult } from '../../../src/formats/control.ts';
 import { historyIdOf } from '../../../src/formats/history.ts';
 import type { WantedPoint } from '../../../src/formats/point.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { forceLaggingMember } from '../forced-cluster.ts';
 import {
@@ -107,32 +108,35 @@ test('after --force-new-cluster on a member that was behind, the pieces of its p
   expect((await fetchPoint(scene, h1, { by: 'now', history })).manifest.keyCount).toBe(lost.keyCount);
 });
 
-test('without the log, a cluster that was founded again stays a problem beyond the old revision', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 1,
-    overrides: () => ({ snapshots: { keep: { last: 1 } } }),
-  });
-  const { lab } = scene;
-  const host = lab.host(0);
-  await putKeys(host, 200, '/old/');
-  const held = await contentsOf(scene, host);
-  await save(scene, host);
-  await whileDown(scene, ({ dataDir }) => rm(dataDir, { recursive: true }));
-  await lab.ask(host, 'member.start', { newCluster: true, requestedBy: 'test' });
-  await lab.untilHealthy();
-  await putKeys(host, 500, '/new/');
-  await save(scene, host);
+variant(
+  'without the log, a cluster that was founded again stays a problem beyond the old revision',
+  async () => {
+    await using scene = await openHealthyScene({
+      hosts: 1,
+      overrides: () => ({ snapshots: { keep: { last: 1 } } }),
+    });
+    const { lab } = scene;
+    const host = lab.host(0);
+    await putKeys(host, 200, '/old/');
+    const held = await contentsOf(scene, host);
+    await save(scene, host);
+    await whileDown(scene, ({ dataDir }) => rm(dataDir, { recursive: true }));
+    await lab.ask(host, 'member.start', { newCluster: true, requestedBy: 'test' });
+    await lab.untilHealthy();
+    await putKeys(host, 500, '/new/');
+    await save(scene, host);
 
-  await expect.poll(() => endedOn(scene, host), PATIENT).toBeDefined();
-  const options = (await endedOn(scene, host))?.steps[0]?.command?.split(' ').slice(3) ?? [];
-  const advised = await plan(scene, host, ...options);
-  expect(advised.measured.proposals?.map(({ command }) => command).join()).not.toContain('--history');
-  expect((await run(scene, host, advised)).view.phase).toBe('finished');
-  expect(await contentsOf(scene, host)).toEqual(held);
-  expect(await endedOn(scene, host)).toBeUndefined();
-});
+    await expect.poll(() => endedOn(scene, host), PATIENT).toBeDefined();
+    const options = (await endedOn(scene, host))?.steps[0]?.command?.split(' ').slice(3) ?? [];
+    const advised = await plan(scene, host, ...options);
+    expect(advised.measured.proposals?.map(({ command }) => command).join()).not.toContain('--history');
+    expect((await run(scene, host, advised)).view.phase).toBe('finished');
+    expect(await contentsOf(scene, host)).toEqual(held);
+    expect(await endedOn(scene, host)).toBeUndefined();
+  },
+);
 
-test('after a difference, the plain restore offers the data of the member, and that is the next base', async ({
+test('after a difference, the plain restore has the data of the member without a proof, and that is the next base', async ({
   skip,
 }) => {
   await using scene = await openHealthyScene({
@@ -173,13 +177,11 @@ test('after a difference, the plain restore offers the data of the member, and t
     code: 'LOG_GAP',
     message: expect.stringMatching(/^the replay differs/) as string,
   });
-  const { point, measured } = await lab.json<Plan>(h1, 'restore', 'plan');
-  expect([point?.revision, measured.lostRevisions]).toEqual([base.revision, 3]);
-  const reason = 'the replay differs';
-  expect(point?.warnings.at(-1)).toContain(`--skip-hash-check --reason '${reason}' --from-member h1`);
-  const ofMember = await plan(scene, h1, '--skip-hash-check', '--reason', reason, '--from-member', 'h1');
-  expect((await run(scene, h1, ofMember)).view.phase).toBe('finished');
+  expect((await run(scene, h1, await plan(scene, h1))).view.phase).toBe('finished');
   expect(await contentsOf(scene, h2)).toEqual(held);
+  await expect
+    .poll(async () => (await lab.cli(h2, 'status', '--all')).stdout, PATIENT)
+    .toMatch(/The proof of the restore on h1 could not be made: after entry \d+ of the log/);
 
   await putKeys(h1, 1, '/first/');
   const { revision = 0 } = (await lab.ask(h1, 'status', {})).etcd;

@@ -95,13 +95,13 @@ describe.skipIf(reason !== undefined)(
       await expect
         .poll(async () => (await statusOf(survivor)).peers.map(({ state }) => state), PATIENT)
         .toEqual(['connected', 'connected']);
-      await new Story(site, 'Quorum is lost', { hosts: { survivor: [survivor] } }).type();
+      await new Story(site, 'Quorum is lost', { hosts: { survivor: [survivor] } }).typeBlock(0);
       await onAll(production, (host) => host.powerCut());
       await onAll(production, (host) => host.boot());
       await expectWhole(production);
     });
 
-    test.skipIf(whyNoUpgrade !== undefined)(
+    (whyNoUpgrade === undefined ? variant : test.skip)(
       `a cluster goes back to the former release of etcd${inBrackets(whyNoUpgrade)}`,
       async () => {
         const { production } = site;
@@ -128,8 +128,8 @@ describe.skipIf(reason !== undefined)(
       ['all but /etc', (host: Host) => site.installHostWithOldEtc(host), true],
     ] as const;
 
-    test.for(losses.slice(0, RUNS_ALL ? 2 : 1))(
-      'two hosts that lost %s need one command each, and the survivor three',
+    test.for(RUNS_ALL ? losses : [])(
+      'two hosts that lost %s need one command each, and the survivor two',
       async ([what, install, hasEtcdStarted]) => {
         const [survivor, ...lost] = await loseTwoHosts(what);
         await Promise.all(lost.map(install));
@@ -139,7 +139,7 @@ describe.skipIf(reason !== undefined)(
         });
         await story.type();
         await expectWhole(site.production);
-        expect(story.typedOn(survivor)).toBeLessThanOrEqual(3);
+        expect(story.typedOn(survivor)).toBeLessThanOrEqual(2);
         expect(lost.map((host) => story.typedOn(host))).toEqual([1, 1]);
       },
     );

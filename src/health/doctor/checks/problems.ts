@@ -13,6 +13,7 @@ const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {
   'alarm-nospace': 'etcd.alarms',
   'quota-full': 'etcd.quota',
   'members-disagree': 'etcd.agreement',
+  'restore-differs': 'restore.history',
   fork: 'restore.history',
   'two-clusters': 'restore.history',
   'history-ended': 'restore.history',
@@ -91,12 +92,12 @@ function lossCheck({ atRisk, backups = {} }: HostVitals): Check {
   return { id, status: hasHole ? withHole : usual, found, atRisk };
 }
 
-export function checkOfProblem({ id, severity, found, steps }: KnownProblem): Check {
+export function checkOfProblem({ id, severity, found, keys = [], steps }: KnownProblem): Check {
   const hint = steps.map(stepText).join(' ');
   return {
     id: CHECK_OF[id],
     status: severity === 'critical' ? 'fail' : 'warn',
-    found,
+    found: keys.length === 0 ? found : `${found}: ${keys.join(', ')}`,
     steps,
     hint: hint.length <= MAX_HINT_LENGTH ? hint : 'Run `lifeboat status` on this host. It shows the repair.',
   };

@@ -412,6 +412,10 @@ tests:
           series: 'etcd_lifeboat_problem{instance="h1:7401", problem="members-disagree"}',
           values: '0x5 1x40 0x10',
         }
+      - {
+          series: 'etcd_lifeboat_problem{instance="h1:7401", problem="restore-differs"}',
+          values: '0x5 1x40 0x10',
+        }
       - { series: 'etcd_lifeboat_problem{instance="h1:7401", problem="fork"}', values: '0x5 1x40 0x10' }
       - {
           series: 'etcd_lifeboat_problem{instance="h1:7401", problem="two-clusters"}',
@@ -457,6 +461,12 @@ tests:
         exp_alerts:
           - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'members-disagree' } }
       - { alertname: LifeboatMembersDisagree, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LifeboatRestoreDiffers, eval_time: 5m, exp_alerts: [] }
+      - alertname: LifeboatRestoreDiffers
+        eval_time: 45m
+        exp_alerts:
+          - { exp_labels: { instance: 'h1:7401', severity: 'critical', problem: 'restore-differs' } }
+      - { alertname: LifeboatRestoreDiffers, eval_time: 50m, exp_alerts: [] }
       - { alertname: LifeboatClusterForked, eval_time: 5m, exp_alerts: [] }
       - alertname: LifeboatClusterForked
         eval_time: 45m

@@ -140,3 +140,10 @@ test('retention of snapshots keeps a base, and gives it up last for a new snapsh
   expect(chooseForRoom(all, { ...rule, missingBytes: 10 })).toEqual(['s2']);
   expect(chooseForRoom(all, { ...rule, missingBytes: 20 })).toEqual(['s2', 's1']);
 });
+
+test('the pieces after a base in use stay beyond the window, unless their log still grows', () => {
+  const isInUse = (id: string) => id === 'b1';
+  expect(decide(hours(0, 3), [1], { isInUse }).expired).toBe('p0');
+  expect(decide(hours(0, 3), [1]).expired).toBe('p0 p1 p2 p3');
+  expect(decide(hours(0, 9), [1, 3], { isInUse }).expired).toBe('p0 p1 p2');
+});
