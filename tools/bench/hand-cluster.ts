@@ -1,6 +1,7 @@
 import { execa } from 'execa';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdBinary, findEtcdBinary } from '../../test/support/etcd/etcd-binaries.ts';
 import { freePorts } from '../../test/support/free-port.ts';
 
@@ -55,16 +56,50 @@ export class HandCluster implements AsyncDisposable {
     await Promise.all(this.#members.map((member) => this.#restoreMember(member)));
   }
 
-  /** Like `restore` and `start`, but no host waits for another. */
-  async recover(): Promise<void> {
+  /**
+   * Like `restore` and `start`, but no host waits for another.
+   *
+   * @param database - The `member/snap/db` of a survivor, in place of the snapshot.
+   */
+  async recover(database?: string): Promise<void> {
     this.#restores += 1;
+    const from = database ?? this.snapshot;
     await Promise.all(
       this.#members.map(async (member) => {
-        if (member.snapshot !== this.snapshot) await execa('cp', [this.snapshot, member.snapshot]);
-        await this.#restoreMember(member);
+        if (member.snapshot !== from) await execa('cp', [from, member.snapshot]);
+        await this.#restoreMember(member, database === undefined ? [] : ['--skip-hash-check']);
         this.#startMember(member);
       }),
     );
+  }
+
+  /** Gives the first member a copy of the data of a survivor, for `forceNewCluster`. */
+  async inherit(dataDir: string): Promise<void> {
+    await execa('cp', ['-a', dataDir, this.#members[0]?.dataDir ?? '']);
+  }
+
+  /** Starts the first member alone, and then adds the others one by one, as learners. */
+  async forceNewCluster(): Promise<void> {
+    const [first, ...others] = this.#members;
+    if (first === undefined) return;
+    const idAt = async (url: string): Promise<string> =>
+      (await untilAnswered(first, 'member', 'list'))
+        .split('\n')
+        .find((line) => line.includes(url))
+        ?.split(',')[0] ?? '';
+    this.#startMember(first, ['--force-new-cluster']);
+    await untilAnswered(first, 'get', 'a');
+    await untilAnswered(first, 'member', 'update', await idAt('http'), '--peer-urls', first.peerUrl);
+    for (const [place, member] of others.entries()) {
+      await untilAnswered(first, 'member', 'add', member.name, '--learner', '--peer-urls', member.peerUrl);
+      const cluster = this.#initialCluster()
+        .split(',')
+        .slice(0, place + 2)
+        .join(',');
+      this.#startMember(member, ['--initial-cluster-state', 'existing', '--initial-cluster', cluster]);
+      await untilAnswered(first, 'member', 'promote', await idAt(`${member.peerUrl},`));
+      await untilAnswered(member, 'get', 'a');
+    }
   }
 
   /** Leaves only the snapshot on the first host. */
@@ -86,11 +121,11 @@ export class HandCluster implements AsyncDisposable {
     await this.stop('SIGKILL');
   }
 
-  #startMember(member: HandMember): void {
-    this.#running.push(spawnEtcd(this.#flagsOf(member), join(member.directory, 'etcd.log')));
+  #startMember(member: HandMember, flags: readonly string[] = []): void {
+    this.#running.push(spawnEtcd([...this.#flagsOf(member), ...flags], join(member.directory, 'etcd.log')));
   }
 
-  async #restoreMember(member: HandMember): Promise<void> {
+  async #restoreMember(member: HandMember, flags: readonly string[] = []): Promise<void> {
     await rename(member.dataDir, `${member.dataDir}.before`).catch(() => undefined);
     const tool = findEtcdBinary('etcdutl') ?? etcdBinary('etcdctl');
     await execa(
@@ -98,7 +133,7 @@ export class HandCluster implements AsyncDisposable {
       [
         ...['snapshot', 'restore', member.snapshot, '--data-dir', member.dataDir, '--name', member.name],
         ...['--initial-advertise-peer-urls', member.peerUrl, '--initial-cluster', this.#initialCluster()],
-        ...['--initial-cluster-token', `by-hand-${this.#restores}`],
+        ...['--initial-cluster-token', `by-hand-${this.#restores}`, ...flags],
       ],
       { env: { ETCDCTL_API: '3' } },
     );
@@ -142,6 +177,18 @@ export async function planHandCluster(
   });
   for (const member of members) await mkdir(member.directory, { recursive: true });
   return new HandCluster(members, etcdFlags);
+}
+
+/** Repeats a command of etcdctl. etcd refuses a change of members until all have been connected for 5 s. */
+async function untilAnswered({ clientUrl }: HandMember, ...words: string[]): Promise<string> {
+  const options = ['--endpoints', clientUrl, '--command-timeout=1s', '--dial-timeout=1s'];
+  for (const endMs = performance.now() + 300_000; ; await sleep(50)) {
+    const { failed, stdout, stderr } = await execa(etcdBinary('etcdctl'), [...options, ...words], {
+      reject: false,
+    });
+    if (!failed) return stdout;
+    if (performance.now() > endMs) throw new Error(`etcdctl ${words.join(' ')}: ${stderr}`);
+  }
 }
 
 function spawnEtcd(flags: readonly string[], logFile: string) {

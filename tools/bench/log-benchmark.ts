@@ -6,11 +6,12 @@ import type { LabCluster } from '../../test/support/lab-cluster.ts';
 import { until } from '../../test/support/until.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';
 import { startInstalled } from './installed-lab.ts';
+import { putKubernetesObjects } from './kubernetes-objects.ts';
 import { packagedNode } from './packaged-node.ts';
 import { timed, type Pair } from './paired-rounds.ts';
 import { withCpuTimes, type CpuTimes } from './process-cpu.ts';
 import { peakAnonymousOfChildren, peakRssMib, resetPeakRss } from './process-memory.ts';
-import { ORDINARY_PUTS_PER_SECOND, SameKeysLoad } from './same-keys-load.ts';
+import { ORDINARY_PUTS_PER_SECOND, ordinaryPut, SameKeysLoad } from './same-keys-load.ts';
 
 const WRITES_PER_SECOND = 1000;
 /** Of the CPU time of the agent's own etcd. */
@@ -19,6 +20,8 @@ const FOLLOW_LIMIT = 0.25;
 const IDLE_LIMIT = 0.005;
 /** Of the time that the writes took. */
 const REPLAY_LIMIT = 1 / 20;
+/** The target for puts of 3 kB. */
+const REPLAYED_PER_SECOND = 10_000;
 /** For a log that is ten times as long. Go's garbage collector alone makes such differences. */
 const GROWTH_LIMIT = 1.25;
 
@@ -71,6 +74,23 @@ async function compareReplay(
     pairs.push({ oursMs, theirsMs: writtenMs });
   }
   return { name: 'log-replay', limit: REPLAY_LIMIT, pairs, peakRssMib: await peakRssMib(agentPid) };
+}
+
+/** Replays ten minutes of ordinary puts onto the objects of a cluster. */
+export async function benchmarkReplay(
+  run: LogRun & { readonly rounds: number; readonly objects: number },
+): Promise<readonly BenchmarkResult[]> {
+  const writes = 600 * ORDINARY_PUTS_PER_SECOND;
+  await using lab = await startFollowing(run, 1);
+  await putKubernetesObjects(lab.host(0).clientUrl, run.objects);
+  using load = new SameKeysLoad([lab.host(0).clientUrl], ordinaryPut);
+  await saveBase(lab, load);
+  await load.write(writes);
+  const result = await compareReplay(lab, load.revision, {
+    ...run,
+    writtenMs: (1000 * writes) / REPLAYED_PER_SECOND,
+  });
+  return [{ ...result, name: 'replay', limit: 1 }];
 }
 
 /** Compares the anonymous memory of the temporary etcd for a long log with that for its first tenth. */

@@ -3,11 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isWithinLimits, type BenchmarkResult } from './benchmark-result.ts';
 import type { ValueSizes } from './fill-database.ts';
-import { benchmarkChanges, benchmarkLog, benchmarkLogMemory } from './log-benchmark.ts';
+import { benchmarkChanges, benchmarkLog, benchmarkLogMemory, benchmarkReplay } from './log-benchmark.ts';
 import { parseOptions, USAGE, type BenchOptions } from './options.ts';
 import { benchmarkPage } from './page-benchmark.ts';
 import { benchmarkPieces } from './pieces-benchmark.ts';
-import { benchmarkLogCost, benchmarkRecovery, type RecoveryRun } from './recovery-benchmark.ts';
+import {
+  benchmarkFlatRecovery,
+  benchmarkLogCost,
+  benchmarkRecovery,
+  benchmarkWrites,
+} from './recovery-benchmark.ts';
 import { formatJson, formatTable } from './report.ts';
 import { benchmarkRestore } from './restore-benchmark.ts';
 import { benchmarkNoWait, benchmarkSave } from './save-benchmark.ts';
@@ -42,19 +47,23 @@ function benchmarksOf({
   const verify = (name: string, valueBytes: ValueSizes): Benchmark => {
     return (directory) => benchmarkVerify({ name, sizeMib, valueBytes, rounds, directory, say });
   };
-  const recovery = (name: string, count: number, limits: RecoveryRun['limits']): Benchmark => {
-    return (directory) => benchmarkRecovery({ name, objects: count, limits, rounds, directory, say });
+  const recovery = (
+    measure: typeof benchmarkRecovery,
+    name: string,
+    count: number,
+    limit: number,
+  ): Benchmark => {
+    return (directory) => measure({ name, objects: count, limit, rounds, directory, say });
   };
   return {
-    recovery: recovery('recovery', objects, { unchanged: 2.5, snapshot: 2.5, survivor: 2.5 }),
-    'recovery-writes': recovery('recovery', objects, { writes: Infinity }),
+    recovery: recovery(benchmarkRecovery, 'recovery', objects, 2.5),
+    'recovery-writes': recovery(benchmarkWrites, 'recovery', objects, 0.6),
+    'recovery-flat': (directory) =>
+      benchmarkFlatRecovery({ name: 'recovery-flat', objects, rounds, directory, say }),
     'recovery-log': (directory) =>
       benchmarkLogCost({ name: 'recovery-log', objects, rounds, directory, say }),
-    'recovery-large': recovery('recovery-large', objects * MORE_OBJECTS, {
-      unchanged: 1,
-      snapshot: 1,
-      survivor: 1.3,
-    }),
+    'recovery-large': recovery(benchmarkRecovery, 'recovery-large', objects * MORE_OBJECTS, 1),
+    'recovery-large-writes': recovery(benchmarkWrites, 'recovery-large', objects * MORE_OBJECTS, 1),
     'snapshot-save': save('snapshot-save', sizeMib),
     'snapshot-save-no-wait': (directory) =>
       benchmarkNoWait({ name: 'snapshot-save-no-wait', sizeMib, rounds, directory, say }),
@@ -67,6 +76,7 @@ function benchmarksOf({
     'upload-busy': (directory) => benchmarkBusyUpload({ sizeMib, rounds, directory, say }),
     restore: (directory) => benchmarkRestore({ sizeMib, rounds, directory, say }),
     log: (directory) => benchmarkLog({ rounds, seconds, directory, say }),
+    replay: (directory) => benchmarkReplay({ objects, rounds, directory, say }),
     changes: (directory) => benchmarkChanges({ rounds, seconds, directory, say }),
     soak: (directory) => benchmarkSoak({ minutes, snapshotMinutes, directory, say }),
     pieces: (directory) => benchmarkPieces({ directory, say }),

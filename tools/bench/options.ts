@@ -32,10 +32,10 @@ const QUICK = { sizeMib: 128, objects: 5000, rounds: 3, seconds: 20, writes: 200
 const SNAPSHOT_MINUTES = 30;
 
 export const USAGE = `npm run bench -- [options]
-  --only NAME    recovery, recovery-writes, recovery-log, recovery-large, snapshot-save,
-                 snapshot-save-no-wait, snapshot-save-large, snapshot-verify, snapshot-verify-small,
-                 restore-stage, page, upload, upload-busy, restore, log, changes, soak, pieces or
-                 log-memory
+  --only NAME    recovery, recovery-writes, recovery-flat, recovery-log, recovery-large,
+                 recovery-large-writes, snapshot-save, snapshot-save-no-wait, snapshot-save-large,
+                 snapshot-verify, snapshot-verify-small, restore-stage, page, upload, upload-busy,
+                 restore, log, replay, changes, soak, pieces or log-memory
   --objects N    recovery: objects in etcd (default ${FULL.objects}; the large one has ten times as many)
   --size-mib N   size of the database (default ${FULL.sizeMib}; the large one has four times as much)
   --rounds N     paired rounds (default ${FULL.rounds})
