@@ -13,7 +13,8 @@ import { scenarioLines, type LogScenario, type Scenario } from './scenario.ts';
 const USAGE = `npm run disasters -- --seeds 1-30,77 [--etcd 3.6] [--program DIR] [--jobs N] [--list] [--verbose]
   --etcd     pinned releases or \`system\`, separated by commas (default: the etcd of the other tests)
   --spread   with --etcd: play each seed on one of the releases, not on all
-  --log      play a disaster of the log: all-lost, any-point, surprises or damage
+  --log      on: the same disasters with the log. Or one of the log: all-lost, any-point,
+             surprises or damage
   --seconds  with --log: how long the clients write
   --points   with --log any-point: the number of random revisions and times
   --program  another built checkout (default: this one)
@@ -148,8 +149,9 @@ function scenariosOf(
   const { log } = values;
   const seeds = seedsOf(values.seeds);
   if (log === undefined) return seeds.map(scenarioOf);
+  if (log === 'on') return seeds.map((seed) => ({ ...scenarioOf(seed), hasLog: true }));
   if (log !== 'all-lost' && log !== 'any-point' && log !== 'surprises' && log !== 'damage')
-    throw new Error(`--log needs all-lost, any-point, surprises or damage\n${USAGE}`);
+    throw new Error(`--log needs on, all-lost, any-point, surprises or damage\n${USAGE}`);
   const sizes = { seconds: countOf('seconds', values.seconds), points: countOf('points', values.points) };
   return seeds.map((seed) => logScenarioOf(seed, log, sizes));
 }

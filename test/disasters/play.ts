@@ -121,7 +121,7 @@ export function reportOf({ scenario, violations, labFailure, transcript }: Resul
 }
 
 function logOptionsOf(scenario: Scenario | LogScenario): string {
-  if (!('log' in scenario)) return '';
+  if (!('log' in scenario)) return scenario.hasLog === true ? ' --log on' : '';
   if (scenario.log === 'surprises') return ' --log surprises';
   return ` --log ${scenario.log} --seconds ${scenario.seconds} --points ${scenario.points}`;
 }

@@ -1,4 +1,5 @@
 import type { OperationView } from '../../src/formats/operation-view.ts';
+import { until } from '../support/until.ts';
 import { checkLossNumbers, checkPlannedLoss, checkRestoreEnd, checkRevisions } from './checks.ts';
 import type { TrueLoss } from './ledger.ts';
 import type { Planned } from './plan.ts';
@@ -40,7 +41,20 @@ export async function restore(run: Run, planned: Planned): Promise<RestoreResult
     ...checkLossNumbers('the finished restore', view, truth),
     ...checkRevisions({ ...before, seen, now, warnings: plan.measured.warnings }),
   );
+  await checkProof(run, planned);
   return 'finished';
+}
+
+/** No disaster changes a value on a disk, so no proof may fail. */
+async function checkProof({ site, ends, violations }: Run, { plan, text }: Planned): Promise<void> {
+  const host = site.lab.hosts.find(({ name }) => name === plan.decided.snapshot.takenBy);
+  if (host === undefined || !/compared\s+with\s+a\s+replay/.test(text)) return;
+  const proof = async () => (await site.lab.ask(host, 'status', {})).proof;
+  await until('the end of the proof', async () => ((await proof())?.outcome ?? 'running') !== 'running');
+  const { outcome = '', message = '' } = (await proof()) ?? {};
+  ends.push(`proof ${outcome}${outcome === 'passed' ? '' : ` (${message})`}`);
+  if (outcome === 'failed')
+    violations.push({ check: 2, message: `the proof of the restore failed: ${message}` });
 }
 
 interface TransactionCondition {

@@ -38,6 +38,8 @@ export interface Scenario {
   readonly hasSmallQuota: boolean;
   /** etcd has purged the first file of its log before the agents come. */
   readonly isOld: boolean;
+  /** The agents have `snapshots.log`. */
+  readonly hasLog?: boolean;
   readonly history: readonly Step[];
   readonly disaster: readonly Step[];
   readonly operator: Temper;

@@ -174,7 +174,7 @@ export interface SiteExtras extends Pick<LabOptions, 'configure' | 'etcdFlags' |
 
 /** Starts the hosts of a scenario. `cleanups` gets what ends them, also if the start fails. */
 export async function openSite(
-  scenario: Pick<Scenario, 'members' | 'login' | 'hasSmallQuota' | 'disaster' | 'isOld'>,
+  scenario: Pick<Scenario, 'members' | 'login' | 'hasSmallQuota' | 'disaster' | 'isOld' | 'hasLog'>,
   program: string,
   cleanups: AsyncDisposable[],
   { beforeStart, configure = (config) => config, etcdFlags = [], ...extras }: SiteExtras = {},
@@ -216,6 +216,7 @@ export async function openSite(
     ],
     overrides: ({ name }) => ({
       etcd: credentials.configOf(name),
+      ...(scenario.hasLog === true && { snapshots: { log: {} } }),
       supervisor: { stopTimeoutSeconds: 3, restartBackoff: { firstSeconds: 1, longestSeconds: 3 } },
       restore: { peerGraceSeconds: 20, gateTimeoutSeconds: 30 },
     }),
