@@ -17,7 +17,7 @@ import { bringHere } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 import { findRoutes } from './survivor-point.ts';
 
-export type Verdict = Omit<RestoreProof, 'operation' | 'at'>;
+export type ProofVerdict = Omit<RestoreProof, 'operation' | 'at'>;
 
 interface RestoreToProve {
   /** The point that was restored. */
@@ -38,7 +38,7 @@ const PIN_REASON = 'needed to repair the data of a restore';
 export async function proveRestore(
   task: SourceTask,
   { restored, order, from }: RestoreToProve,
-): Promise<Verdict> {
+): Promise<ProofVerdict> {
   const { points, catalog, onProgress, signal } = task;
   const base = await bringHere(task, from.base, from.holders);
   const leadsToEnd = ({ bases, lastIndex }: Route): boolean =>

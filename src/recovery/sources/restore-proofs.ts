@@ -19,7 +19,7 @@ import {
   type RestoreProof,
 } from '../../formats/restore-proof.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
-import { proveRestore, type Verdict } from './prove-restore.ts';
+import { proveRestore, type ProofVerdict } from './prove-restore.ts';
 import type { SourceTask } from './source-task.ts';
 
 interface Parts {
@@ -156,7 +156,7 @@ export class RestoreProofs {
     return { ...proof, order, locks, state: { operation, at, outcome: 'running', message: 'it begins' } };
   }
 
-  async #finish(proof: Proof, verdict: Verdict): Promise<void> {
+  async #finish(proof: Proof, verdict: ProofVerdict): Promise<void> {
     const { clock, log } = this.#parts;
     const { operation } = proof.restore;
     await this.#looks.run(async () => {
