@@ -28,6 +28,7 @@ export const LAYERS = {
     ['advice'],
     ['survey'],
     ['doctor', 'forks'],
+    ['backups'],
   ],
   recovery: [
     ['restore', 'keys', 'start-guard', 'fence'],

@@ -4,10 +4,10 @@ import { AgentError, ignoreFullDisk } from '../base/agent-error.ts';
 import { systemClock } from '../base/clock.ts';
 import { lockDirectory } from '../base/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
+import { BackupCheck } from '../health/backups/check-backups.ts';
 import { leaseMethods } from '../recovery/restore/ended-leases.ts';
 import { RestoreProofs } from '../recovery/sources/restore-proofs.ts';
 import { withoutStraySnapshots } from '../recovery/start-guard/own-stray.ts';
-import { RegularBackupCheck } from './background/check-backups.ts';
 import { followLog } from './background/follow-log.ts';
 import { proveRestores } from './background/prove-restores.ts';
 import { watchCluster } from './background/record-members.ts';
@@ -51,6 +51,7 @@ import { ActivityLog } from './parts/activity-log.ts';
 import type { AgentOptions } from './parts/agent-options.ts';
 import type { AgentParts } from './parts/agent-parts.ts';
 import { ShutdownStack } from './parts/shutdown-stack.ts';
+import { saveBase } from './parts/track-snapshot.ts';
 
 /** Time limit for closing each part. The sum must stay below `TimeoutStopSec` of the unit. */
 const CLOSE_GRACE_MS = 20_000;
@@ -209,8 +210,12 @@ async function openServices(
   const proofs = new RestoreProofs({ ...base, log });
   await proofs.read();
   const following = { ...base, ...started, points: pointContextOf(options, base) };
-  const ofLog = { ...followLog(following, opened), backupCheck: new RegularBackupCheck(following) };
-  opened.repeat(ofLog.backupCheck.job);
+  const backupCheck = new BackupCheck({
+    ...following,
+    saveBase: (signal) => saveBase(following, false, signal),
+  });
+  const ofLog = { ...followLog(following, opened), backupCheck };
+  opened.repeat(backupCheck.job);
   opened.repeat(watchHistories({ ...base, config }));
   const schedule = await scheduleSnapshots({ ...base, ...started });
   opened.onClose('schedule', async () => {

@@ -4,7 +4,6 @@ import type { KeepPolicy } from '../../backup/catalog/keep-rules.ts';
 import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
 import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
-import type { CheckedStore } from '../../backup/offsite/store-check.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import type { Schedule } from '../../backup/schedule/start-schedule.ts';
 import type { RemoteCalls } from '../../backup/stores/remote-calls.ts';
@@ -15,7 +14,6 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Progress } from '../../formats/control.ts';
-import type { BackupFindings } from '../../formats/log-status.ts';
 import type { LineageStore } from '../../health/history/lineage-store.ts';
 import type { RevisionWatch } from '../../health/revisions/revision-watch.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
@@ -35,16 +33,10 @@ import type { StartMarks } from '../../recovery/start-guard/start-marks.ts';
 import type { TestRestores } from '../../recovery/test-restore/test-restores.ts';
 import type { ConfigInForce } from '../reload/config-in-force.ts';
 import type { ActivityLog } from './activity-log.ts';
+import type { BackupCheck } from '../../health/backups/check-backups.ts';
 import type { HistoryWatch } from '../../health/forks/history-watch.ts';
 import type { RestoreProofs } from '../../recovery/sources/restore-proofs.ts';
 import type { ListenerState, Monitor } from './monitor-facts.ts';
-
-/** The check of the files that a recovery needs. */
-export interface BackupCheck {
-  readonly found: BackupFindings & CheckedStore;
-  /** Checks again, and also reads the pieces. A failure sets `found.unchecked`. */
-  lookNow(signal: AbortSignal): Promise<void>;
-}
 
 /** The off-site copies. */
 export interface Offsite {

@@ -20,6 +20,11 @@ export function undatedKind({
   return kind === 'streamed' || method === 'pinned-copy' ? undefined : kind;
 }
 
+/** How a copy whose time is known is stored. Earlier releases trust `takenAt` only for `streamed`. */
+export function copyThatEarlierReleasesDate(): { kind: 'streamed'; method: 'offline-copy' } {
+  return { kind: 'streamed', method: 'offline-copy' };
+}
+
 /**
  * Decides whether the newest snapshot is too old. An `unchanged` one is old but has all data:
  * the schedule skips its snapshots while nothing is written.

@@ -44,9 +44,7 @@ interface Position {
  * Reads entries of one chain, without a gap. If a piece is damaged, gone or from another history, it
  * continues with another piece that has the next entry. Keeps one block in memory.
  *
- * @throws {AgentError} `LOG_GAP` if no piece has an entry. `details.lastIndex` is the last entry that was read.
- *   `details.isOtherStart` says that a piece has the first entry, but not the link before it.
- *   `details.isUnread` says that a piece with the entry is listed, and can be sound.
+ * @throws {AgentError} `LOG_GAP` if no piece has an entry. See `gapIn` and `isUnread`.
  */
 export async function* readChain(
   pieces: readonly Piece[],
@@ -152,6 +150,19 @@ export function isUnread(error: unknown): boolean {
     details['isUnread'] === true ||
     /^(REMOTE_(?!FILE_)|PEER_|TRANSFER_|TIMED_OUT|FILE_|DIRECTORY_UNRESPONSIVE)/.test(code)
   );
+}
+
+/**
+ * Returns the last entry that `readChain` read before a gap. `isOtherStart` says that a piece has the
+ * first entry, but not the link before it.
+ */
+export function gapIn({
+  code,
+  details,
+}: AgentError): { lastIndex: number; isOtherStart: boolean } | undefined {
+  const { lastIndex, isOtherStart } = details;
+  if (code !== 'LOG_GAP' || typeof lastIndex !== 'string') return undefined;
+  return { lastIndex: Number(lastIndex), isOtherStart: isOtherStart === true };
 }
 
 const MAX_PROBLEMS = 3;

@@ -3,6 +3,7 @@ import type { Generation } from '../../formats/generation.ts';
 import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { isRestoredBase } from '../catalog/base-index.ts';
+import { copyThatEarlierReleasesDate } from '../catalog/dates.ts';
 import { NO_REQUEST } from '../pieces/log-block.ts';
 import { composeManifest } from '../take/compose-manifest.ts';
 import { finishDatabase, includedFilesOf } from './finish-database.ts';
@@ -79,8 +80,7 @@ function manifestOf(
   const { durationMs: _, ...manifest } = composeManifest(
     { settings: { agent, memberName: member?.name ?? agent }, clock },
     {
-      // The kind `streamed` says that the time of the data is known: see `undatedKind`.
-      file: { ...file, kind: 'streamed', method: 'offline-copy', hasTrailer: true, note },
+      file: { ...file, ...copyThatEarlierReleasesDate(), hasTrailer: true, note },
       verification: { grade: 'hashed', by: 'structure verified after the copy' },
       keyspace,
       status: undefined,

@@ -52,7 +52,7 @@ function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment)
     action: 'restore',
     hosts: hosts.map(({ agent }) => agent),
     ...(loss?.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
-    what: 'restore the newest point of the log. The command shows its plan and its loss before it asks',
+    what: 'restore the newest point of the log. The command shows its plan and its loss first',
     loss: loss === undefined ? 'the writes that did not reach the log' : lossText(loss),
     command: { name: 'restore run', options },
   };

@@ -23,7 +23,7 @@ export function withoutControl<S extends Step>(step: S, agents: readonly string[
   if (command.name === 'restore run' && command.options?.['--confirm'] === undefined)
     return {
       ...step,
-      what: step.what.replace(' and its loss before it asks', ', its loss and the commands to type'),
+      what: `${step.what}. The plan lists the commands to type`,
       command: commandText({ ...command, name: 'restore plan' }),
     };
   const byHand = BY_HAND.get(command.name);

@@ -9,6 +9,7 @@ import type { SnapshotManifest, ReplayCheck } from '../../formats/snapshot-manif
 import { SAVE_COMMAND } from '../../health/advice/commands.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import type { PointSurvey } from './point-survey.ts';
+import { sourceIn } from './with-other-sources.ts';
 
 /** Returns the facts of a point, with the warnings about its check and its time. */
 export function describePoint(
@@ -75,8 +76,7 @@ function unplacedText({ writes, revision }: NonNullable<ReachedPoint['unplaced']
 export function gapOfDifference(cause: AgentError, { snapshots }: PointSurvey): AgentError {
   const difference = differenceIn(cause);
   if (difference === undefined) return cause;
-  const { details } = cause;
-  const chain = { clusterId: String(details['clusterId']), origin: details['origin'] as string | undefined };
+  const chain = { clusterId: '', ...sourceIn(cause) };
   const own = snapshots.filter((each) => isBaseFrom(each, chain, 0)).sort((a, b) => a.revision - b.revision);
   const next = own.find((each) => isBaseFrom(each, chain, difference.index));
   const end =
@@ -84,5 +84,5 @@ export function gapOfDifference(cause: AgentError, { snapshots }: PointSurvey): 
       ? `No snapshot follows it yet. If etcd runs, \`${SAVE_COMMAND}\` takes one`
       : `It ends with snapshot ${next.id} (revision ${next.revision})`;
   const message = `the replay differs from what etcd did: ${cause.message}. So the log has a gap after revision ${difference.equalRevision}. ${end}`;
-  return new AgentError('LOG_GAP', message, { cause, details });
+  return new AgentError('LOG_GAP', message, { cause, details: cause.details });
 }

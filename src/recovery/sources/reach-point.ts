@@ -25,7 +25,7 @@ import { bringHere, holdersOf, surveyPoints, withoutStore, type PointSurvey } fr
 import { reachTime, runsOf } from './reach-time.ts';
 import { lacksKey, type SourceTask } from './source-task.ts';
 import { NO_STORE, type StoreView } from './view-store.ts';
-import { usingBase, withNotes, withOtherSources } from './with-other-sources.ts';
+import { sourceIn, usingBase, withNotes, withOtherSources } from './with-other-sources.ts';
 
 export interface Reached extends Omit<Found, 'warnings'> {
   readonly point: ReachedPoint;
@@ -177,9 +177,9 @@ async function reachIn(task: SourceTask, survey: ChosenSurvey, request: PointReq
 /** Lets the agent take a new base, if the difference is in the history of its member. */
 function askForBase({ archive }: SourceTask, gap: AgentError): AgentError {
   const { clusterId, origin } = archive?.state.chain ?? {};
-  const { details } = gap;
-  if (details['clusterId'] === clusterId && (details['origin'] ?? origin) === origin)
-    archive?.doubt(Number(details['differsAt']));
+  const [source, difference] = [sourceIn(gap), differenceIn(gap)];
+  if (difference !== undefined && source.clusterId === clusterId && (source.origin ?? origin) === origin)
+    archive?.doubt(difference.index);
   return gap;
 }
 

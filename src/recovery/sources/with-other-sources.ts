@@ -1,8 +1,10 @@
 import { hasExactIndex } from '../../backup/catalog/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
-import { isUnread } from '../../backup/pieces/read-chain.ts';
+import { gapIn, isUnread } from '../../backup/pieces/read-chain.ts';
 import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import type { ErrorCode } from '../../base/error-codes.ts';
 import { originOf, type HistoryClaim } from '../../formats/history.ts';
+import type { ChainId } from '../../formats/log-piece.ts';
 import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import type { ChosenSurvey } from './within-history.ts';
@@ -10,6 +12,33 @@ import type { SourceTask } from './source-task.ts';
 
 /** Limits the attempts to make a point, because each can be a long replay. */
 const MAX_ATTEMPTS = 4;
+
+/** A base is unusable, or did not arrive. Another one can work. */
+const BASE_FAILURES: readonly ErrorCode[] = [
+  'SNAPSHOT_TRUNCATED',
+  'SNAPSHOT_STALLED',
+  'SNAPSHOT_HASH_MISMATCH',
+  'SNAPSHOT_NOT_A_DATABASE',
+  'SNAPSHOT_UNBOOTABLE',
+  'SNAPSHOT_DAMAGED',
+  'SNAPSHOT_UNVERIFIED',
+  'SNAPSHOT_UNKNOWN',
+  'SNAPSHOT_WITHOUT_FILES',
+  'SNAPSHOT_IN_USE',
+  'REPLAY_MISMATCH',
+  'STORAGE_TAKEN',
+  'STORAGE_ABSENT',
+  'STORAGE_CORRUPTED',
+  'PEER_UNREACHABLE',
+  'PEER_TIMEOUT',
+  'PEER_UNKNOWN',
+  'PEER_REFUSED',
+  'PEER_OUTDATED',
+  'TRANSFER_FAILED',
+  'REMOTE_UNAVAILABLE',
+  'REMOTE_REFUSED',
+  'REMOTE_FILE_UNKNOWN',
+];
 
 /**
  * Runs an attempt again without what it found to be unusable: a list does not show a damaged piece or snapshot.
@@ -46,24 +75,17 @@ export async function withOtherSources<T>(
 export async function usingBase<T>(base: SnapshotManifest, work: () => Promise<T>): Promise<T> {
   try {
     return await inCluster(base, work);
-  } catch (cause) {
-    const { code, message, details } = asAgentError(cause);
-    throw new AgentError(code, message, {
-      cause,
-      details: { ...details, ...(canBeCause(base, cause) ? { base: base.id } : {}) },
-    });
+  } catch (thrown) {
+    const error = asAgentError(thrown);
+    throw canBeCause(base, error) ? withSource(error, { base: base.id }) : error;
   }
 }
 
-function canBeCause(base: SnapshotManifest, error: unknown): boolean {
-  const { code, details } = asAgentError(error);
+function canBeCause(base: SnapshotManifest, error: AgentError): boolean {
+  const difference = differenceIn(error);
   // An earlier base would only run into the same difference.
-  if (differenceIn(error) !== undefined)
-    return !hasExactIndex(base) && details['equalRevision'] === base.revision;
-  return (
-    details['isOtherStart'] === true ||
-    /^(SNAPSHOT_|STORAGE_|TRANSFER_|PEER_|REMOTE_(FILE_|UNAVAILABLE|REFUSED)|REPLAY_)/.test(code)
-  );
+  if (difference !== undefined) return !hasExactIndex(base) && difference.equalRevision === base.revision;
+  return gapIn(error)?.isOtherStart === true || BASE_FAILURES.includes(error.code);
 }
 
 /** Reads the log of a history. An error names that history. */
@@ -72,12 +94,19 @@ export async function inCluster<T>(claim: HistoryClaim, work: () => Promise<T>):
   try {
     return await work();
   } catch (cause) {
-    const { code, message, details } = asAgentError(cause);
-    throw new AgentError(code, message, {
-      cause,
-      details: { ...details, clusterId, ...(origin === undefined ? {} : { origin }) },
-    });
+    throw withSource(asAgentError(cause), { clusterId, ...(origin === undefined ? {} : { origin }) });
   }
+}
+
+/** What a failed attempt has read. `base` is the ID of a snapshot that can be the cause. */
+type FailedSource = Partial<Record<keyof ChainId | 'base', string>>;
+
+function withSource(cause: AgentError, source: FailedSource): AgentError {
+  return new AgentError(cause.code, cause.message, { cause, details: { ...cause.details, ...source } });
+}
+
+export function sourceIn({ details }: AgentError): FailedSource {
+  return details;
 }
 
 export function withNotes(cause: AgentError, notes: readonly string[]): AgentError {
@@ -87,13 +116,13 @@ export function withNotes(cause: AgentError, notes: readonly string[]): AgentErr
   return new AgentError(cause.code, message, { cause, details: cause.details });
 }
 
-function without(survey: ChosenSurvey, { code, details }: AgentError): ChosenSurvey | undefined {
-  const { base, clusterId, lastIndex } = details;
+function without(survey: ChosenSurvey, error: AgentError): ChosenSurvey | undefined {
+  const [{ base, clusterId }, gap] = [sourceIn(error), gapIn(error)];
   if (base !== undefined) return { ...survey, snapshots: survey.snapshots.filter(({ id }) => id !== base) };
-  if (code !== 'LOG_GAP' || typeof lastIndex !== 'string') return undefined;
+  if (gap === undefined) return undefined;
   const chains = survey.chains.map((chain) =>
     chain.clusterId === clusterId
-      ? { ...chain, pieces: chain.pieces.flatMap((piece) => endedAt(piece, Number(lastIndex))) }
+      ? { ...chain, pieces: chain.pieces.flatMap((piece) => endedAt(piece, gap.lastIndex)) }
       : chain,
   );
   return { ...survey, chains };

@@ -1,10 +1,12 @@
 import type { Archive } from '../../backup/archive/archive.ts';
 import { findDamagedPiece } from '../../backup/archive/check-pieces.ts';
 import { lastBaseOf } from '../../backup/archive/find-hole.ts';
+import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
+import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
 import { knowsRightToWrite } from '../../backup/offsite/look-at-store.ts';
 import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
 import { pushCopy } from '../../backup/offsite/push-copy.ts';
-import { StoreCheck, type StoreBelief } from '../../backup/offsite/store-check.ts';
+import { StoreCheck, type CheckedStore, type StoreBelief } from '../../backup/offsite/store-check.ts';
 import { placeAmong } from '../../backup/offsite/upload-time.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { AgentError, messageOf } from '../../base/agent-error.ts';
@@ -16,13 +18,23 @@ import { formatBytes, formatDuration } from '../../base/units.ts';
 import { noAnswerText, withinTime } from '../../base/within-time.ts';
 import { withoutEnded } from '../../formats/history.ts';
 import type { BackupFindings } from '../../formats/log-status.ts';
-import { MAX_CHECK_AGE_MS } from '../../health/advice/why-no-heartbeat.ts';
+import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { Config } from '../../host/config/config-schema.ts';
 import { findPrograms } from '../../host/temporary-etcd/find-programs.ts';
-import type { AgentParts, BackupCheck } from '../parts/agent-parts.ts';
-import { saveBase } from '../parts/track-snapshot.ts';
+import { MAX_CHECK_AGE_MS } from '../advice/why-no-heartbeat.ts';
+import type { HistoryWatch } from '../forks/history-watch.ts';
 
-type Parts = Pick<AgentParts, 'catalog' | 'clock' | 'config' | 'histories' | 'logUploads' | 'offsite'> &
-  Parameters<typeof saveBase>[0] & { readonly archive: Archive | undefined; readonly points: PointContext };
+interface Parts {
+  readonly config: Pick<Config, 'agent' | 'mesh' | 'snapshots'>;
+  readonly points: PointContext;
+  readonly archive: Archive | undefined;
+  readonly histories: Pick<HistoryWatch, 'known'>;
+  readonly offsite: { context: OffsiteContext; state: CopyState; lookNow: () => void } | undefined;
+  readonly logUploads: LogUploads | undefined;
+  readonly operations: { readonly active: unknown };
+  /** Takes a snapshot as a base of the log. Returns nothing if a restore or another snapshot came first. */
+  readonly saveBase: (signal: AbortSignal) => Promise<SnapshotManifest | undefined>;
+}
 
 const STEP_MS = 1000;
 const LONGEST_INTERVAL_MS = 5 * 60_000;
@@ -36,11 +48,11 @@ const MEND_RETRY = { firstMs: 5000, longestMs: 30 * 60_000 };
 const TURN_MS = 5000;
 
 /** Checks whether the files that a recovery needs are still there, and mends what is not. */
-export class RegularBackupCheck implements BackupCheck {
+export class BackupCheck {
   readonly #parts: Parts;
   readonly #store: StoreCheck | undefined;
   readonly #looks = new OneAtATime();
-  #found: BackupCheck['found'] = {};
+  #found: BackupFindings & CheckedStore = {};
   #last = { atMs: 0, subject: '', failures: 0 };
   #mends = 0;
 
@@ -49,17 +61,18 @@ export class RegularBackupCheck implements BackupCheck {
     this.#store = parts.offsite && new StoreCheck(parts.offsite.context, parts.logUploads?.inSession);
   }
 
-  get found(): BackupCheck['found'] {
-    const ageMs = this.#parts.clock.now() - Date.parse(this.#found.checkedAt ?? '');
+  get found(): BackupFindings & CheckedStore {
+    const ageMs = this.#parts.points.clock.now() - Date.parse(this.#found.checkedAt ?? '');
     const isOld = ageMs > MAX_CHECK_AGE_MS && !this.#isDamaged;
     return isOld
       ? { unchecked: `the last check was ${formatDuration(ageMs)} ago`, ...this.#found }
       : this.#found;
   }
 
+  /** Checks again, and also reads the pieces. A failure sets `found.unchecked`. */
   async lookNow(signal: AbortSignal): Promise<void> {
-    const { archive, clock } = this.#parts;
-    archive?.keeper.makeDue();
+    const { clock } = this.#parts.points;
+    this.#parts.archive?.keeper.makeDue();
     const limit = { clock, timeoutMs: TIMEOUT_MS.asked, what: 'the check' };
     await withinTime(this.#look(true, signal), limit).catch((error: unknown) => {
       signal.throwIfAborted();
@@ -72,10 +85,10 @@ export class RegularBackupCheck implements BackupCheck {
     everyMs: STEP_MS,
     givesWay: true,
     step: async (signal) => {
-      const { clock, operations } = this.#parts;
+      const { clock } = this.#parts.points;
       const isDue =
         this.#last.subject !== this.#subject || Math.abs(clock.now() - this.#last.atMs) >= this.#waitMs;
-      if (!isDue || operations.active !== undefined) return 'skipped';
+      if (!isDue || this.#parts.operations.active !== undefined) return 'skipped';
       await this.#look(false, signal);
       if (this.#isDamaged && this.#found.unchecked === undefined) {
         this.#mends += 1;
@@ -120,7 +133,7 @@ export class RegularBackupCheck implements BackupCheck {
   }
 
   async #look(readsPieces: boolean, closing: AbortSignal): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#parts.points;
     const timeoutMs = TIMEOUT_MS.regular;
     const limit = {
       clock,
@@ -152,10 +165,10 @@ export class RegularBackupCheck implements BackupCheck {
   }
 
   async #lookAtHost(readsPieces: boolean, signal: AbortSignal): Promise<BackupFindings> {
-    const { archive, catalog, histories } = this.#parts;
+    const { archive, points, histories } = this.#parts;
     const chain = archive?.state.chain;
     if (archive === undefined || chain === undefined) return {};
-    const base = lastBaseOf(withoutEnded(await catalog.list(), histories.known?.ended ?? []), chain);
+    const base = lastBaseOf(withoutEnded(await points.catalog.list(), histories.known?.ended ?? []), chain);
     return {
       holeOnHost: base && (await findDamagedPiece(archive.source, { chain, base, readsPieces }, signal)),
       noReplay: await this.#whyNoReplay(archive, signal),
@@ -163,20 +176,20 @@ export class RegularBackupCheck implements BackupCheck {
   }
 
   async #whyNoReplay({ keeper, state }: Archive, signal: AbortSignal): Promise<string | undefined> {
-    const { catalog, points } = this.#parts;
+    const { catalog, launch } = this.#parts.points;
     const missingBytes = await keeper.missingForRecovery();
     if (missingBytes > 0) return `${catalog.directory} needs ${formatBytes(missingBytes)} more free space`;
-    return await findPrograms(points.launch, state.etcdVersion, signal).then(() => undefined, messageOf);
+    return await findPrograms(launch, state.etcdVersion, signal).then(() => undefined, messageOf);
   }
 
   async #mend(signal: AbortSignal): Promise<void> {
-    const { archive, offsite, log } = this.#parts;
+    const { archive, offsite, points, saveBase } = this.#parts;
     const { lostCopy, holeInStore, holeOnHost } = this.#found;
-    log.warn({ lostCopy, holeInStore, holeOnHost }, 'mending the backups');
+    points.log.warn({ lostCopy, holeInStore, holeOnHost }, 'mending the backups');
     const needsCopy = offsite !== undefined && (await this.#needsCopy(offsite.context, signal));
     if (holeOnHost !== undefined) await archive?.closePiece();
     else if (!needsCopy) return;
-    const saved = await saveBase(this.#parts, false, signal);
+    const saved = await saveBase(signal);
     if (saved === undefined || !needsCopy) return;
     await pushCopy(offsite.context, saved.id, { signal, onProgress: () => undefined });
     offsite.lookNow();
