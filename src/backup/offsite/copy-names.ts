@@ -9,6 +9,8 @@ export const COPIES_PREFIX = 'snapshots/';
 export const MANIFEST_NAME = 'manifest.json';
 /** No rule keeps the copy. `prune` removes it a day later. */
 export const EXPIRED_NAME = 'expired.json';
+/** How long a copy stays after it got that mark. */
+export const MARKED_MS = 86_400_000;
 /** An operator pinned the copy. */
 export const PIN_NAME = 'pinned.json';
 /** A test restore booted the snapshot after its upload. */

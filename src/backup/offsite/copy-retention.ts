@@ -18,14 +18,13 @@ import {
   isOfStoredFile,
   manifestNameOf,
   MARK_NAMES,
+  MARKED_MS,
   nameIn,
   PIN_NAME,
 } from './copy-names.ts';
 import type { OffsiteCopy } from './offsite-copy.ts';
 
 const DAY_MS = 86_400_000;
-/** How long a copy stays after it was marked. */
-export const MARKED_MS = DAY_MS;
 /**
  * The manifest follows its file within a day: then the agent gives up, and removes its part of the upload.
  * The date of an object is the start of its upload.

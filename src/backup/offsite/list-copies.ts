@@ -14,9 +14,8 @@ import {
   type CopyDirectory,
   type ListDirectories,
 } from './copy-directories.ts';
-import { MANIFEST_NAME } from './copy-names.ts';
+import { MANIFEST_NAME, MARKED_MS } from './copy-names.ts';
 import { CopyReader } from './copy-reader.ts';
-import { MARKED_MS } from './copy-retention.ts';
 import { readTrustInStore } from './copy-trust.ts';
 import { listPieces } from './log/list-pieces.ts';
 import { MarkedRuns, type MarkedRun } from './marked-runs.ts';

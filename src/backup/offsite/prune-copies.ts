@@ -7,11 +7,12 @@ import {
   filesPrefixOf,
   manifestNameOf,
   MARK_NAMES,
+  MARKED_MS,
   nameIn,
   PIN_NAME,
   recordNameOf,
 } from './copy-names.ts';
-import { isRemovable, MARKED_MS, whyNotNow, type CopyFacts, type Verdict } from './copy-retention.ts';
+import { isRemovable, whyNotNow, type CopyFacts, type Verdict } from './copy-retention.ts';
 import { LOG_PREFIX } from './log/piece-names.ts';
 import type { StoreContext } from './offsite-context.ts';
 import { planPrune, type PrunePlan, type PruneRules } from './plan-prune.ts';
