@@ -22,6 +22,7 @@ const VALUES: Record<string, string[]> = {
   '--force-outcome': ['abort'],
   '--from-member': ['h2'],
   '--identity-file': ['PATH'],
+  '--instead-of': ['20261123T143000Z-host-a-r42-0a1b2c'],
   '--namespace': ['shop'],
   '--prefix': ['--$(keys)'],
   '--reason': ["h2's disk  # is gone"],
