@@ -8,13 +8,13 @@ const PLAN_HASH = /Restore plan ([0-9a-f]{8})/;
 const QUESTION = /To .* plan hash.*:/;
 
 /**
- * Runs `lifeboat restore run ARGS` on a terminal, and confirms the plan like an operator.
+ * Runs `lifeboat restore run` on a terminal, and confirms the plan like an operator.
  *
  * @throws {Error} with the output of the command, if it fails.
  */
-export async function restoreAndConfirm(host: LabHost, args: string, output: Output): Promise<void> {
-  output.command(`lifeboat restore run ${args}`);
-  const shell = `stty cols 120 rows 60; '${process.execPath}' '${LIFEBOAT}' restore run ${args}`;
+export async function restoreAndConfirm(host: LabHost, output: Output): Promise<void> {
+  output.command('lifeboat restore run');
+  const shell = `stty cols 120 rows 60; '${process.execPath}' '${LIFEBOAT}' restore run`;
   const command = execa('script', ['-qefc', shell, '/dev/null'], {
     env: { SHELL: '/bin/sh', LIFEBOAT_SOCKET: host.socket },
   });

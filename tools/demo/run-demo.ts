@@ -46,7 +46,7 @@ export async function runDemo(directory: string, output: Output): Promise<LabClu
   const keys = await loseDisks(demo);
   await showLostQuorum(demo);
   output.step(`One command restores the cluster from the data of ${survivor.name}`);
-  await restoreAndConfirm(survivor, "--from-member --skip-hash-check --reason 'newest data'", output);
+  await restoreAndConfirm(survivor, output);
   await checkCluster(demo, before, keys);
   return lab;
 }
