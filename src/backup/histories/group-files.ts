@@ -135,7 +135,7 @@ function guessHomes(
 ): (readonly [File, string | undefined])[] {
   return splitAtBeginnings(files, candidates).flatMap((between, at) => {
     const fits = (each: Named): boolean =>
-      canBeOne(between, each.files) && !(at === 0 && gaveUp(each, knownIds));
+      canBeOne(between, each.files) && !(at === 0 && followsFork(each, knownIds));
     const origin = candidates.slice(0, Math.max(1, at)).findLast(fits)?.origin;
     return between.map((file) => [file, origin] as const);
   });
@@ -178,9 +178,11 @@ function splitAtBeginnings(files: readonly File[], histories: readonly Named[]):
   return parts;
 }
 
-/** Whether an operator gave up a history without an origin for this one. See `givesUpUnnamed`. */
-function gaveUp({ files }: Named, knownIds: ReadonlySet<string>): boolean {
-  return files.some((file) => 'takenAt' in file && givesUpUnnamed(file, knownIds));
+/** An agent makes up an origin only after a fork. The new history can soon have higher revisions. */
+function followsFork({ origin, files }: Named, knownIds: ReadonlySet<string>): boolean {
+  return (
+    hasMadeUpOrigin({ origin }) || files.some((file) => 'takenAt' in file && givesUpUnnamed(file, knownIds))
+  );
 }
 
 /**

@@ -251,6 +251,14 @@ test('a return that nobody accepted counts on the hosts, and new hosts get a com
   );
 });
 
+test('disks of an old cluster that were put back stay another history when they pass the lost one', () => {
+  const world = played('0.4.0', true, ['run', 'put back']);
+  const revision = world.snapshots.at(-3)?.revision ?? 0;
+  expect(() =>
+    answer(world, surveyOf(world, newHosts(world, undefined)), { by: 'revision', revision }),
+  ).toThrow('nobody has chosen one');
+});
+
 test('a note names a second cluster, and an undo as its possible cause', () => {
   const world = played('0.4.0', false, ['take-over', 'run']);
   const survey = surveyOf(world, newHosts(world, undefined));

@@ -21,6 +21,7 @@ export const EVENTS = [
   'by hand',
   'accept',
   'return',
+  'put back',
   'take-over',
   'run',
 ] as const;
@@ -80,7 +81,8 @@ export class World {
 
   play({ event, choice, writes, seconds }: Step): void {
     // An earlier release does not notice a fault by hand.
-    const isSkipped = ['by hand', 'return'].includes(event) && this.#release < RELEASES.indexOf('0.3.0');
+    const isSkipped =
+      ['by hand', 'return', 'put back'].includes(event) && this.#release < RELEASES.indexOf('0.3.0');
     this.nowMs += 10_000;
     if (!isSkipped) this.#happen(event, choice);
     this.#observe();
@@ -94,6 +96,7 @@ export class World {
     if (event === 'undo') this.#undo();
     if (event === 'by hand') this.#restoreByHand(this.#ownSnapshot(choice));
     if (event === 'return') this.#return(choice);
+    if (event === 'put back') this.#putBack(this.#ownSnapshot(choice), choice);
     if (event === 'accept') this.#accept();
     if (event === 'take-over') this.#takeOver(choice);
   }
@@ -154,6 +157,22 @@ export class World {
   #restoreByHand({ revision }: SnapshotManifest): void {
     this.#leave();
     this.line = { clusterId: this.line.clusterId, origin: this.#hex(64), isOld: false, revision, index: 3 };
+  }
+
+  /** Older disks come back. Clients can pass the end of the lost history before the agent stores a file. */
+  #putBack({ revision, consistentIndex = 0 }: SnapshotManifest, choice: number): void {
+    const { line } = this;
+    this.#leave();
+    const start =
+      choice % 2 === 0
+        ? { revision: line.revision + 1, index: line.index + 1 }
+        : { revision, index: consistentIndex };
+    this.line = {
+      clusterId: line.clusterId,
+      isOld: line.isOld,
+      origin: MADE_UP_ORIGIN + this.#hex(48),
+      ...start,
+    };
   }
 
   #return(choice: number): void {
