@@ -201,7 +201,7 @@ export const ERROR_CODES = {
   ETCD_NOT_FOUND: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Name the unit or the container of etcd, which can be stopped: `--unit etcd.service` or `--container etcd`. Do not start etcd on a host that has lost its data.',
+    hint: 'Name the unit or the container of etcd, which can be stopped: `--unit etcd.service` or `--container etcd`. Do not start etcd on a host that has lost its data. Only if all hosts are gone, start a container empty: see docs/containers.md.',
   },
   ETCD_AMBIGUOUS: {
     retryable: false,

@@ -15,7 +15,13 @@ export const containerFacts = z.object({
   Path: z.string(),
   Args: words,
   State: z.object({ Status: z.string(), Pid: z.int(), ExitCode: z.int(), StartedAt: z.string() }),
-  Config: z.object({ Env: words, User: z.string(), WorkingDir: z.string(), Tty: z.boolean().optional() }),
+  Config: z.object({
+    Env: words,
+    User: z.string(),
+    WorkingDir: z.string(),
+    Tty: z.boolean().optional(),
+    Labels: z.record(z.string(), z.string()).nullish(),
+  }),
   Mounts: z.array(z.object({ Type: z.string(), Source: z.string(), Destination: z.string() })).nullish(),
   HostConfig: z.object({
     NetworkMode: z.string(),

@@ -88,6 +88,8 @@ const fenceStatus = z.object({
   /** The current cluster. */
   newClusterId: etcdId.optional(),
   problem: z.string().optional(),
+  /** Why the fence blocks no start. The agent then stops each etcd that starts. */
+  whyNotHeld: z.string().optional(),
   /** The commands that the operator can run next. */
   next: z.array(z.string()),
 });

@@ -72,7 +72,7 @@ export const knownMemberRequest = z.object({ memberName, peerUrls: urls });
  */
 export const knownMemberAnswer = z.object({
   member: z.object({ clusterId: etcdId, memberId: etcdId.optional() }).optional(),
-  /** The cluster has quorum, and its member list has an entry for this host that never started. */
+  /** The member list has an entry for this host that never started. The cluster has quorum, or lacks only this member. */
   isAwaited: z.boolean().optional(),
   /** Why the answering host cannot know it. */
   unknown: z.string().max(8192).optional(),

@@ -2,7 +2,7 @@ import { AgentError } from '../../base/agent-error.ts';
 import type { EtcdMember } from '../../etcd/client/cluster.ts';
 import { readConnectedIds } from '../../etcd/client/peer-links.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
-import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
+import { directoriesOf, memberPathsOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
 import type { KnownMember } from '../../formats/generation.ts';
 import type { MemberFacts } from '../../formats/membership.ts';
 import type { PeerHandlers } from '../../formats/peer-methods.ts';
@@ -21,6 +21,7 @@ import { factsOfMember, memberMethods } from '../../recovery/rejoin/serve-member
 import type { Operations } from '../../recovery/restore/operations.ts';
 import { answerKnownMember } from '../../recovery/start-guard/known-member.ts';
 import { LostDataFence } from '../../recovery/start-guard/lost-data-fence.ts';
+import { ReturnedData } from '../../recovery/start-guard/returned-data.ts';
 import { settleStart } from '../../recovery/start-guard/settle-start.ts';
 import { markChanged } from '../../recovery/start-guard/start-guard.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
@@ -137,11 +138,12 @@ function watchLostData(
   opened: ShutdownStack,
 ): MembershipParts['fence'] {
   const { supervisor, history } = base;
-  const { kubelet, controlsEtcd } = configuredKind(config);
+  const { kubelet, container, controlsEtcd } = configuredKind(config);
   const lost = new LostDataFence({
     ...base,
     agent: config.agent.name,
     hostCount: config.mesh.peers.length + 1,
+    directories: directoriesOf(config.etcd),
     isBound: fencing.isBound,
     log,
     survey: async (signal) => {
@@ -149,6 +151,8 @@ function watchLostData(
       return (await collectFacts(asking, asking.agents, signal)).facts;
     },
     kubelet,
+    usesOtherData: kubelet === undefined ? container?.usesOtherData : () => kubelet.usesOtherData(),
+    returned: new ReturnedData(memberPathsOf(config.etcd), base.clock),
     onlyWatches: !controlsEtcd,
   });
   const check = async (signal: AbortSignal): Promise<number> => {

@@ -118,6 +118,7 @@ function planningMethods(
 }
 
 async function sweepStagingOf({ config, log }: AgentOptions, operations: Operations): Promise<void> {
+  if (!configuredKind(config).controlsEtcd) return;
   const directories = directoriesOf(config.etcd);
   // An operation with an unreadable journal can continue after its repair.
   const { boundBy, known } = operations;

@@ -50,6 +50,7 @@ export async function openStartGuard(
     peers: mesh.peers.map(({ name }) => name),
     own: () => ownEvidence(config, { history, startMarks, catalog }),
     ownLog,
+    isNewMember: async () => (await ownLog?.isOfNewMember(await startMarks.lastMemberId())) === true,
   });
   const refuseStart = (): Promise<string | undefined> =>
     reasonNotToStart({

@@ -32,7 +32,7 @@ export async function readHost(
   signal: AbortSignal,
 ): Promise<{ readonly status: AgentStatus; readonly vitals: HostVitals }> {
   const { config, release, startedAt, configFile, catalog, listener, operations } = parts;
-  const [stored, { etcd, vitals }, snapshotAhead, early] = await Promise.all([
+  const [stored, { etcd, vitals, state }, snapshotAhead, early] = await Promise.all([
     snapshotsStatus(catalog),
     etcdStatus(parts, signal),
     readSnapshotAhead(parts.etcd, () => parts.histories.wantedSnapshots(), signal),
@@ -47,7 +47,7 @@ export async function readHost(
     startedAt,
     configFile,
     etcd: { ...etcd, ...(snapshotAhead === undefined ? {} : { snapshotAhead }) },
-    ...(fence === undefined ? {} : { fence }),
+    ...(fence === undefined ? {} : { fence: { ...fence, whyNotHeld: state.whyNotHeld } }),
     snapshots: {
       ...stored,
       ...(parts.underWay.snapshot === undefined ? {} : { running: parts.underWay.snapshot }),
@@ -145,7 +145,7 @@ function withExample(listed: readonly { id: string; message: string }[]): { coun
 async function etcdStatus(
   parts: AgentParts,
   signal: AbortSignal,
-): Promise<{ readonly etcd: AgentStatus['etcd']; readonly vitals: HostVitals }> {
+): Promise<{ readonly etcd: AgentStatus['etcd']; readonly vitals: HostVitals; readonly state: EtcdState }> {
   const { supervisor, config } = parts;
   const heldBy = await supervisor.heldBy();
   // At the same time, so that a slow supervisor does not use up the time limit for etcd.
@@ -163,7 +163,7 @@ async function etcdStatus(
   const own = await asking;
   // The reason why etcd is stopped is more useful than the failed status request.
   const etcd = { ...common, ...memberStatus(own), ...(reason === undefined ? {} : { problem: reason }) };
-  return { etcd, vitals: await readOwnVitals(parts, own, signal) };
+  return { etcd, state, vitals: await readOwnVitals(parts, own, signal) };
 }
 
 /** Returns the state of the process and, if it is not running, the reason. */

@@ -15,11 +15,12 @@ import {
   type Member,
 } from '../../host/discovery/draft-config.ts';
 import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
-import type { EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import type { DiscoveryOptions, EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
 import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
 import { readStoredMembers } from '../../host/discovery/stored-members.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { prefixOf } from '../../host/install/npm-package.ts';
+import { membersInContainers } from '../../host/supervisor-kinds/container/find-container.ts';
 import { findHostEtcd } from '../../host/supervisor-kinds/find-host-etcd.ts';
 
 export interface ConfigInitInput extends Pick<
@@ -37,6 +38,8 @@ export interface FirstConfig {
   readonly draft: ConfigDraft;
   /** The members on other hosts. */
   readonly others: readonly Member[];
+  /** The members in other containers of this host, which have no agent of their own. */
+  readonly neighbours: readonly Member[];
   /** There can be more members than `others`, because only kubeadm's `--initial-cluster` was left to read. */
   readonly mayLackMembers: boolean;
   readonly yaml: string;
@@ -63,11 +66,8 @@ export async function makeFirstConfig(
   fileName: string,
   signal: AbortSignal,
 ): Promise<FirstConfig> {
-  const etcd = await findHostEtcd(input.target, {
-    parseYaml: parseEtcdConfigFile,
-    systemctl: input.systemctl ?? 'systemctl',
-    signal,
-  });
+  const discovery = { parseYaml: parseEtcdConfigFile, systemctl: input.systemctl ?? 'systemctl', signal };
+  const etcd = await findHostEtcd(input.target, discovery);
   const { target: _target, programFile, ...said } = input;
   const seen = {
     ...said,
@@ -82,9 +82,29 @@ export async function makeFirstConfig(
   const disk = await readDiskFacts(etcd, defaultSnapshotDirectory(first.agent.stateDir));
   const draft = draftConfig(etcd, { ...seen, members, disk });
   const yaml = schemaLine(programFile) + draftText(draft);
-  const others = otherMembers(etcd, members);
+  const hosts = await splitByHost(etcd, otherMembers(etcd, members), discovery);
   const mayLackMembers = members === undefined && etcd.staticPod !== undefined;
-  return { etcd, draft, others, mayLackMembers, yaml, found, unknown, problems: problemsOf(yaml, fileName) };
+  return {
+    etcd,
+    draft,
+    ...hosts,
+    mayLackMembers,
+    yaml,
+    found,
+    unknown,
+    problems: problemsOf(yaml, fileName),
+  };
+}
+
+/** Containers with a unit each can have an agent each. */
+async function splitByHost(
+  { container, unit }: FoundEtcd,
+  members: readonly Member[],
+  discovery: DiscoveryOptions,
+): Promise<Pick<FirstConfig, 'others' | 'neighbours'>> {
+  const neighbours =
+    container === undefined || unit !== undefined ? [] : await membersInContainers(members, discovery);
+  return { others: members.filter((member) => !neighbours.includes(member)), neighbours };
 }
 
 function schemaLine(programFile: string | undefined): string {

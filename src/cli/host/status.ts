@@ -5,6 +5,7 @@ import { formatAge } from '../../base/age.ts';
 import { messageOf } from '../../base/agent-error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
 import { noAnswerText } from '../../base/within-time.ts';
+import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import type { ClusterStatus } from '../../formats/cluster-status.ts';
 import type { AgentStatus } from '../../formats/control.ts';
 import type { RecoveryVerdict } from '../../formats/log-status.ts';
@@ -136,7 +137,7 @@ async function askCluster(session: Session): Promise<ClusterStatus | { readonly 
 export function statusText(status: AgentStatus, nowMs: number, paint: Paint): string[] {
   const sections = [
     { title: 'etcd', lines: formatFields(etcdFields(status.etcd, paint)) },
-    { title: 'fence', lines: formatFields(fenceFields(status.fence, nowMs, paint)) },
+    { title: 'fence', lines: formatFields(fenceFields(status, nowMs, paint)) },
     { title: 'warnings', lines: warningLines(status.warnings ?? [], paint) },
     {
       title: 'snapshots',
@@ -214,9 +215,9 @@ function memberOf({ memberId, clusterId, leaderId, isLearner }: AgentStatus['etc
 }
 
 /** Explains why the agent keeps etcd stopped on this host. */
-function fenceFields(fence: AgentStatus['fence'], nowMs: number, paint: Paint): Field[] {
+function fenceFields({ fence, etcd }: AgentStatus, nowMs: number, paint: Paint): Field[] {
   if (fence === undefined) return [];
-  const { state, operations, since, clusterId, memberId, newClusterId, problem, next } = fence;
+  const { state, operations, since, clusterId, memberId, newClusterId, problem, whyNotHeld, next } = fence;
   const member =
     memberId === undefined ? undefined : `member ${memberId} of cluster ${clusterId ?? 'unknown'}`;
   const which = operations.join(' and ');
@@ -227,13 +228,18 @@ function fenceFields(fence: AgentStatus['fence'], nowMs: number, paint: Paint): 
     rival: `TWO CLUSTERS: restore ${which} replaced the cluster of this member, but etcd still serves it`,
     reported: `REPORTED: restore ${which} superseded this member, but no majority of the hosts confirms it`,
   };
+  const isLost = isAboutLostData(fence);
+  const held = isLost ? lostDataState(state) : states[state];
+  const notHeld = whyNotHeld && `NOT HELD: etcd can start, and the agent then stops it (${whyNotHeld})`;
+  const byHand = `put your own copy in place of ${memberDirOf(etcd.dataDir)}, or change etcd.dataDir and restart the agent. When the data is complete, run \`lifeboat member start\``;
   return [
-    ['state', paint('red', isAboutLostData(fence) ? lostDataState(state) : states[state])],
+    ['state', paint('red', notHeld ?? held)],
     ['since', since === undefined ? undefined : formatAge(since, nowMs)],
     ['data', member],
     ['new cluster', newClusterId],
     ['problem', problem],
     ['next', commandLines(next, paint)],
+    ['by hand', isLost && since !== undefined ? byHand : undefined],
   ];
 }
 
@@ -378,7 +384,7 @@ function readinessFields(
   const restore = failed.length === 0 ? paint('green', 'ready') : notReady;
   return [
     ['restore', checks === undefined ? undefined : restore],
-    ...failed.map(({ check, message }) => [check, message] as const),
+    ...failed.map(({ check, message }) => [check, message?.split('\n')[0]] as const),
     ['monitoring', monitoring === undefined ? undefined : monitoringText(monitoring, paint)],
   ];
 }

@@ -65,7 +65,7 @@ async function readOrMake(
   const path = resolve(session.surroundings.workingDirectory, session.configFile);
   const meshTls = certificatesOf(session, options);
   const target = targetOf(session, options);
-  const wanted = { name: options.name, meshTls };
+  const wanted = { name: options.name, container: options.container, meshTls };
   if (options.unit === undefined && (await pathExists(path))) return await existing(path, wanted);
   const made = await makeFirstConfig(
     {
@@ -79,7 +79,7 @@ async function readOrMake(
     signal,
   );
   const ownPath = configPathFor(path, made.etcd.unit);
-  return (await pathExists(ownPath)) ? await existing(ownPath, wanted) : created(ownPath, made);
+  return (await pathExists(ownPath)) ? await existing(ownPath, wanted) : created(ownPath, made, options);
 }
 
 function targetOf({ surroundings }: Session, { unit, manifest, container }: ConfigOptions): EtcdTarget {
@@ -91,7 +91,7 @@ function targetOf({ surroundings }: Session, { unit, manifest, container }: Conf
   return { manifest: resolve(surroundings.workingDirectory, manifest) };
 }
 
-/** @throws {AgentError} `SETUP_UNSUPPORTED` or `SETUP_REFUSED` if no kind of supervisor that the agent detects fits. */
+/** @throws {AgentError} `SETUP_UNSUPPORTED` for a pod that no kind of supervisor fits. */
 function requireSupported({ pid, contained, isOrdinaryPod, staticPod, unknown }: FoundEtcd): void {
   if (isOrdinaryPod === true) {
     const message = `etcd in an ordinary pod is not supported, and process ${pid ?? '?'} runs in one. Kubernetes would start it again during a restore`;
@@ -99,10 +99,27 @@ function requireSupported({ pid, contained, isOrdinaryPod, staticPod, unknown }:
   }
   if (staticPod !== undefined && (contained || (pid === undefined && unknown.length > 0)))
     throw new AgentError('SETUP_UNSUPPORTED', `this static pod is not supported: ${unknown.join('; ')}`);
-  if (!contained) return;
+}
+
+/** @throws {AgentError} `SETUP_UNSUPPORTED` or `SETUP_REFUSED` if the agent could only make backups of a container. */
+function requireControl({ etcd: { pid, contained, container }, neighbours }: FirstConfig): void {
+  if (container === undefined) {
+    if (!contained) return;
+    throw new AgentError(
+      'SETUP_REFUSED',
+      `process ${pid ?? '?'} runs in a container that neither Docker nor Podman shows to root, and such a container is not supported. Use \`lifeboat init --backups-only\`, or your own commands to stop and start it with \`supervisor.kind: command\``,
+    );
+  }
+  const backupsOnly = `\`lifeboat init --backups-only --container ${container.name}\``;
+  if (container.whyNoRestore !== undefined)
+    throw new AgentError(
+      'SETUP_UNSUPPORTED',
+      `the container ${container.name} ${container.whyNoRestore}. Run it without that option, or use ${backupsOnly}`,
+    );
+  if (neighbours.length === 0) return;
   throw new AgentError(
-    'SETUP_REFUSED',
-    `process ${pid ?? '?'} runs in a container that neither Docker nor Podman shows to root, and such a container is not supported. With your own commands to stop and start it, you can use \`supervisor.kind: command\``,
+    'SETUP_UNSUPPORTED',
+    `other members of this cluster run in containers of this host, too (${neighbours.map(({ name }) => name).join(', ')}). An agent controls one container, so it could not restore them. Use ${backupsOnly}`,
   );
 }
 
@@ -111,8 +128,11 @@ async function existing(
   path: string,
   {
     name,
+    container,
     meshTls,
-  }: { readonly name: string | undefined; readonly meshTls: ReturnType<typeof certificatesOf> },
+  }: Record<'name' | 'container', string | undefined> & {
+    readonly meshTls: ReturnType<typeof certificatesOf>;
+  },
 ): Promise<PlainConfig> {
   // `readConfig` explains why a file is unreadable.
   const toleratesMixture = await readInputText(path, MAX_SETTINGS_BYTES).then(isRecoveryFile, () => false);
@@ -123,6 +143,12 @@ async function existing(
     const advice = `To use --name ${name}, remove this file and the directory ${keys} first`;
     throw new AgentError('USAGE', `${path} has the name ${agent.name}. ${advice}`);
   }
+  const present = configuredKind(config).etcdTarget.container;
+  if (container !== undefined && container !== present) {
+    const found = present === undefined ? 'names no container' : `is for the container ${present}`;
+    const advice = `A host has one agent for containers. To use ${container} instead, remove this file first`;
+    throw new AgentError('USAGE', `${path} ${found}. ${advice}`);
+  }
   if (!isDeepStrictEqual({ ...mesh.tls, ...meshTls }, { ...mesh.tls })) {
     const advice = 'Set `mesh.tls` and `mesh.peers` in this file, or remove the file first';
     throw new AgentError('USAGE', `${path} does not use the files of --ca, --cert and --key. ${advice}`);
@@ -130,19 +156,16 @@ async function existing(
   return { path, config, newText: undefined, remarks: [] };
 }
 
-function created(path: string, { etcd, yaml, draft, problems, unknown }: FirstConfig): PlainConfig {
+function created(path: string, made: FirstConfig, { backupsOnly }: ConfigOptions): PlainConfig {
+  const { etcd, yaml, draft, problems, unknown } = made;
   if (etcd.container === undefined) requireSupported(etcd);
+  if (backupsOnly !== true) requireControl(made);
   const remarks = [...unknown, ...draft.open.map(({ key, why }) => `${key}: ${why}`)];
   if (problems.length > 0) {
     const message = `the settings of etcd are not enough for a configuration:\n${[...remarks, ...problems].join('\n')}`;
     throw new AgentError('SETUP_REFUSED', message);
   }
   const config = parseConfig(yaml, path, { identity: FUTURE_IDENTITY });
-  if (etcd.container?.whyNoRestore !== undefined && configuredKind(config).controlsEtcd)
-    throw new AgentError(
-      'SETUP_UNSUPPORTED',
-      `the container ${etcd.container.name} ${etcd.container.whyNoRestore}. Run it without that option, or use \`lifeboat init --backups-only\``,
-    );
   return { path, config, newText: yaml, remarks };
 }
 

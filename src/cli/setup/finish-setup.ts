@@ -47,6 +47,7 @@ export async function finishSetup(
     agent,
     snapshot,
     recoveryFile,
+    whyNoRestore: await findObstacle(chosen, signal),
     missingSecrets: chosen.missingSecrets,
     silentPeers,
     otherAgents: [],
@@ -63,6 +64,12 @@ export async function finishSetup(
   // Another run issues no new tokens.
   if (agent === 'kept') return { ...found, next: [invite, check] };
   return { ...found, joins: await inviteAll(session, withoutAgent, signal) };
+}
+
+/** Podman has a socket only since the start of the agent. `doctor` reports an engine that does not answer. */
+async function findObstacle({ config }: ChosenConfig, signal: AbortSignal): Promise<string | undefined> {
+  const { container, controlsEtcd } = configuredKind(config);
+  return controlsEtcd ? await container?.findObstacle(signal).catch(() => undefined) : undefined;
 }
 
 function fetchNewestCommand({ config }: ChosenConfig): NextCommand {

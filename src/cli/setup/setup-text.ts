@@ -25,6 +25,8 @@ export interface SetupResult {
   readonly agent: SetupOutcome;
   readonly snapshot: FirstSnapshot;
   readonly recoveryFile: { readonly path: string; readonly isNew: boolean };
+  /** What the operator must change before a restore. */
+  readonly whyNoRestore?: string | undefined;
   readonly offsite?: OffsiteTakeover;
   readonly missingSecrets: ChosenConfig['missingSecrets'];
   /** Peers that did not connect yet. */
@@ -104,6 +106,7 @@ export function resultText(result: SetupResult, config: Config): string[] {
       ({ path, option }) =>
         `${path} is missing, so off-site copies wait. Add it: \`lifeboat init ${option} FILE\``,
     ),
+    ...obstacleText(result),
     ...(silentPeers.length === 0 ? [] : [`Not connected yet: ${silentPeers.join(', ')}.`]),
     ...(otherAgents.length === 0
       ? []
@@ -114,6 +117,12 @@ export function resultText(result: SetupResult, config: Config): string[] {
     joins.length === 0 ? 'next' : 'then',
     ...indent(commandLines(next, plain)),
   ];
+}
+
+function obstacleText({ whyNoRestore }: SetupResult): string[] {
+  return whyNoRestore === undefined
+    ? []
+    : ['', ...`A restore would be refused: ${whyNoRestore}.`.split('\n')];
 }
 
 function takeoverText({ written, remarks }: OffsiteTakeover = { written: [], remarks: [] }): string[] {

@@ -10,6 +10,8 @@ export interface LogStart extends LogIdentity {
   readonly isFirstSegment: boolean;
   /** etcd began the log on an empty disk, and no leader has written to it. */
   readonly isBlank: boolean;
+  /** The log is blank, and its member has heard from a cluster that it did not found. */
+  readonly isJoining: boolean;
   /**
    * The raft term in which the member first knew of a commit. It is 1 after a restore and for a
    * founder. A member that joins has the term of the leader that filled its log.
@@ -27,25 +29,29 @@ export async function readLogStart(directory: string, signal: AbortSignal): Prom
   if (oldest === undefined) return undefined;
   return await withSegment(oldest.path, signal, async (file) => {
     const summary = new LogSummary(0);
-    const { term, isAtEnd } = await readUntilFilled(new RecordReader(file, { sum: undefined }), summary);
+    const reader = new RecordReader(file, { sum: undefined });
+    const { term, latestTerm, isAtEnd } = await readUntilFilled(reader, summary);
     const isFirstSegment = oldest.sequence === 0;
     const isBlank = isFirstSegment && next === undefined && isAtEnd && !isFilled(summary);
-    return summary.identity && { ...summary.identity, isFirstSegment, isBlank, term };
+    const isJoining = isBlank && term === undefined && latestTerm > 1;
+    return summary.identity && { ...summary.identity, isFirstSegment, isBlank, isJoining, term };
   });
 }
 
 async function readUntilFilled(
   reader: RecordReader,
   summary: LogSummary,
-): Promise<{ readonly term: number | undefined; readonly isAtEnd: boolean }> {
+): Promise<{ readonly term: number | undefined; readonly latestTerm: number; readonly isAtEnd: boolean }> {
   let term: number | undefined;
+  let latestTerm = 0;
   while (term === undefined || !isFilled(summary)) {
     const found = reader.nextInMemory() ?? (await reader.next());
-    if (found.kind !== 'record') return { term, isAtEnd: found.kind === 'end' };
+    if (found.kind !== 'record') return { term, latestTerm, isAtEnd: found.kind === 'end' };
     if (summary.add(found.record) !== undefined) break;
+    if (found.record.type === 'state') latestTerm = parseState(found.record.data)?.term ?? latestTerm;
     if (summary.commitIndex > 0) term ??= parseState(found.record.data)?.term;
   }
-  return { term, isAtEnd: false };
+  return { term, latestTerm, isAtEnd: false };
 }
 
 /**

@@ -279,7 +279,7 @@ function hasDoubt(host: HostEvidence): boolean {
 }
 
 function checkHost({ agent, etcdProblem, problems }: HostEvidence): Advice {
-  const why = problems[0]?.message ?? etcdProblem ?? 'etcd has no leader';
+  const why = problems[0]?.message.split('\n')[0] ?? etcdProblem ?? 'etcd has no leader';
   return {
     action: 'start',
     hosts: [agent],

@@ -3,6 +3,7 @@ import { chooseSaveMethod } from '../../backup/take/save-method.ts';
 import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
 import { sizeOf } from '../../base/files/if-present.ts';
 import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
 import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
 import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
@@ -10,12 +11,13 @@ import type { LogIdentity } from '../../etcd/wal/record-data.ts';
 import { WAL_BYTES } from '../../etcd/wal/segments.ts';
 import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
 import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
+import { findOutdatedDropIn } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { BY_HAND_TEXT } from '../advice/commands.ts';
 import { checkPeerNames } from './check-peer-names.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
-import { checkOfError, fail, ok, skipped, type Check } from './checks/check.ts';
+import { checkOfError, fail, ok, skipped, warn, type Check } from './checks/check.ts';
 import { checkDirectory } from './checks/data.ts';
 import { checkMember, memberIsDown, runningProcess, stoppedProcess } from './checks/member.ts';
 import { checkSettings, SETTINGS_HINT } from './checks/settings.ts';
@@ -165,7 +167,10 @@ async function directoryChecks({ config, agent }: DoctorContext, { pid }: EtcdFa
   );
 }
 
-async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortSignal): Promise<Check> {
+async function rightsCheck(
+  { supervisor, config, configFile }: DoctorContext,
+  signal: AbortSignal,
+): Promise<Check> {
   const id = 'supervisor.rights';
   if ('unavailable' in supervisor) return skipped(id, supervisor.unavailable);
   try {
@@ -175,6 +180,8 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
         ...ok(id, 'the agent only makes backups'),
         hint: `With this setting, ${BY_HAND_TEXT}. They need \`etcdutl\` on each host, or \`etcdctl\` with etcd 3.4.`,
       };
+    const dropIn = await findOutdatedDropIn(config, configFile);
+    if (dropIn !== undefined) return outdatedDropIn(dropIn, configFile);
     return ok(id, `user ${ownUser()} can stop, hold and start ${configuredKind(config).etcdName}`);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
@@ -183,6 +190,15 @@ async function rightsCheck({ supervisor, config }: DoctorContext, signal: AbortS
     if (others.some((path) => error.message.includes(path))) return skipped(id, 'see pod.manifest');
     return checkOfError(id, error);
   }
+}
+
+function outdatedDropIn(path: string, configFile: string): Check {
+  const option = configFile.endsWith('/config.yaml') ? '' : ` --config ${shellWord(configFile)}`;
+  return warn(
+    'supervisor.rights',
+    `${path} is outdated: if a directory of etcd is deleted and made again, the agent may be unable to write to it`,
+    `Run \`lifeboat init${option}\`. It renews this file, and etcd keeps running.`,
+  );
 }
 
 function visibilityCheck({ users, pid }: EtcdFacts): Check {

@@ -3,6 +3,8 @@ import { messageOf } from '../../base/agent-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { readPemFile } from '../../base/files/input-file.ts';
 import { shellWord } from '../../base/shell-word.ts';
+import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
+import { membersInContainers } from '../../host/supervisor-kinds/container/find-container.ts';
 import type { ClockSample } from '../assessment/clock-offset.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';
@@ -75,13 +77,20 @@ async function identityCheck({ config, clock }: DoctorContext): Promise<Check> {
 }
 
 async function memberCheck(
-  { config, etcd }: DoctorContext,
+  { config, etcd, parseYaml }: DoctorContext,
   { peerMembers }: RunningAgent,
   signal: AbortSignal,
 ): Promise<Check> {
   const { peers, tls } = config.mesh;
   try {
     const [{ clusterId, memberId }, { members }] = [await etcd.status(signal), await etcd.members(signal)];
+    const { container, controlsEtcd, systemctl } = configuredKind(config);
+    const mayBeAlone = container !== undefined && !controlsEtcd && peers.length === 0;
+    if (
+      mayBeAlone &&
+      (await membersInContainers(members, { parseYaml, systemctl, signal })).length === members.length
+    )
+      return ok('mesh.members', 'all members of etcd run in containers of this host');
     return checkMembers({
       clusterId,
       members,

@@ -5,7 +5,7 @@ import { settingsOnHost } from './pod-etcd.ts';
 import { toHostByMounts } from './pod-process.ts';
 
 export const UNKNOWN_ENGINE =
-  'runs in a container: its ports can differ on the host, and it needs `supervisor.kind: command`';
+  'runs in a container: its ports can differ on the host, and only `supervisor.kind: command` can control it';
 
 /** Whether a process has other files than the host at one of these paths. */
 export async function hasOwnPaths(pid: number, paths: readonly (string | undefined)[]): Promise<boolean> {

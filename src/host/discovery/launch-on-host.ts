@@ -11,7 +11,8 @@ export interface LaunchOnHost {
   readonly unmapped: readonly string[];
 }
 
-const PATH_FLAG = /^(data-dir|wal-dir|.*-file)$/;
+/** Only the flags of etcd: a start script can have other variables, such as ETCD_CONF_FILE. */
+const PATH_FLAG = /^(data-dir|wal-dir|config-file|(peer-)?(client-)?(cert|key|crl|ca|trusted-ca)-file)$/;
 
 /**
  * Returns the launch that runs the etcd of a container on the host, with the same files. The program is `etcd`, because its

@@ -7,6 +7,8 @@ export interface UnitLaunch {
   readonly mainPid: number;
   /** The arguments of `ExecStart=`, with unexpanded variables. */
   readonly argv: readonly string[];
+  /** The words of `ExecStop=` and `ExecStopPost=`, among others. */
+  readonly stopWords: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly environmentFiles: readonly { readonly path: string; readonly optional: boolean }[];
   readonly workingDirectory: string;
@@ -23,6 +25,8 @@ export const LAUNCH_PROPERTIES = [
   'LoadState',
   'MainPID',
   'ExecStart',
+  'ExecStop',
+  'ExecStopPost',
   'Environment',
   'EnvironmentFiles',
   'WorkingDirectory',
@@ -54,6 +58,7 @@ export function parseUnitLaunch(output: string): UnitLaunch {
     loadState: valueOf('LoadState'),
     mainPid: Number(valueOf('MainPID')) || 0,
     argv: argumentsOf(command),
+    stopWords: lines.flatMap(({ name, value }) => (name.startsWith('ExecStop') ? value.split(' ') : [])),
     environment: assignments(shellWords(valueOf('Environment'))),
     environmentFiles: lines
       .filter(({ name, value }) => /^EnvironmentFiles?$/.test(name) && value !== '')

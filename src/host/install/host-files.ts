@@ -32,9 +32,10 @@ export interface HostNeeds extends HostAbilities {
 export type UnitTemplates = ReadonlyMap<string, string>;
 
 const PACKAGED_DATA = '/var/lib/etcd';
-const KUBERNETES = '/etc/kubernetes';
-/** What `ProtectSystem=full` and `ProtectHome=` make read-only. */
-const PROTECTED = /^\/(etc|usr|boot|efi|home|root)(\/|$)/;
+/** A directory directly in one that `ProtectSystem=full` makes read-only. */
+const IN_SYSTEM = /^\/(?:etc|usr|boot|efi)\/[^/]+/;
+/** What `ProtectHome=` covers. */
+const HOMES = ['/home', '/root', '/run/user'];
 const HEAD = '# Written by `lifeboat init`. Put your own settings into another file.\n';
 
 /**
@@ -137,8 +138,7 @@ function pathSettings(writable: readonly string[]): string[] {
 }
 
 /**
- * Who can write a manifest can run anything as root, so a tighter unit would protect nothing. It would do harm: a
- * directory in `ReadWritePaths=` becomes read-only if someone removes it and the kubelet makes it again.
+ * Who can write a manifest can run anything as root, so a tighter unit would protect nothing.
  *
  * The unit has no order with kubelet.service. An agent that resumes a restore waits for the kubelet, and parked
  * manifests need no agent at boot.
@@ -153,16 +153,18 @@ function staticPodSettings({ directories }: HostNeeds): string[] {
   ];
 }
 
-function loosePathSettings(directories: readonly string[]): string[] {
-  const writable = directories
-    .filter((path) => PROTECTED.test(path))
-    .map((path) => (isBelow(path, KUBERNETES) ? KUBERNETES : path));
-  return [
-    'ProtectSystem=full',
-    'ProtectHome=read-only',
-    'ReadWritePaths=',
-    ...pathSettings([...new Set(writable)]),
-  ];
+/**
+ * Keeps directories writable that someone removes, and that a kubelet or an engine makes again. A
+ * directory in `ReadWritePaths=` is a mount, which ends with the directory.
+ */
+export function loosePathSettings(directories: readonly string[]): string[] {
+  const writable = directories.flatMap((path) => IN_SYSTEM.exec(path) ?? []);
+  const unused = HOMES.filter((home) => !directories.some((path) => isBelow(path, home)));
+  const homes =
+    unused.length === HOMES.length
+      ? ['ProtectHome=read-only']
+      : ['ProtectHome=no', `ReadOnlyPaths=${unused.map(unitPath).join(' ')}`];
+  return ['ProtectSystem=full', ...homes, 'ReadWritePaths=', ...pathSettings([...new Set(writable)])];
 }
 
 function userSettings({ user, isRootByChoice }: HostNeeds): string[] {

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { AgentError } from '../../base/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
+import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { isYetToBeMade } from '../../etcd/client/tls-files.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
@@ -12,13 +13,22 @@ import { accountOfEtcd, canRead, ROOT, runsAsRootByChoice, type AgentAccount } f
 import { compareFile, type FileChange } from './compare-file.ts';
 import { findFilesOfInit } from './files-of-init.ts';
 import { findAbilities } from './host-abilities.ts';
-import { hostFiles, isBelow, kubeletDropInPath, writableRoots } from './host-files.ts';
+import {
+  agentDropInPath,
+  hostFiles,
+  isBelow,
+  kubeletDropInPath,
+  loosePathSettings,
+  writableRoots,
+} from './host-files.ts';
 import type { InstallFile } from './install-layout.ts';
 import { npmPackageOf, prefixOf } from './npm-package.ts';
 import { changesAnything } from './plan-install.ts';
 import { planNpmInstall, type NpmInstall } from './plan-npm-install.ts';
 import { readTemplates } from './read-distribution.ts';
 import { hasSystemd } from './service-manager.ts';
+
+const CONFIG_OF_UNIT = /^\/etc\/etcd-lifeboat\/([^/]+)\.yaml$/;
 
 export interface SetupInput {
   readonly config: Config;
@@ -100,7 +110,7 @@ export async function planSetup(input: SetupInput, signal: AbortSignal): Promise
     agentUnit,
     kubeletDropIn: kubelet && kubeletDropInPath(kubelet.unit),
     files,
-    missingDirectories: await findMissing(writableRoots(directories)),
+    missingDirectories: await findMissing(writableRoots(directoriesToMake(config))),
     changesUser: await belongsToOther(config.agent.stateDir, account),
     ...(await planNpmInstall(programFile, signal)),
     unreadable: await findUnreadable(read, account, signal),
@@ -118,6 +128,25 @@ function directoriesToWrite(config: SetupInput['config']): string[] {
     ...writtenDirectoriesOf(config),
     ...agentNeeds.directories,
   ];
+}
+
+/** A volume belongs to the engine, and its data directory to the user of the container. */
+function directoriesToMake(config: Config): string[] {
+  return configuredKind(config).container === undefined
+    ? directoriesToWrite(config)
+    : writtenDirectoriesOf(config);
+}
+
+/** Returns the drop-in of an agent beside a container or a pod, if `lifeboat init` would change its paths. */
+export async function findOutdatedDropIn(config: Config, configFile: string): Promise<string | undefined> {
+  const { startsUnasked } = configuredKind(config);
+  if (!startsUnasked || !CONFIG_OF_UNIT.test(configFile)) return undefined;
+  const path = agentDropInPath(agentUnitOf(configFile));
+  const lines = (await readTextIfPresent(path))?.split('\n');
+  const isOutdated = loosePathSettings(directoriesToWrite(config)).some(
+    (line) => lines?.includes(line) === false,
+  );
+  return isOutdated ? path : undefined;
 }
 
 async function findMissing(paths: readonly string[]): Promise<string[]> {
@@ -172,7 +201,7 @@ function configFileFor(path: string, text: string, { gid }: AgentAccount): Insta
 
 /** `lifeboat.service` reads config.yaml, and `lifeboat@NAME.service` reads NAME.yaml. */
 function agentUnitOf(configFile: string): string {
-  const name = /^\/etc\/etcd-lifeboat\/([^/]+)\.yaml$/.exec(configFile)?.[1];
+  const name = CONFIG_OF_UNIT.exec(configFile)?.[1];
   if (name === undefined) {
     const message = `no unit of the agent reads ${configFile}. Use ${CONFIG_DIRECTORY}/config.yaml`;
     throw new AgentError('SETUP_REFUSED', message);

@@ -15,6 +15,7 @@ interface ProcessStat {
    * exit status.
    */
   readonly state: string;
+  readonly parent: number;
   readonly session: number;
   readonly startTicks: number;
   /** The time on all cores, in the program and in the kernel. */
@@ -30,6 +31,7 @@ export function parseProcessStat(text: string): ProcessStat {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return {
     state: fields[0] ?? '',
+    parent: Number(fields[1]),
     session: Number(fields[3]),
     startTicks: Number(fields[19]),
     cpuMs: ((Number(fields[11]) + Number(fields[12])) * 1000) / TICKS_PER_SECOND,
@@ -54,6 +56,10 @@ export async function isAlive(identity: ProcessIdentity): Promise<boolean> {
  */
 export async function sessionOf(pid: number): Promise<number | undefined> {
   return (await statOf(pid))?.session;
+}
+
+export async function parentOf(pid: number): Promise<number | undefined> {
+  return (await statOf(pid))?.parent;
 }
 
 /** Returns the user with whose rights a process acts. `undefined` if it exited or is hidden. */

@@ -1,6 +1,6 @@
 import type { Config } from '../config/config-schema.ts';
 import { commandKind } from './command/command-kind.ts';
-import { containerKind, inContainer } from './container/container-kind.ts';
+import { containerKind, withContainer } from './container/container-kind.ts';
 import { noneKind } from './none/none-kind.ts';
 import { processKind } from './process/process-kind.ts';
 import { staticPodKind } from './static-pod/static-pod-kind.ts';
@@ -12,11 +12,10 @@ export function configuredKind(config: HostSections & Pick<Config, 'supervisor'>
   const { supervisor } = config;
   // eslint-disable-next-line no-restricted-syntax -- this is the list of the kinds
   switch (supervisor.kind) {
-    case 'systemd':
-      return {
-        ...systemdKind(supervisor, config),
-        ...(supervisor.container && inContainer(supervisor.container, config)),
-      };
+    case 'systemd': {
+      const [unit, { container }] = [systemdKind(supervisor, config), supervisor];
+      return container === undefined ? unit : withContainer(unit, { ...supervisor, container }, config);
+    }
     case 'container':
       return containerKind(supervisor, config);
     case 'none':

@@ -133,6 +133,10 @@ export interface ContainerAccess {
   readonly socketUnit: string;
   /** @throws {AgentError} `ETCD_UNREACHABLE` while the container has no address. */
   readonly findAddress: (signal: AbortSignal) => Promise<string>;
+  /** Whether the container has other directories than the configured ones. False if that is unknown. */
+  readonly usesOtherData: (signal: AbortSignal) => Promise<boolean>;
+  /** See `findStartObstacle`. */
+  readonly findObstacle: (signal: AbortSignal) => Promise<string | undefined>;
 }
 
 export interface AgentNeeds {

@@ -21,6 +21,8 @@ export interface EtcdState {
   readonly quickExits?: number;
   /** The last start was refused, for example because the data of etcd is missing. */
   readonly isStartRefused?: boolean;
+  /** Why nothing blocks a start, although a hold or a fence exists. */
+  readonly whyNotHeld?: string;
 }
 
 /**

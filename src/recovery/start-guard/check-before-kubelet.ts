@@ -1,6 +1,5 @@
 import { basename, join } from 'node:path';
 import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
-import { hasBlankLog } from '../../etcd/data-directory/wiped.ts';
 import { hasLog } from '../../etcd/wal/wal-entries.ts';
 import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import { LineageStore } from '../../health/history/lineage-store.ts';
@@ -8,6 +7,7 @@ import { isFoundedAgain, isFoundedAlone } from '../../health/member-data/founded
 import type { Config } from '../../host/config/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { SupervisorContext } from '../../host/supervisor/supervisor.ts';
+import { OwnLog } from './own-log.ts';
 import { StartMarks } from './start-marks.ts';
 
 /**
@@ -33,10 +33,13 @@ async function hasLostData({ agent: { stateDir }, etcd }: Config, signal: AbortS
   // Only the agent's own unit gets the path of its cache directory from systemd.
   const marks = new StartMarks(etcd, { stateDir, cacheDir: join('/var/cache', basename(stateDir)) });
   if ((await marks.evidenceOfData()) === undefined) return false;
-  const { record } = await LineageStore.open(stateDir);
+  const history = await LineageStore.open(stateDir);
+  const { record } = history;
   // The agent forgets the log after `kubeadm reset`, and for `member start --new-cluster`.
   if (record.clusterId !== undefined && record.logStart === undefined) return false;
   const files = memberPathsOf(etcd);
-  if (!(await hasLog(files.wal)) || (await hasBlankLog(files))) return true;
+  if (!(await hasLog(files.wal))) return true;
+  const ownLog = new OwnLog(etcd, history);
+  if (await ownLog.isBlank()) return !(await ownLog.isOfNewMember(await marks.lastMemberId()));
   return (await isFoundedAgain(files.wal, record, signal)) && (await isFoundedAlone(files, etcd, signal));
 }

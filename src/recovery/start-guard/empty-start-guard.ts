@@ -22,6 +22,8 @@ interface GuardOptions {
   readonly own: () => Promise<string | undefined>;
   /** Only if etcd starts without asking. A blank log is then no data. */
   readonly ownLog?: Pick<OwnLog, 'isBlank'> | undefined;
+  /** See `OwnLog.isOfNewMember`. Its cluster lists it as started before the data has arrived. */
+  readonly isNewMember?: () => Promise<boolean>;
 }
 
 const ASK_TIMEOUT_MS = 5000;
@@ -38,13 +40,13 @@ export class EmptyStartGuard {
 
   /** Whether etcd may start without data, from the answers so far. `undefined` if there is data. */
   async assess(): Promise<EmptyStart | undefined> {
-    const { directories, own, ownLog, peers } = this.#options;
+    const { directories, own, ownLog, peers, isNewMember } = this.#options;
     if ((await hasLog(walDirOf(directories))) && (await ownLog?.isBlank()) !== true) {
       this.#isNewCluster = false;
       this.forgetAnswers();
       return undefined;
     }
-    if (this.#isNewCluster) return { may: 'yes' };
+    if (this.#isNewCluster || (await isNewMember?.()) === true) return { may: 'yes' };
     const unasked = { unknown: 'not asked yet' };
     return assessEmptyStart({
       own: await own(),

@@ -28,11 +28,17 @@ export async function answerKnownMember(
   const { etcd } = await facts(signal);
   const { clusterId, members } = membersOf(etcd, record);
   const entry = entryOf(asked, members);
-  if (entry?.clientUrls.length === 0 && quorumOfMember(etcd) === 'yes') return { isAwaited: true };
+  if (isAwaited(entry, etcd)) return { isAwaited: true };
   const recorded = record.peers?.[peer] ?? startedMember(clusterId, entry);
   if (recorded !== undefined) return { member: recorded };
   const problem = members.length > 0 ? undefined : await whyMembersMatter(directories, signal);
   return problem === undefined ? {} : { unknown: problem };
+}
+
+/** A cluster of one member has no quorum after `member add`, and cannot change until the second one starts. */
+function isAwaited(entry: KnownMember | undefined, etcd: MemberFacts['etcd']): boolean {
+  if (entry?.clientUrls.length !== 0) return false;
+  return quorumOfMember(etcd) === 'yes' || (entry.name === '' && etcd?.members.length === 2);
 }
 
 /** Returns the members from etcd, or else the last known ones. */

@@ -7,17 +7,22 @@ import type { HostEvidence } from '../../health/assessment/evidence.ts';
 import { mayFenceStray, strayText, witnessesAgainst } from '../../health/assessment/find-strays.ts';
 import { mayFenceRefilled } from '../../health/assessment/member-logs.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
+import { isEtcdProcess, listEtcds } from '../../host/discovery/etcd-processes.ts';
+import { processesUsing } from '../../host/procfs/open-files.ts';
 import type { KubeletStarts } from '../../host/supervisor-kinds/supervisor-kind.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';
 import { REFILLED_TEXT, type OwnLog } from './own-log.ts';
 import type { OwnStray } from './own-stray.ts';
+import type { ReturnedData } from './returned-data.ts';
 
 interface LostDataOptions {
   readonly agent: string;
   /** The number of configured hosts, this one included. */
   readonly hostCount: number;
+  /** Those of etcd. */
+  readonly directories: readonly string[];
   readonly supervisor: Pick<Supervisor, 'fence' | 'liftFence' | 'fencedBy' | 'state' | 'stop' | 'start'>;
   readonly stray: Pick<OwnStray, 'isFoundedAlone' | 'isStray' | 'confirm'>;
   readonly emptyStart: Pick<EmptyStartGuard, 'assess'>;
@@ -25,9 +30,12 @@ interface LostDataOptions {
   readonly survey: (signal: AbortSignal) => Promise<readonly HostEvidence[]>;
   /** Finds a stray, but does not stop it. */
   readonly onlyWatches?: boolean;
-  readonly kubelet?: Pick<KubeletStarts, 'hasManifest' | 'isDown' | 'usesOtherData'> | undefined;
+  readonly kubelet?: Pick<KubeletStarts, 'hasManifest' | 'isDown'> | undefined;
+  /** Whether the operator has moved etcd to another directory than the configured one. */
+  readonly usesOtherData: ((signal: AbortSignal) => Promise<boolean>) | undefined;
+  readonly returned: Pick<ReturnedData, 'isSettled'>;
   /** Only for a kubelet or a container engine, which start etcd without asking the start guard. */
-  readonly ownLog?: Omit<OwnLog, 'removeIfBlank'> | undefined;
+  readonly ownLog?: Omit<OwnLog, 'removeIfBlank' | 'isOfNewMember'> | undefined;
   /** Whether a restore or a rejoin is running on this host. */
   readonly isBound: () => boolean;
   readonly audit: Pick<AuditLog, 'append'>;
@@ -40,6 +48,8 @@ const RACE_MS = 200;
 const KUBELET_MS = 1000;
 const USUAL_MS = 5000;
 const RESET_MS = 10_000;
+/** For how long data that is back must be unchanged: if etcd then starts without the operator, and if not. */
+const QUIET_MS = { beforeStart: 10_000, beforeLift: 1000 };
 
 /** Keeps etcd stopped on a host that lost its data: before it founds a cluster if possible, or else afterwards. */
 export class LostDataFence {
@@ -75,9 +85,22 @@ export class LostDataFence {
     const waitMs = ownLog === undefined ? USUAL_MS : KUBELET_MS;
     if (await this.#stopFoundedAgain(isAlone, signal)) return waitMs;
     if (await (isAlone ? this.#askAboutStray(signal) : this.#stopRefilled(signal))) return USUAL_MS;
-    await this.#lift({ mayStart: true }, signal);
-    await ownLog?.record(signal);
+    if (await this.#liftIfComplete(signal)) await ownLog?.record(signal);
     return waitMs;
+  }
+
+  /** Returns false while the operator may still be copying the data. */
+  async #liftIfComplete(signal: AbortSignal): Promise<boolean> {
+    const { supervisor, kubelet, returned, isBound } = this.#options;
+    const fence = await supervisor.fencedBy();
+    if (fence?.by !== LOST_DATA) return true;
+    const isInUse = isBound() || hasProcess(await supervisor.state(signal));
+    // A kubelet starts etcd as soon as its manifest is back.
+    const starts = fence.stopped === true || kubelet !== undefined;
+    const quietMs = starts ? QUIET_MS.beforeStart : QUIET_MS.beforeLift;
+    if (!isInUse && !(await returned.isSettled(quietMs, signal))) return false;
+    await this.#lift({ mayStart: true }, signal);
+    return true;
   }
 
   async #guardEmptyStart(start: EmptyStart, signal: AbortSignal): Promise<number> {
@@ -104,7 +127,14 @@ export class LostDataFence {
     // On a new host, the member that a peer knows can be this blank one, which waits for its first
     // leader.
     if (peer === undefined && (await ownLog?.isBlank()) === true) return false;
-    return hasProcess(await supervisor.state(signal));
+    const state = await supervisor.state(signal);
+    return hasProcess(state) && (await this.#mayBeEtcd(state.pid));
+  }
+
+  /** The start script of a container can wait for minutes after its etcd has failed. */
+  async #mayBeEtcd(pid: number | undefined): Promise<boolean> {
+    if (pid === undefined || (await isEtcdProcess(pid)) || (await listEtcds()).length > 0) return true;
+    return (await processesUsing(this.#options.directories)).length > 0;
   }
 
   /** `kubeadm reset` removes the data, stops the kubelet, and only then removes the manifests. */
@@ -161,7 +191,7 @@ export class LostDataFence {
 
   async #keepStopped(reason: string, signal: AbortSignal): Promise<void> {
     if (this.#options.onlyWatches === true) return;
-    if ((await this.#options.kubelet?.usesOtherData()) === true) await this.#lift({ mayStart: true }, signal);
+    if ((await this.#options.usesOtherData?.(signal)) === true) await this.#lift({ mayStart: true }, signal);
     else await this.#fence(reason, signal);
   }
 
@@ -169,11 +199,14 @@ export class LostDataFence {
     const { supervisor, isBound, clock, log } = this.#options;
     const before = await supervisor.fencedBy();
     if (isBound() || (before !== undefined && before.by !== LOST_DATA)) return;
+    const { state } = await supervisor.state(signal);
+    if (isBound()) return;
     if (before !== undefined) {
-      if ((await supervisor.state(signal)).state !== 'stopped' && !isBound()) await supervisor.stop(signal);
+      if (state !== 'stopped') await supervisor.stop(signal);
       return;
     }
-    const fence = { by: LOST_DATA, since: new Date(clock.now()).toISOString(), stopped: true };
+    const stopped = ['running', 'starting'].includes(state);
+    const fence = { by: LOST_DATA, since: new Date(clock.now()).toISOString(), stopped };
     log.warn({ next: STATUS_COMMAND }, `${reason}; etcd stays stopped`);
     await supervisor.fence(fence, signal);
     await supervisor.stop(signal);
@@ -188,7 +221,7 @@ export class LostDataFence {
     log.info({}, 'lifting the fence against a start without data');
     await supervisor.liftFence(signal);
     await this.#audit('unfence', fence);
-    if (mayStart && !isBound()) await supervisor.start(signal);
+    if (mayStart && fence.stopped === true && !isBound()) await supervisor.start(signal);
   }
 
   async #audit(action: 'fence' | 'unfence', { by, since }: Fence, reason?: string): Promise<void> {

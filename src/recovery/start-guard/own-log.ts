@@ -27,6 +27,19 @@ export class OwnLog {
     return await hasBlankLog(this.#files);
   }
 
+  /**
+   * Whether a new member waits for the data of its cluster, after `etcdctl member add`. It has
+   * acknowledged no write, so it has lost none. A wiped member has the ID that this host knows.
+   *
+   * @param markedId - From `StartMarks`, in case the state directory was lost.
+   */
+  async isOfNewMember(markedId: string | undefined): Promise<boolean> {
+    const start = await findLogStart(this.#files.wal, new AbortController().signal);
+    const { logStart, log } = this.#history.record;
+    const knownIds = [logStart?.memberId, log?.memberId, markedId].filter((id) => id !== undefined);
+    return start?.isJoining === true && knownIds.length > 0 && !knownIds.includes(start.memberId);
+  }
+
   async removeIfBlank(): Promise<void> {
     await removeBlankLog(this.#files);
   }

@@ -1,6 +1,7 @@
 import { messageOf } from '../../base/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { MemberIdentity } from '../../formats/generation.ts';
+import { LOST_DATA } from '../../formats/supervisor-records.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';
@@ -21,7 +22,7 @@ interface Settled {
  * Finds out whether etcd may start without data, and tells the drop-in of its systemd unit. If a
  * start was refused before, starts etcd as soon as it may start.
  *
- * @returns Whether etcd waits for answers from other agents.
+ * @returns Whether etcd waits for answers from other agents. They lift a fence after `member add`.
  */
 export async function settleStart(settled: Settled, signal: AbortSignal): Promise<boolean> {
   const { guard, marks, call, log } = settled;
@@ -37,7 +38,7 @@ export async function settleStart(settled: Settled, signal: AbortSignal): Promis
   await marks.permitEmptyStart(found.may === 'yes');
   if (found.may === 'yes') await startIfRefused(settled, signal);
   else if (await settled.usesConfiguredData(signal)) await marks.guardStart();
-  return found.may === 'unknown';
+  return found.may === 'unknown' || (await settled.supervisor.fencedBy())?.by === LOST_DATA;
 }
 
 async function startIfRefused({ guard, supervisor, log }: Settled, signal: AbortSignal): Promise<void> {

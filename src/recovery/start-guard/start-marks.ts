@@ -71,6 +71,10 @@ export class StartMarks {
     else await rm(this.#permit, { force: true });
   }
 
+  async lastMemberId(): Promise<string | undefined> {
+    return (await this.#read()).member?.memberId;
+  }
+
   /** Returns why the marks forbid a start without data. A damaged mark can have named a member. */
   async evidenceOfData(): Promise<string | undefined> {
     const { member, unusable } = await this.#read();

@@ -34,7 +34,8 @@ export async function openContainerLab(engines: readonly Engine[]): Promise<Host
   }
 }
 
-async function setUpHost({ hosts }: HostLab, host: Host, engine: Engine): Promise<void> {
+/** Gives a host that is off a new disk, and boots it. */
+export async function setUpHost({ hosts }: HostLab, host: Host, engine: Engine): Promise<void> {
   await host.install();
   await host.boot();
   await host.write('/etc/hosts', hostsFile(hosts));

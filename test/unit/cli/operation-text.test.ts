@@ -75,6 +75,15 @@ test('shows the next step for the cause of an aborted restore', () => {
   expect(textOf('RESTORE_LOGIN_REJECTED', 'stuck')).not.toContain('hint');
 });
 
+test('status does not call etcd held if nothing blocks its start', () => {
+  const fence = { state: 'superseded' as const, operations: ['lost-data'], next: [] };
+  const textOf = (whyNotHeld?: string): string =>
+    statusText({ ...sampleStatus(), fence: { ...fence, whyNotHeld } }, NOW, plain).join('\n');
+  expect(textOf()).toContain('stays stopped');
+  expect(textOf('/data does not exist')).toMatch(/NOT HELD: .*\/data does not exist/);
+  expect(textOf('/data does not exist')).not.toContain('stays stopped');
+});
+
 test('status starts with the state and the quorum of etcd', () => {
   expect(statusText(sampleStatus(), NOW, plain).join('\n')).toMatchInlineSnapshot(`
     "h1  release 0.1.0, process 4711, up 3h 2m, /etc/etcd-lifeboat/config.yaml

@@ -20,7 +20,7 @@ export function checkDirectory(facts: DirectoryFacts, etcdRuns: boolean, use: Di
   const directory =
     problem === undefined ? directoryCheck(facts, use) : unreadableDirectory(path, problem, etcdRuns);
   const swap =
-    use.onlyReads === true ? skipped('data.swap', 'the agent only makes backups') : swapCheck(facts);
+    use.onlyReads === true ? skipped('data.swap', 'the agent only makes backups') : swapCheck(facts, use);
   return [directory, swap, reflinkCheck(facts)].map((check) => withSubject(facts.path, check));
 }
 
@@ -33,7 +33,7 @@ function directoryCheck(facts: DirectoryFacts, { onlyReads, isVolume }: Director
     return fail(
       id,
       `the agent cannot write to ${path}: the file system is mounted read-only (${found})`,
-      `Run \`systemctl edit lifeboat.service\` and add \`ReadWritePaths=${shellWord(path)}\` under [Service]. If the path is already there, check the disk: \`dmesg\`.`,
+      readOnlyHint(path, isVolume),
     );
   }
   if (REMOTE.test(type)) {
@@ -58,6 +58,12 @@ function directoryCheck(facts: DirectoryFacts, { onlyReads, isVolume }: Director
     );
   }
   return ok(id, found);
+}
+
+function readOnlyHint(path: string, isVolume = false): string {
+  return isVolume
+    ? 'Run `lifeboat init`, which renews the drop-in of the agent. If it changes nothing, check the disk: `dmesg`.'
+    : `Run \`systemctl edit lifeboat.service\` and add \`ReadWritePaths=${shellWord(path)}\` under [Service]. If the path is already there, check the disk: \`dmesg\`.`;
 }
 
 function unreadableDirectory(path: string, problem: string, etcdRuns: boolean): Check {
@@ -86,8 +92,9 @@ function directoryText({ path, mount, owner = 'unknown', mode = 0, setAside }: D
   return `${path}: ${where}${owner}, mode ${mode.toString(8).padStart(4, '0')}${kept}`;
 }
 
-function swapCheck({ path, probe }: DirectoryFacts): Check {
+function swapCheck({ path, probe, mount }: DirectoryFacts, { isVolume }: DirectoryUse): Check {
   const id = 'data.swap';
+  if (isVolume === true && mount?.readOnly === true) return skipped(id, 'see data.directory');
   if (probe === undefined)
     return skipped(id, 'no test in this directory: it is missing or not readable, or a restore is running');
   if (probe.memberIsMount === true) {

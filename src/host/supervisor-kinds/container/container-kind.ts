@@ -1,6 +1,7 @@
 import { pathExists } from '../../../base/files/directories.ts';
 import type { ContainerSettings } from '../../config/config-schema.ts';
 import type { KeptProgram } from '../../discovery/kept-program.ts';
+import { showUnit } from '../../discovery/show-unit.ts';
 import { findBootCommand } from '../../discovery/start-at-boot.ts';
 import { commonOptions } from '../common-options.ts';
 import { joinByHand } from '../join-by-hand.ts';
@@ -8,8 +9,9 @@ import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind
 import { Container } from './container.ts';
 import { launchOnHostOf } from './join-on-host.ts';
 import { keepImageProgram } from './keep-program.ts';
-import { nextEtcdOf } from './next-etcd.ts';
+import { findOtherData, nextEtcdOf } from './next-etcd.ts';
 import { StartBlock } from './start-block.ts';
+import { findStartObstacle } from './start-obstacles.ts';
 
 /** Docker or Podman runs etcd. */
 export function containerKind(section: SectionOf<'container'>, host: HostSections): SupervisorKind {
@@ -37,12 +39,7 @@ export function containerKind(section: SectionOf<'container'>, host: HostSection
         context,
       );
     },
-    reasonNotToOpen: async () => {
-      const isHeld =
-        (await pathExists(commonOptions(host).holdFile)) ||
-        (await new StartBlock(host.etcd.dataDir, undefined).isPlaced());
-      return isHeld ? 'etcd is held, and opening the supervisor would change its data directory' : undefined;
-    },
+    reasonNotToOpen: () => describeHold(host),
     nextStart: async (signal) => {
       const next = await nextEtcdOf(await container.require(signal));
       const program = await shared.startProgram(signal);
@@ -53,19 +50,53 @@ export function containerKind(section: SectionOf<'container'>, host: HostSection
     usesConfiguredData: () => Promise.resolve(false),
     bootUnit: async (signal) => {
       const policy = (await container.require(signal)).HostConfig.RestartPolicy.Name;
-      const { unit, policies } = AT_BOOT[engine];
-      return policies.includes(policy)
+      const unit = BOOT_UNITS[engine];
+      return (await startsAtBoot(engine, policy, signal))
         ? { unit, enableCommand: await findBootCommand(unit, 'systemctl', signal) }
         : undefined;
     },
   };
 }
 
-/** The unit that starts the containers with these restart policies. */
-const AT_BOOT = {
-  docker: { unit: 'docker.service', policies: ['always', 'unless-stopped'] },
-  podman: { unit: 'podman-restart.service', policies: ['always'] },
-};
+/** A systemd unit runs the container. The engine can also start it: by its restart policy, or for an operator. */
+export function withContainer(
+  unit: SupervisorKind,
+  section: SectionOf<'systemd'> & { readonly container: ContainerSettings },
+  host: HostSections,
+): SupervisorKind {
+  return {
+    ...unit,
+    ...inContainer(section.container, host),
+    startsUnasked: true,
+    open: async (context, signal) => {
+      const { openContainerSupervisor } = await import('./container-supervisor.ts');
+      const options = { ...section, ...commonOptions(host), owner: host.etcd.owner };
+      return await openContainerSupervisor({ ...options, byUnit: await unit.open(context, signal) }, context);
+    },
+    reasonNotToOpen: async () => (await unit.reasonNotToOpen()) ?? (await describeHold(host)),
+  };
+}
+
+async function describeHold(host: HostSections): Promise<string | undefined> {
+  const isHeld =
+    (await pathExists(commonOptions(host).holdFile)) ||
+    (await new StartBlock(host.etcd.dataDir, undefined).isPlaced());
+  return isHeld ? 'etcd is held, and opening the supervisor would change its data directory' : undefined;
+}
+
+const BOOT_UNITS = { docker: 'docker.service', podman: 'podman-restart.service' };
+
+/** Since Podman 5.8, its unit has a filter that includes `unless-stopped`. */
+async function startsAtBoot(
+  engine: ContainerSettings['engine'],
+  policy: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (policy !== 'unless-stopped') return policy === 'always';
+  if (engine === 'docker') return true;
+  const { argv } = await showUnit(BOOT_UNITS.podman, 'systemctl', signal);
+  return /should-start-on-boot|unless-stopped/.test(argv.join(' '));
+}
 
 type ContainerAnswers = Pick<
   SupervisorKind,
@@ -73,14 +104,24 @@ type ContainerAnswers = Pick<
 >;
 
 /** The answers that depend on the container, whoever starts it. */
-export function inContainer(settings: ContainerSettings, { agent, etcd }: HostSections): ContainerAnswers {
+function inContainer(settings: ContainerSettings, { agent, etcd }: HostSections): ContainerAnswers {
   const container = new Container(settings);
   const keepProgram = (signal: AbortSignal): Promise<KeptProgram> =>
     keepImageProgram(container, agent.stateDir, signal);
   const programOf = async (signal: AbortSignal): Promise<string> =>
     etcd.binary ?? (await keepProgram(signal)).path;
   return {
-    container: { socketUnit: `${settings.engine}.socket`, findAddress: container.findAddress },
+    container: {
+      socketUnit: `${settings.engine}.socket`,
+      findAddress: container.findAddress,
+      usesOtherData: (signal) =>
+        container
+          .require(signal)
+          .then((facts) => findOtherData(facts, etcd))
+          .then(Boolean, () => false),
+      findObstacle: async (signal) =>
+        await findStartObstacle(container, await container.require(signal), signal),
+    },
     etcdTarget: { container: settings.name },
     keepProgram,
     startProgram: (signal) =>

@@ -1,5 +1,5 @@
 import { request, type IncomingMessage } from 'node:http';
-import { buffer, text } from 'node:stream/consumers';
+import { buffer, json, text } from 'node:stream/consumers';
 import { AgentError, messageOf } from '../../../base/agent-error.ts';
 import { orTimeout } from '../../../base/time-limit.ts';
 import { containerFacts, type ContainerFacts } from '../../../formats/container-inspect.ts';
@@ -23,11 +23,13 @@ const LOG_HEADER_BYTES = 8;
 export class Container {
   /** For messages. */
   readonly title: string;
+  readonly engine: ContainerSettings['engine'];
   readonly #settings: ContainerSettings;
   #seen: { readonly process: ProcessIdentity; readonly address: string } | undefined;
 
   constructor(settings: ContainerSettings) {
     this.title = `the container ${settings.name}`;
+    this.engine = settings.engine;
     this.#settings = settings;
   }
 
@@ -52,6 +54,13 @@ export class Container {
 
   async start(signal: AbortSignal): Promise<void> {
     await this.#call('POST start', text, signal);
+  }
+
+  /** Counts the running containers with this label, such as `NAME=value`. */
+  async countWithLabel(label: string, signal: AbortSignal): Promise<number> {
+    const filters = encodeURIComponent(JSON.stringify({ label: [label] }));
+    const list = await this.#call(`GET /containers/json?filters=${filters}`, json, signal);
+    return Array.isArray(list) ? list.length : 0;
   }
 
   /** The engine kills the container after `graceSeconds`, and does not restart it. */
@@ -121,7 +130,7 @@ export class Container {
     const options = {
       socketPath,
       method,
-      path: `/containers/${name}/${rest}`,
+      path: rest.startsWith('/') ? rest : `/containers/${name}/${rest}`,
       agent: false,
       signal: orTimeout(signal, timeoutMs),
     };
@@ -132,11 +141,14 @@ export class Container {
       const { statusCode = 500 } = response;
       if (statusCode < 400) return await read(response);
       const refusal = (await text(response)).trim().slice(0, 1000);
-      if (statusCode === 404) return undefined;
+      // A start gets 404 also for a network that is gone.
+      if (statusCode === 404 && rest !== 'start') return undefined;
       throw new Error(refusal);
     } catch (cause) {
       signal.throwIfAborted();
-      const advice = `See \`systemctl status ${engine}.socket ${engine}.service\``;
+      const advice = /network \S+ not found/.test(messageOf(cause))
+        ? 'Create the container again, for example with `compose up --no-start --force-recreate`'
+        : `See \`systemctl status ${engine}.socket ${engine}.service\``;
       throw new AgentError(
         'SUPERVISOR_FAILED',
         `${engine} at ${socketPath}, about ${this.title}: ${messageOf(cause)}. ${advice}`,

@@ -10,6 +10,7 @@ import { launchInside, toHostOf, volumesOf } from './container-facts.ts';
 
 export const REMOVED_AT_STOP = 'is removed when it stops (--rm), so the agent could not start it again';
 
+type Directories = Pick<CommonSupervisorOptions, 'dataDir' | 'walDir'>;
 type EtcdOnHost = Awaited<ReturnType<typeof settingsOnHost>>;
 
 /**
@@ -28,9 +29,16 @@ export async function nextEtcdOf(facts: ContainerFacts): Promise<EtcdOnHost | un
 /** Returns why a container would not start on the restored data, as the end of a sentence. */
 export async function findContainerProblem(
   facts: ContainerFacts,
-  configured: Pick<CommonSupervisorOptions, 'dataDir' | 'walDir'>,
+  configured: Directories,
 ): Promise<string | undefined> {
-  if (facts.HostConfig.AutoRemove) return REMOVED_AT_STOP;
+  return facts.HostConfig.AutoRemove ? REMOVED_AT_STOP : await findOtherData(facts, configured);
+}
+
+/** Says how the directories of a container differ from the configured ones, as the end of a sentence. */
+export async function findOtherData(
+  facts: ContainerFacts,
+  configured: Directories,
+): Promise<string | undefined> {
   const volumes = await Promise.all(volumesOf(facts).map((path) => realPathOf(path)));
   for (const path of directoriesOf(configured))
     if (!isBelowAny(await realPathOf(path), volumes)) return `has no volume with ${path}`;

@@ -1,12 +1,17 @@
-import { cp, rm } from 'node:fs/promises';
+import { cp, rename, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { systemClock } from '../../../../src/base/clock.ts';
+import { localIdentity } from '../../../../src/etcd/data-directory/local-identity.ts';
+import { memberPathsOf } from '../../../../src/etcd/data-directory/paths.ts';
 import type { LineageRecord } from '../../../../src/formats/generation.ts';
 import { OwnLog } from '../../../../src/recovery/start-guard/own-log.ts';
+import { ReturnedData } from '../../../../src/recovery/start-guard/returned-data.ts';
 import { startMembers } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl } from '../../../support/etcd/etcd-process.ts';
 import { until } from '../../../support/until.ts';
 
 const { signal } = new AbortController();
+const OTHER_ID = '8e9e05c52164694d';
 
 function ownLogOf(member: { dataDir: string }) {
   const record: LineageRecord = { version: 1, generations: [] };
@@ -39,6 +44,7 @@ test('a log from an empty disk is blank or refilled, and one that an operator pu
   await replaceData();
   cluster.start(wiped);
   await expect.poll(kind).toBe('blank');
+  expect(await ownLogOf(wiped).log.isOfNewMember(OTHER_ID)).toBe(false);
   await cluster.kill();
   await log.removeIfBlank();
 
@@ -93,4 +99,52 @@ test('only a log that began empty after the recorded one is founded again', asyn
   expect(await restart(() => wipe().then(() => cp(first, member.dataDir, { recursive: true })))).toBe(false);
   await cluster.restore('etcd-cluster');
   expect(await log.isFoundedAgain(signal)).toBe(false);
+});
+
+test('the blank log of a member that waits for its data is new, unless this host had its ID', async () => {
+  await using cluster = await startMembers(3, 1);
+  const [voter, added] = [cluster.member(0), cluster.member(3)];
+  await cluster.add(added);
+  await until('a write', async () => (await etcdctl(voter.endpoint, ['put', 'key', 'value'])) === 'OK');
+  await cluster.kill();
+
+  // Two of four members elect no leader, so no data arrives.
+  cluster.start(voter, '--pre-vote=false');
+  await until('the voter', async () =>
+    (await (await fetch(`${voter.peerUrl}/members`)).text()).includes(added.peerUrl),
+  );
+  const all = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
+  cluster.start(added, '--initial-cluster-state=existing', `--initial-cluster=${all}`);
+  const { log, kind } = ownLogOf(added);
+  await until('a new member', () => log.isOfNewMember(OTHER_ID));
+
+  expect(await kind()).toBe('blank');
+  expect(await log.isOfNewMember((await localIdentity(added, signal))?.memberId)).toBe(false);
+});
+
+test('data that is put back counts when it is complete, and has been unchanged for a while', async () => {
+  await using cluster = await startMembers(1);
+  const member = cluster.member(0);
+  const files = memberPathsOf(member);
+  await cp(files.wal, `${files.wal}.short`, { recursive: true });
+  await etcdctl(member.endpoint, ['put', 'key', 'value']);
+  // It writes the database to the disk.
+  await etcdctl(member.endpoint, ['defrag']);
+  await cluster.kill();
+  let nowMs = 0;
+  const returned = new ReturnedData(files, { ...systemClock, now: () => nowMs });
+  const nowAndLater = async (): Promise<boolean[]> => {
+    const now = await returned.isSettled(1000, signal);
+    nowMs += 1000;
+    return [now, await returned.isSettled(1000, signal)];
+  };
+  expect(await nowAndLater()).toEqual([false, true]);
+
+  await rename(files.wal, `${files.wal}.whole`);
+  await rename(`${files.wal}.short`, files.wal);
+  expect(await nowAndLater()).toEqual([false, false]);
+  await cp(`${files.wal}.whole`, files.wal, { recursive: true });
+  expect(await nowAndLater()).toEqual([false, true]);
+  await rm(`${files.member}/snap`, { recursive: true });
+  expect(await nowAndLater()).toEqual([false, false]);
 });

@@ -26,6 +26,7 @@ test('parses the output of systemctl with quotes', () => {
     loadState: 'loaded',
     mainPid: 0,
     argv: ['/usr/bin/etcd', '$DAEMON_ARGS'],
+    stopWords: [],
     environment: {
       DAEMON_ARGS: '',
       ETCD_NAME: 'h1',

@@ -139,10 +139,20 @@ test('beside a static pod, the agent is root, and a data directory that is made 
       expect.stringMatching(/^CapabilityBoundingSet=.* CAP_SYS_PTRACE CAP_KILL CAP_SYS_ADMIN$/),
       'SystemCallFilter=@mount',
       'ProtectSystem=full',
-      'ProtectHome=read-only',
+      'ProtectHome=no',
+      'ReadOnlyPaths=-/root -/run/user',
       'ReadWritePaths=',
-      'ReadWritePaths=-/home/wal -/etc/kubernetes',
+      'ReadWritePaths=-/etc/kubernetes',
     ],
     ['[Service]', 'ExecStartPre=-/usr/bin/timeout -s KILL 30 "/opt/100%%/lifeboat" member check-data'],
   ]);
+});
+
+test.each([
+  ['/var/lib/docker/volumes/etcd/_data', 'ProtectHome=read-only\nReadWritePaths=\n'],
+  ['/root/milvus/volumes/etcd', 'ProtectHome=no\nReadOnlyPaths=-/home -/run/user\nReadWritePaths=\n'],
+  ['/usr/local/milvus/volumes/etcd', 'ProtectHome=read-only\nReadWritePaths=\nReadWritePaths=-/usr/local\n'],
+])('beside a container with its data in %s, only that part of the host is opened', (path, settings) => {
+  const files = filesFor({ etcdUnit: undefined, engineSocket: 'docker.socket', directories: [path] });
+  expect(files[DROP_IN]?.split('ProtectSystem=full\n')[1]).toBe(settings);
 });

@@ -10,6 +10,7 @@ test('a program name that contains parentheses does not change the parsed state'
   const text = '42 (x) Z 1 (y) S 7 42 40 0 -1 4194560 1 0 5 0 30 12 0 0 20 0 1 0 98765 1000 10\n';
   expect(parseProcessStat(text)).toEqual({
     state: 'S',
+    parent: 7,
     session: 40,
     startTicks: 98765,
     cpuMs: 420,
