@@ -1,6 +1,6 @@
 import { LogSummary } from './log-summary.ts';
 import { parseState, type LogIdentity } from './record-data.ts';
-import { RecordReader } from './record-reader.ts';
+import { RecordReader, type WalRecord } from './record-reader.ts';
 import { withSegment } from './segment-file.ts';
 import { listSegments } from './segments.ts';
 
@@ -48,10 +48,14 @@ async function readUntilFilled(
     const found = reader.nextInMemory() ?? (await reader.next());
     if (found.kind !== 'record') return { term, latestTerm, isAtEnd: found.kind === 'end' };
     if (summary.add(found.record) !== undefined) break;
-    if (found.record.type === 'state') latestTerm = parseState(found.record.data)?.term ?? latestTerm;
-    if (summary.commitIndex > 0) term ??= parseState(found.record.data)?.term;
+    latestTerm = termIn(found.record) ?? latestTerm;
+    if (summary.commitIndex > 0) term ??= latestTerm;
   }
   return { term, latestTerm, isAtEnd: false };
+}
+
+function termIn({ type, data }: WalRecord): number | undefined {
+  return type === 'state' ? parseState(data)?.term : undefined;
 }
 
 /**
